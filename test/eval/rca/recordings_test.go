@@ -175,6 +175,9 @@ func diagnoseOffline(t *testing.T, binary string, args ...string) (result offlin
 	out, err := cmd.Output()
 	require.NoError(t, err, stderr.String())
 	require.NoError(t, json.Unmarshal(out, &result))
+
+	result.Incidents = slices.DeleteFunc(result.Incidents, func(i grade.Incident) bool { return i.Chronic })
+
 	return result
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -13,9 +14,8 @@ const (
 	// lastExport is the time after the end of an incident in which telemetry still describes it: the default export
 	// interval of metrics.
 	lastExport = time.Minute
-	// An incident that is no longer found resolves after maxSilence even if its services send nothing, and after
-	// maxIdleOperation even if its operations get no requests.
-	maxSilence, maxIdleOperation = 10 * time.Minute, time.Hour
+	// maxSilence is the time after which an incident that is no longer found resolves even if its services send nothing.
+	maxSilence = 10 * time.Minute
 )
 
 // CanReplay reports whether an incident should be found anew, because the telemetry from its start was written again.
@@ -72,16 +72,12 @@ func (st *step) hasNewEvidence(old, next *diagnosisv1.IncidentRecord) bool {
 // showsRecovery reports whether the snapshot has later data in which an incident would be visible.
 func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
 	s, end := st.Snapshot, fault(old).End
-	if !isComplete(s) {
+	if !isComplete(s) || st.hasEarlierAlert(old) {
 		return false
 	}
 
 	since := evidence.Range{Start: max(end, s.Range.Start), End: s.Complete}
 	silence := s.Complete.Sub(end)
-
-	if signals := old.GetSignals(); len(signals) > 0 && signals[0].GetOperation() != "" && silence < maxIdleOperation {
-		return hasRequests(s, signals, since)
-	}
 
 	for n := range s.Series {
 		series := &s.Series[n]
@@ -95,15 +91,22 @@ func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
 	return false
 }
 
-// hasRequests reports whether the operation of any signal has requests in r.
-func hasRequests(s *evidence.Snapshot, signals []*diagnosisv1.IncidentRecord_Signal, r evidence.Range) bool {
-	for n := range s.Entries {
-		e := &s.Entries[n]
+// hasEarlierAlert reports whether an alert of an incident is open, although its last harm precedes the snapshot. Its
+// operation is then rarely used, or its harm is expected to return.
+func (st *step) hasEarlierAlert(old *diagnosisv1.IncidentRecord) bool {
+	s := st.Snapshot
 
-		for _, signal := range signals {
-			if e.Entity == signal.GetEntity() && e.Operation == signal.GetOperation() && len(r.Select(e.Times)) > 0 {
-				return true
-			}
+	detection := detect.Resume(s)
+	detection.Advance(s, s.Range.End, nil)
+
+	for _, a := range detection.Alerts {
+		isOwn := func(signal *diagnosisv1.IncidentRecord_Signal) bool {
+			return signal.GetPeer() == a.Owner && signal.GetHarm() == string(a.Kind)
+		}
+
+		isEarlier := a.Range.End <= s.Range.Start && a.Range.Overlaps(fault(old))
+		if a.Status != detect.Resolved && isEarlier && slices.ContainsFunc(old.GetSignals(), isOwn) {
+			return true
 		}
 	}
 

@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -72,7 +74,6 @@ func live(now int, found ...rca.Incident) Pass {
 	return Pass{
 		Snapshot: &evidence.Snapshot{
 			Range: r, Complete: r.End, Series: []evidence.Series{{Entity: "web", Times: times}},
-			Entries: []evidence.Entry{{Entity: "web", Operation: "GET /", Times: times}},
 		},
 		Found: found, Written: seconds(now-5, now), Provisional: true, Now: r.End.UTC(),
 	}
@@ -86,7 +87,6 @@ func edited(p Pass, edit func(*Pass)) Pass {
 
 func isFinal(p *Pass)    { p.Provisional = false }
 func isPartial(p *Pass)  { p.Snapshot.Partial = true }
-func isIdle(p *Pass)     { p.Snapshot.Entries = nil }
 func isRepeated(p *Pass) { p.Written = evidence.Range{} }
 
 // apply returns the cause and the messages of each incident, in the order of their first messages.
@@ -153,9 +153,6 @@ func TestStep(t *testing.T) {
 		"partial snapshot shows no recovery": {
 			[]Pass{first, edited(live(300), isPartial), edited(live(310), isPartial)}, []string{"125 opened: a"},
 		},
-		"idle operation shows no recovery": {
-			[]Pass{first, edited(live(2000), isIdle), edited(live(2010), isIdle)}, []string{"125 opened: a"},
-		},
 		"earlier data changes nothing": {
 			[]Pass{first, live(200, ongoing("a", 100, 200)), edited(live(150, ended("b", 100, 130)), isFinal)}, []string{"125 opened: a"},
 		},
@@ -208,6 +205,25 @@ func TestJoinedIncidentIsKeptOnlyIfItWasLive(t *testing.T) {
 	}
 
 	require.Equal(t, []string{"125 opened, 130 opened: a"}, apply(passes...))
+}
+
+func TestIncidentOfRareOperationFollowsItsAlert(t *testing.T) {
+	later := func(now int, status detect.Status) Pass {
+		state := detect.NewState()
+		state.Alerts = []*detect.Alert{{Owner: "a", Kind: harm.Failed, Status: status, Range: seconds(100, 120)}}
+
+		checkpoint, err := state.Encode()
+		require.NoError(t, err)
+
+		p := edited(live(now), isFinal)
+		p.Snapshot.Range.Start = seconds(0, now-300).End
+		p.Snapshot.Checkpoint = checkpoint
+
+		return p
+	}
+
+	got := apply(live(125, ongoing("a", 100, 120)), later(2000, detect.Firing), later(3000, detect.Holding), later(4000, detect.Resolved))
+	require.Equal(t, []string{"125 opened, 4000 resolved: a"}, got)
 }
 
 func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
