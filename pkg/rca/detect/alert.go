@@ -292,7 +292,7 @@ func (st *step) harmsMember(a *Alert, level Level) bool {
 // hasEnded reports whether there is evidence that the harm of a firing test is over. A lack of requests is none,
 // unless the owner works for others or the requests have stopped for good.
 func (st *step) hasEnded(s Subject, t *Test) bool {
-	if t.Health >= healthEvidence || t.Alert == 0 && t.Range.Duration() > 2*maxOrdinary {
+	if t.isHealthy() || t.Alert == 0 && t.Range.Duration() > 2*maxOrdinary {
 		return true
 	}
 
@@ -314,7 +314,7 @@ func (st *step) endTest(s Subject) {
 		a.Recovered = max(a.Recovered, t.Range.End)
 	}
 
-	if st.isChronic(s) && t.Health >= healthEvidence {
+	if st.isChronic(s) && t.isHealthy() {
 		*st.Profiles[s.Operation] = profile.Profile{Seen: st.End}
 		return
 	}

@@ -268,6 +268,17 @@ func (t *Test) addHealth(s Subject, v verdict) (isHarmed bool) {
 	return support > 0 && t.Health == 0
 }
 
+// isHealthy reports whether there is enough evidence that the harm has ended. A fault that spares many requests has
+// a chance to look healthy in each window, so it needs more evidence the longer it has lasted (Bonferroni).
+func (t *Test) isHealthy() bool {
+	if t.Share >= maxHealthShare {
+		return t.Health >= healthEvidence
+	}
+
+	windows := max(1, t.Range.Duration().Seconds()/baseline.Resolution.Seconds())
+	return t.Health >= healthEvidence+math.Log(windows)
+}
+
 // differsFromHistory applies the G-test to the shares of harmed requests in the run and in the profiles.
 func (t *Test) differsFromHistory(s Subject) bool {
 	// siblingRequests stands for the other operations of the service. A request that fails before it is routed has

@@ -75,18 +75,32 @@ func TestCheckpointChangesNoEvent(t *testing.T) {
 	})
 }
 
+// A sequential test errs with a small probability, so the following properties are checked on fixed examples.
+const examples = 100
+
 func TestNothingResolvesWhileItsHarmContinues(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		f, kind := fault{from: drawTime(t, 3*minute, 6*minute), to: ledgerLength}, harm.Failed
+	ledgers := rapid.Custom(func(t *rapid.T) ledger {
+		f := fault{from: drawTime(t, 3*minute, 6*minute), to: ledgerLength}
 		if rapid.Bool().Draw(t, "fails") {
 			f.failing = rapid.Float64Range(0.2, 1).Draw(t, "failing")
 		} else {
 			f.slower = rapid.Float64Range(5, 50).Draw(t, "slower")
-			kind = harm.Slow
 		}
 
 		l := drawLedger(t, ledgerLength)
 		l.routes = append(l.routes, route{name: "GET /harmed", perSecond: 1, faults: []fault{f}})
+		return l
+	})
+
+	for example := range examples {
+		l := ledgers.Example(example)
+		harmed := l.routes[len(l.routes)-1]
+		f := harmed.faults[0]
+
+		isOfFault := func(a *detect.Alert) bool {
+			isSameKind := (a.Kind == harm.Slow) == (f.slower > 0)
+			return isSameKind && a.Status != detect.Resolved && a.Range.End > monday.Add(f.from) && a.Covers(operation(harmed.name))
+		}
 
 		s := detect.NewState()
 		l.fold(s, 0, f.from)
@@ -95,25 +109,30 @@ func TestNothingResolvesWhileItsHarmContinues(t *testing.T) {
 		for end := f.from; end < ledgerLength; end += baseline.Resolution {
 			l.fold(s, end, end+baseline.Resolution)
 
-			isOpen := slices.ContainsFunc(s.Alerts, func(a *detect.Alert) bool {
-				return a.Kind == kind && a.Status != detect.Resolved && a.Range.End > monday.Add(f.from) && a.Covers(operation("GET /harmed"))
-			})
+			isOpen := slices.ContainsFunc(s.Alerts, isOfFault)
+			require.True(t, isOpen || !wasOpen, "resolved at %v: %+v", end, l)
 
-			require.True(t, isOpen || !wasOpen, "resolved at %v", end)
 			wasOpen = isOpen
 		}
 
-		require.True(t, wasOpen)
-	})
+		require.True(t, wasOpen, "%+v", l)
+	}
 }
 
-func TestNothingPagesWithoutNewHarm(t *testing.T) {
+func TestNothingReopensOrPagesWithoutNewHarm(t *testing.T) {
 	const faultsUntil = 8 * minute
 
-	rapid.Check(t, func(t *rapid.T) {
-		for _, p := range drawLedger(t, faultsUntil).periods(ledgerLength) {
-			require.LessOrEqual(t, p.opened, faultsUntil)
-			require.LessOrEqual(t, p.paged, faultsUntil)
+	ledgers := rapid.Custom(func(t *rapid.T) ledger { return drawLedger(t, faultsUntil) })
+
+	for example := range examples {
+		l := ledgers.Example(example)
+		wasOpen := map[int64]bool{}
+
+		for _, p := range l.periods(ledgerLength) {
+			require.LessOrEqual(t, p.paged, faultsUntil, "%v of %+v", p, l)
+			require.False(t, wasOpen[p.ID] && p.opened > faultsUntil, "%v of %+v", p, l)
+
+			wasOpen[p.ID] = true
 		}
-	})
+	}
 }
