@@ -49,6 +49,8 @@ type Profile struct {
 	Latency Latency
 	// Weight is the number of requests that one trace stands for after upstream sampling. It is at least 1.
 	Weight float64
+	// Divisor is the common divisor of the counts in the last window.
+	Divisor float64
 
 	// Refreshed is the time of Latency, and Unsummarized the number of later requests.
 	Refreshed    evidence.Time
@@ -131,24 +133,49 @@ func (p *Profile) Hold(e *evidence.Entry, window int) {
 	}
 }
 
-// updateWeight follows the smallest count of a bucket, which is that of a single trace.
+// updateWeight estimates the count of a single trace. It divides all counts of the latest two windows. The smallest
+// count alone would be too high for an operation whose requests all take about the same time.
 func (p *Profile) updateWeight(e *evidence.Entry, window int) {
 	const growth = 1.05 // per window, in case the sampling ratio was lowered
 
-	if len(e.Durations) == 0 || len(e.Durations[window]) == 0 {
+	if len(e.Durations) == 0 {
 		return
 	}
 
-	smallest := math.Inf(1)
+	var divisor float64
 	for _, b := range e.Durations[window] {
-		smallest = min(smallest, b.Count)
+		divisor = commonDivisor(divisor, b.Count)
 	}
 
+	for i := range e.Charges {
+		divisor = commonDivisor(divisor, e.Charges[i].Failed[window])
+	}
+
+	if divisor == 0 {
+		return
+	}
+
+	weight := commonDivisor(divisor, p.Divisor)
 	if p.Weight > 0 {
-		smallest = min(smallest, growth*p.Weight)
+		weight = min(weight, growth*p.Weight)
 	}
 
-	p.Weight = max(1, smallest)
+	p.Weight = max(1, weight)
+	p.Divisor = divisor
+}
+
+// commonDivisor returns the greatest common divisor of two counts, of which either may be 0. An adaptive sampler gives
+// fractional counts that have none. It then returns the smaller one.
+func commonDivisor(a, b float64) float64 {
+	if isFractional := a != math.Trunc(a) || b != math.Trunc(b); isFractional && a > 0 && b > 0 {
+		return min(a, b)
+	}
+
+	for b > 0 {
+		a, b = b, math.Mod(a, b)
+	}
+
+	return a
 }
 
 // Discard forgets the held requests.

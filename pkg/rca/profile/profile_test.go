@@ -147,3 +147,24 @@ func TestTrafficIsExpectedFromSimilarDays(t *testing.T) {
 		}
 	}
 }
+
+func TestWeightIsTheCountOfOneTrace(t *testing.T) {
+	for name, tc := range map[string]struct {
+		// Each window has its requests in one bucket.
+		counts []float64
+		want   float64
+	}{
+		"equal durations":   {[]float64{12, 9, 10}, 1},
+		"one in ten":        {[]float64{120, 90, 100}, 10},
+		"adaptive sampling": {[]float64{175.5, 87.3, 262.1}, 87.3},
+	} {
+		var p profile.Profile
+
+		for _, count := range tc.counts {
+			column := []float64{count}
+			p.Hold(&evidence.Entry{Times: []evidence.Time{monday}, Requests: column, Timed: column, Durations: [][]evidence.Bucket{{{Count: count}}}}, 0)
+		}
+
+		assert.InDelta(t, tc.want, p.Weight, 1e-9, name)
+	}
+}
