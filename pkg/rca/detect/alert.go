@@ -154,8 +154,8 @@ func (st *step) addHarm(s Subject, t *Test) {
 		t.Alert = a.ID
 	}
 
-	// A test stays firing between bursts that are too brief to show health.
-	if pause := st.End.Sub(a.Range.End); pause > minHold && a.Range.End > t.Range.Start {
+	// A test stays firing between bursts that are too brief to show health. A lack of requests is no pause.
+	if pause := st.End.Sub(a.Range.End); pause > minHold && t.WasSpared && a.Range.End > t.Range.Start {
 		a.resume(pause, st.End.Add(-baseline.Resolution))
 	}
 

@@ -88,6 +88,8 @@ type Test struct {
 	History Tally
 	// Background is the part of Total.Harmed for which no user waits.
 	Background float64
+	// WasSpared is true if a window with requests but without harm preceded the last harm.
+	WasSpared bool
 	// Share is that of the harmed requests in Recent at the end of Range.
 	Share float64
 	// Operation and Part had the most harm at the end of Range.
@@ -220,6 +222,8 @@ func (st *step) threshold(s Subject, t *Test) float64 {
 
 // add adds the verdict of a window.
 func (t *Test) add(s Subject, v verdict, end evidence.Time) {
+	isSpared := t.Seen > t.Range.End
+
 	recent := v.Tally
 	recent.add(t.Recent, max(minKept, math.Exp(-max(0, v.Harmed)/recentHarmed)))
 
@@ -244,6 +248,7 @@ func (t *Test) add(s Subject, v verdict, end evidence.Time) {
 
 	if isHarmed {
 		t.Range.End = end
+		t.WasSpared = isSpared
 		t.Share = t.Recent.Harmed / t.Recent.Requests
 		t.Operation = cmp.Or(v.operation, t.Operation)
 		t.Part = cmp.Or(v.part, t.Part)

@@ -86,6 +86,14 @@ func TestSmallBurstsKeepTheirAlertOpen(t *testing.T) {
 	assert.Zero(t, periods[0].resolved)
 }
 
+func TestLackOfRequestsIsNoPauseOfTheHarm(t *testing.T) {
+	r := busy(fault{from: 2 * hour, to: 3 * hour, failing: 1}, fault{from: 2*hour + 20*minute, to: 2*hour + 40*minute, traffic: 1e-9})
+
+	periods := ledger{routes: []route{r}}.periods(4 * hour)
+	require.Len(t, periods, 1)
+	assert.InDelta(t, (3 * hour).Minutes(), periods[0].resolved.Minutes(), 1)
+}
+
 func TestOperationThatHasAlwaysFailedIsInfo(t *testing.T) {
 	for _, perSecond := range []float64{2, 0.1, 0.03} {
 		for seed := range uint64(seeds) {
