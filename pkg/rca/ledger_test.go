@@ -96,6 +96,15 @@ func TestOverlappingFaultsKeepTheirOwnTimes(t *testing.T) {
 	}
 }
 
+func TestLaterHarmToAnotherOperationOfTheOwnerIsNews(t *testing.T) {
+	failures := ledgerFault{account: selfOf("web"), route: "POST /checkout", from: 100, to: ledgerWindows, failed: 0.5}
+	slowdown := ledgerFault{account: selfOf("web"), route: "GET /search", from: 180, to: ledgerWindows, addedSeconds: 0.5}
+	assert.Len(t, rca.Analyze(simulate(1, failures, slowdown), rca.Model{}), 2)
+
+	slowdown.from = 110
+	assert.Len(t, rca.Analyze(simulate(1, failures, slowdown), rca.Model{}), 1, "the fault is still spreading")
+}
+
 func TestFaultsThatAreConfinedToOneHostAreOneIncident(t *testing.T) {
 	// analyze lets one of the two instances of ads and of pay fail. Each runs on the host of its index.
 	analyze := func(failing map[string]int) []rca.Incident {

@@ -49,6 +49,8 @@ var (
 type ledgerFault struct {
 	account
 	from, to int
+	// route, if set, is the only operation that the fault affects.
+	route string
 	// These are shares of the requests.
 	failed, degraded, unfinished float64
 	// addedSeconds is per call, and calls replaces the one call per request.
@@ -111,7 +113,7 @@ func simulateEntry(source rand.Source, name string, accounts []account, faults [
 
 		active := make([]ledgerFault, len(accounts))
 		for i, a := range accounts {
-			active[i] = faultAt(faults, a, w)
+			active[i] = faultAt(faults, name, a, w)
 			e.Charges[i].Failed[w] = float64(int(active[i].failed*e.Requests[w] + 0.5))
 			e.Timed[w] -= e.Charges[i].Failed[w]
 		}
@@ -131,9 +133,9 @@ func simulateEntry(source rand.Source, name string, accounts []account, faults [
 	return e
 }
 
-func faultAt(faults []ledgerFault, a account, window int) ledgerFault {
+func faultAt(faults []ledgerFault, route string, a account, window int) ledgerFault {
 	for _, f := range faults {
-		if f.account == a && f.from <= window && window < f.to {
+		if f.account == a && cmp.Or(f.route, route) == route && f.from <= window && window < f.to {
 			return f
 		}
 	}

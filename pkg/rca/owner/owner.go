@@ -175,11 +175,24 @@ func lastContinuedBy(faults []Fault, later *Fault) *Fault {
 		isAdjacent := f.Owner == later.Owner && later.Range.Start.Sub(f.Range.End) <= baseline.Propagation
 		isNews := kind != harm.Missing && f.Size(kind, "") > 0 && (kind == harm.Failed || !f.Range.Overlaps(later.Range))
 
-		if isAdjacent && !isNews && !later.Chronic && !f.IsBackgroundOf(later) {
+		isElsewhere := later.Range.Start.Sub(f.Range.Start) > maxSpread && kind != harm.Missing && !f.sharesOperation(later)
+
+		if isAdjacent && !isNews && !isElsewhere && !later.Chronic && !f.IsBackgroundOf(later) {
 			return f
 		}
 	}
 	return nil
+}
+
+// sharesOperation reports whether two faults harm one operation.
+func (f *Fault) sharesOperation(other *Fault) bool {
+	for _, own := range f.Shares {
+		if slices.ContainsFunc(other.Shares, func(s Share) bool { return s.Entry == own.Entry }) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // Absorb adds the shares of another fault, which follows from f, if the two began together. It reports
