@@ -109,3 +109,15 @@ func TestRewrittenHistoryRemovesItsIncident(t *testing.T) {
 	h.send(0, 8)
 	h.expect()
 }
+
+func TestLateDataAtTheStartOfLongIncidentReplaysAllOfIt(t *testing.T) {
+	h := newLedgerHarness(t, faults{"cart": minutes(10, 100)})
+	h.send(0, 110)
+	h.expect("cart 10-100 RESOLVED")
+
+	want := h.messages()
+
+	h.send(9, 11)
+	h.expect("cart 10-100 RESOLVED")
+	require.Equal(t, want, h.messages())
+}

@@ -67,6 +67,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 
 	state.isHastened = false
 	outcome.Skipped = task.Range.End.Sub(run.task.Range.End)
+	outcome.Until = run.replayEnd()
 
 	return outcome, nil
 }

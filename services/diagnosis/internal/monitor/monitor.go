@@ -231,13 +231,13 @@ func (m *Monitor) poll(ctx context.Context) error {
 
 			state.written = now
 			add(name, r, m.polled, now)
-			if next, ok := state.coverage.Affected(r, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
+			if next, ok := state.coverage.Affected(r.End, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
 				add(name, next, m.polled, now)
 			}
 		}
 
 		for _, t := range state.invalidated {
-			if r, ok := state.coverage.Affected(evidence.Range{Start: t, End: t}, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
+			if r, ok := state.coverage.Affected(t, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
 				m.schedule.Repeat(name, r, m.polled, now)
 				m.schedule.Wake(name, now)
 

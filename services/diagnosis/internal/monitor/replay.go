@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -77,6 +78,30 @@ func (t *taskRun) replay(ctx context.Context, overview findings, events []detect
 		at = next
 		t.task.Written.Start = max(t.task.Written.Start, at)
 	}
+}
+
+// replayEnd returns the time up to which a replay must continue after the task, although that data may have been
+// analyzed before. An incident would otherwise stay as it was at the end of the task.
+func (t *taskRun) replayEnd() (until evidence.Time) {
+	if !t.isReplay() {
+		return 0
+	}
+
+	end, coverage := t.task.Range.End, t.state.coverage
+
+	for _, record := range t.replayed {
+		if last := report.Fault(record.GetIncident()).End; last > end {
+			until = max(until, coverage.After(last))
+		}
+	}
+
+	for _, e := range t.view.Entries {
+		if e.Ongoing && e.Window.Fault.End <= end {
+			until = max(until, coverage.After(end))
+		}
+	}
+
+	return until
 }
 
 // setAsideRewritten removes the incidents from the draft that the replay finds anew.

@@ -33,7 +33,10 @@ func (c Coverage) Following(t evidence.Time) (evidence.Range, bool) {
 }
 
 // Continues reports whether there is data shortly after t.
-func (c Coverage) Continues(t evidence.Time) bool { return c.lastUntil(t.Add(influence)) > t }
+func (c Coverage) Continues(t evidence.Time) bool { return c.After(t) > t }
+
+// After returns the end of the data that shows whether harm has ended at t, or 0.
+func (c Coverage) After(t evidence.Time) evidence.Time { return c.lastUntil(t.Add(influence)) }
 
 // lastUntil returns the end of the data up to t, or 0.
 func (c Coverage) lastUntil(t evidence.Time) evidence.Time {
@@ -63,10 +66,10 @@ func Expand(task evidence.Range, known []incident.Known) evidence.Range {
 	return r
 }
 
-// Affected returns the range whose incidents a write to r may change. It includes the data for which r is the
-// baseline, and the rest of each incident that began in that time.
-func (c Coverage) Affected(r evidence.Range, known []incident.Known, now evidence.Time) (later evidence.Range, ok bool) {
-	later, ok = c.Following(r.End)
+// Affected returns the later range whose incidents a write up to t may change. It includes the data for which that
+// is the baseline, and the ends of the incidents in that time.
+func (c Coverage) Affected(t evidence.Time, known []incident.Known, now evidence.Time) (later evidence.Range, ok bool) {
+	later, ok = c.Following(t)
 	if !ok || later.Start >= now {
 		return later, false
 	}
@@ -74,9 +77,8 @@ func (c Coverage) Affected(r evidence.Range, known []incident.Known, now evidenc
 	for _, k := range known {
 		fault := k.Window.Fault
 
-		mayBeReplayed := fault.Start >= r.Start
-		if fault.Start < later.End && (mayBeReplayed || fault.End.Sub(later.End) <= maxExtension) {
-			later.End = max(later.End, c.lastUntil(fault.End.Add(margin)))
+		if fault.Start < later.End && fault.End.Sub(later.End) <= maxExtension {
+			later.End = max(later.End, c.After(fault.End))
 		}
 	}
 

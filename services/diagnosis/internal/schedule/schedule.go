@@ -267,6 +267,8 @@ type Outcome struct {
 	Urgent bool
 	// Skipped is the length of the last part of the range that was left for the next task.
 	Skipped time.Duration
+	// Until, if set, is the time up to which the job must continue, because the task has changed incidents that last.
+	Until evidence.Time
 	// Idle is the time from the start of a provisional task for which the next one can wait.
 	Idle time.Duration
 }
@@ -277,6 +279,11 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	t.Range.End = t.Range.End.Add(-o.Skipped)
 	j.Start, j.failures = t.Range.End, 0
 	j.postponement = min(j.postponement, minPostponement)
+
+	if o.Until > j.End {
+		j.End = o.Until
+		j.replay = j.replay || j.Duration() > MaxLive
+	}
 
 	if t.Provisional {
 		q.idleUntil = t.started.Add(o.Idle)
