@@ -54,6 +54,10 @@ func (h *harness) streamWindows(from, to float64, between func(window int)) {
 }
 
 func TestReplayAndRestartsSendTheLiveMessages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs hundreds of analyses in one goroutine")
+	}
+
 	slow := faults{"cart": minutes(3, 5), "mail": minutes(6, 8)}
 
 	live := newLedgerHarness(t, slow)
