@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// maxLiveLag is the age up to which a symptom is current: the default export interval of metrics,
+	// MaxLiveLag is the age up to which a symptom is current: the default export interval of metrics,
 	// and the time to store and analyze it.
-	maxLiveLag = 90 * time.Second
-	// maxStreamLag applies instead if the lag falls by at most lagJitter while new symptoms arrive. It
+	MaxLiveLag = 90 * time.Second
+	// MaxStreamLag applies instead if the lag falls by at most lagJitter while new symptoms arrive. It
 	// is constant with clock skew or a delayed exporter, grows on a busy machine, and falls in a replay.
-	maxStreamLag, lagJitter = 5 * time.Minute, 10 * time.Second
+	MaxStreamLag, lagJitter = 5 * time.Minute, 10 * time.Second
 )
 
 // isLive reports whether after has new symptoms that are occurring now. before may be nil.
@@ -27,9 +27,9 @@ func (st *step) isLive(after, before *diagnosisv1.Incident) bool {
 
 	// A symptom that was current when it arrived stays so, however late it is analyzed.
 	lag := st.Now.Sub(last)
-	wasCurrent := !st.WriteTime.IsZero() && st.WriteTime.Sub(last).Abs() <= maxLiveLag
+	wasCurrent := !st.WriteTime.IsZero() && st.WriteTime.Sub(last).Abs() <= MaxLiveLag
 
-	if lag.Abs() <= maxLiveLag || wasCurrent {
+	if lag.Abs() <= MaxLiveLag || wasCurrent {
 		return true
 	}
 
@@ -38,5 +38,5 @@ func (st *step) isLive(after, before *diagnosisv1.Incident) bool {
 	}
 
 	previousLag := before.GetUpdateTime().AsTime().Sub(previous)
-	return previousLag-lag <= lagJitter && lag.Abs() <= maxStreamLag
+	return previousLag-lag <= lagJitter && lag.Abs() <= MaxStreamLag
 }

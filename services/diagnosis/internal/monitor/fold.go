@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 )
 
 // Detection skips the telemetry that is further before a task than these limits and has not been analyzed, as after a
@@ -67,7 +68,7 @@ func (t *taskRun) fold(overview findings) (events []detect.Event, err error) {
 	s, dismissed := overview.Snapshot, incident.Dismissals(overview.Known)
 
 	// A state from the future would ignore all windows until then.
-	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(maxClockSkew))).Add(-checkpoint.Lag)
+	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(lifecycle.MaxStreamLag))).Add(-checkpoint.Lag)
 
 	isDue := settled.Sub(t.resumed.Time) >= checkpoint.Interval && settled > s.Range.Start
 	if !isDue && !t.isReplay() {

@@ -18,10 +18,6 @@ import (
 )
 
 const (
-	// maxClockSkew is how far the timestamps of live data may be from the clock.
-	maxClockSkew = 5 * time.Minute
-	// maxLag is the age up to which the end of a task is current.
-	maxLag = 90 * time.Second
 	// firstLook is the time after its onset or its end at which harm can be recognized.
 	firstLook = 20 * time.Second
 	// maxExplained is the age up to which an incident is explained again, each time its age has doubled.
@@ -34,7 +30,7 @@ const (
 func (t *taskRun) isReplay() bool {
 	r := t.task.Range
 
-	return r.Duration() > schedule.MaxLive || t.started.Sub(r.End.UTC()).Abs() > maxLag
+	return r.Duration() > schedule.MaxLive || t.started.Sub(r.End.UTC()).Abs() > lifecycle.MaxLiveLag
 }
 
 // replay analyzes the range of the task as if it were live, up to its last stop. It stops wherever an incident may
