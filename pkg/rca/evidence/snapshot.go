@@ -81,7 +81,7 @@ type Snapshot struct {
 	// snapshot has their part of the ledger, and at most a summary of their other telemetry.
 	Omitted []string `json:"omitted,omitempty"`
 	// OmittedAccounts is the number of pairs of an entry and an owner in the part of the request ledger that
-	// Entries lacks. They count as tests, because the entries were selected for their harm.
+	// Entries lacks. If it is not 0, detection does not test for missing traffic.
 	OmittedAccounts int `json:"omittedAccounts,omitempty"`
 	// AttributesSince, if set, is the start before which traces may lack their attributes.
 	AttributesSince Time `json:"attributesSince,omitempty"`

@@ -35,7 +35,7 @@ type IncidentRecord struct {
 	Symptoms map[string]*IncidentRecord_Symptoms `protobuf:"bytes,4,rep,name=symptoms,proto3" json:"symptoms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The telemetry on which the diagnosis is based.
 	Support *IncidentRecord_Support `protobuf:"bytes,5,opt,name=support,proto3" json:"support,omitempty"`
-	// Wall-clock time since which every analysis has contradicted the incident, if the last one did.
+	// Event time since which every analysis has contradicted the incident, if the last one did.
 	DisputeTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=dispute_time,json=disputeTime,proto3" json:"dispute_time,omitempty"`
 	// The signals that were abnormal, most significant first.
 	Signals []*IncidentRecord_Signal `protobuf:"bytes,7,rep,name=signals,proto3" json:"signals,omitempty"`

@@ -58,7 +58,7 @@ export type IncidentRecord = Message<"triflow.diagnosis.v1.IncidentRecord"> & {
   support?: IncidentRecord_Support | undefined;
 
   /**
-   * Wall-clock time since which every analysis has contradicted the incident, if the last one did.
+   * Event time since which every analysis has contradicted the incident, if the last one did.
    *
    * @generated from field: google.protobuf.Timestamp dispute_time = 6;
    */
