@@ -55,11 +55,16 @@ type finder struct {
 
 // Find returns the episodes in the prepared series, error logs and traces of s, including those
 // below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
-// incidents of an entity. The requests of an entity are not examined while the ledger has its charges.
+// incidents of an entity. While the ledger has the charges of an entity, only its memory usage, its lag and its
+// code paths are examined.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)
+
 	f.charged = s.Owners()
+	for id := range f.charged {
+		f.measured[id] = true
+	}
 
 	f.end = map[evidence.Source]evidence.Time{}
 	for i := range s.Series {

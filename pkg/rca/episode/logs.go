@@ -21,9 +21,13 @@ const (
 	maxQuiet = time.Minute
 )
 
-// inLogs returns the episodes in the rate of each error template and in their sum per entity.
+// inLogs returns the episodes in the rate of each error template and in their sum per entity without charges.
 func (f *finder) inLogs() []Episode {
 	errors, ordinary := f.logSeries()
+	for id := range f.charged {
+		delete(errors, id)
+	}
+
 	if len(errors) == 0 {
 		return nil
 	}

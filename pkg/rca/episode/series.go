@@ -54,24 +54,29 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	return append(counted, gauged...)
 }
 
-// isInLedger reports whether the ledger has the requests that p describes, for all the time of p.
+// isInLedger reports whether the ledger shows any harm that p could show, for all the time of p.
 func (f *finder) isInLedger(p *series.Prepared) bool {
 	charged, ok := f.charged[p.Entity]
 	if !ok || p.Source == evidence.Spans {
 		return ok
 	}
 
-	startsEarlier := charged.Start.Sub(p.Times[0]) > baseline.Smoothing
+	startsEarlier := describesRequests(p) && charged.Start.Sub(p.Times[0]) > baseline.Smoothing
 	endsLater := p.Times[len(p.Times)-1].Sub(charged.End) > baseline.Smoothing
-	return describesRequests(p) && !startsEarlier && !endsLater
+	return !precedesHarm(p) && !startsEarlier && !endsLater
 }
 
-// beginsInLedger reports whether the ledger can judge the requests of p from the start of r. It cannot before it has
-// a baseline, or after tracing has stopped.
+// beginsInLedger reports whether the ledger can judge the requests of the entity of p from the start of r. It cannot
+// before it has a baseline, or after tracing has stopped.
 func (f *finder) beginsInLedger(p *series.Prepared, r evidence.Range) bool {
 	charged, ok := f.charged[p.Entity]
 	hasBaseline := r.Start.Sub(charged.Start) >= baseline.MinHistory
-	return ok && describesRequests(p) && hasBaseline && r.Start.Sub(charged.End) <= baseline.Smoothing
+	return ok && !precedesHarm(p) && hasBaseline && r.Start.Sub(charged.End) <= baseline.Smoothing
+}
+
+// precedesHarm reports whether p can show a bad state while all requests are normal.
+func precedesHarm(p *series.Prepared) bool {
+	return p.Kind == symptom.Memory || p.Kind == symptom.Lag
 }
 
 // tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests

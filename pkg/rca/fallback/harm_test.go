@@ -216,29 +216,54 @@ func TestServiceWithoutTracesIsDownIfOthersBecomeIdleWithIt(t *testing.T) {
 	}
 }
 
+// chargeUntil adds a ledger in which web is healthy.
+func (s *system) chargeUntil(second int) {
+	times := evidence.Range{End: at(second)}.Select(s.Series[0].Times)
+	one, none := slices.Repeat([]float64{1}, len(times)), make([]float64, len(times))
+
+	s.Entries = []evidence.Entry{{Entity: "web", Times: times, Requests: one, Timed: one, Charges: []evidence.Charge{{
+		Owner: "web", Part: evidence.PartSelf, Calls: one, Seconds: one,
+		FailedCalls: none, FailedSeconds: none, Failed: none, Degraded: none, Rejected: none, Unfinished: none,
+	}}}}
+}
+
+func TestEntityWithChargesIsScannedOnlyForBadStates(t *testing.T) {
+	for metric, test := range map[string]struct {
+		value curve
+		want  []string
+	}{
+		"rss_bytes":                 {constant(1e8).with(9e8, 300, ongoing), []string{"web"}},
+		"consumer_lag":              {constant(2).with(900, 300, ongoing), []string{"web"}},
+		"container.cpu.utilization": {constant(0.1).with(0.95, 300, ongoing), nil},
+	} {
+		t.Run(metric, func(t *testing.T) {
+			s := newSystem(600)
+			s.gauge("web", metric, window, test.value)
+			s.log("web", "ERROR query failed", constant(0).with(5, 300, ongoing))
+			s.chargeUntil(600)
+
+			incidents := s.analyze()
+			checkCauses(t, incidents, test.want...)
+
+			for _, i := range incidents {
+				require.Len(t, i.Episodes, 1)
+			}
+		})
+	}
+}
+
 func TestRequestsOfAnEntityWithChargesOpenNoIncident(t *testing.T) {
 	s := newSystem(600)
 	s.chain(constant(10), healthy("web").failing(0.5, 300, ongoing))
 	s.gauge("web", "latency", 10, constant(0.02).with(2, 300, ongoing))
 	require.Equal(t, incident.Critical, s.onlyIncident(t).Severity)
 
-	// chargeUntil adds a ledger in which web is healthy.
-	chargeUntil := func(second int) {
-		times := evidence.Range{End: at(second)}.Select(s.Series[0].Times)
-		one, none := slices.Repeat([]float64{1}, len(times)), make([]float64, len(times))
-
-		s.Entries = []evidence.Entry{{Entity: "web", Times: times, Requests: one, Timed: one, Charges: []evidence.Charge{{
-			Owner: "web", Part: evidence.PartSelf, Calls: one, Seconds: one,
-			FailedCalls: none, FailedSeconds: none, Failed: none, Degraded: none, Rejected: none, Unfinished: none,
-		}}}}
-	}
-
 	for _, end := range []int{600, 400} {
-		chargeUntil(end)
+		s.chargeUntil(end)
 		require.Empty(t, s.analyze(), "charges until %d s", end)
 	}
 
-	chargeUntil(100)
+	s.chargeUntil(100)
 	require.Equal(t, symptom.Latency, s.onlyIncident(t).Episodes[0].Kind, "the metric counts after tracing has stopped")
 }
 
