@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/change"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -25,10 +26,11 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 	all := findStates(s, m)
 	prepared := series.Prepare(s)
 	known = withBaseline(known)
-	charged := findInLedger(s, prepared, m, all, known, evidence.Range{})
+	detection := detectHarm(s, known)
+	charged := findInLedger(s, detection, prepared, m, all, known, evidence.Range{})
 
 	ranked := fallback.Find(fallback.Input{
-		Snapshot: s, Prepared: prepared, Model: m, Known: known, Charged: charged,
+		Snapshot: s, Prepared: prepared, Detection: detection, Model: m, Known: known, Charged: charged,
 		Stopped: func(entity string, r evidence.Range) bool { return all.wasStopped(s, entity, r) },
 		Observe: func(w symptom.Window, ignored []string) []symptom.Observation {
 			symptoms := slices.DeleteFunc(observe(s, prepared, w, m), func(o symptom.Observation) bool {
@@ -44,6 +46,14 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 		describeChronic(&incidents[i])
 	}
 	return incidents
+}
+
+// detectHarm continues detection from the checkpoint of s to its end.
+func detectHarm(s *evidence.Snapshot, known []incident.Known) *detect.State {
+	state := detect.Resume(s)
+	state.Advance(s, s.Range.End, incident.Dismissals(known))
+
+	return state
 }
 
 // describeChronic makes a chronic incident say what was counted. Its failures did not rise, and have no onset.

@@ -65,7 +65,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	}
 
 	var faults []Diagnosis
-	if charged := during(r, findInLedger(s, prepared, m, all, known, r)); len(charged) > 0 {
+	if charged := during(r, findInLedger(s, detectHarm(s, known), prepared, m, all, known, r)); len(charged) > 0 {
 		faults = byRelevance(during(r, withChanges(s, all.addIncidents(s, charged, m))), r, focus)
 	}
 

@@ -23,8 +23,8 @@ import (
 
 // findInLedger returns one incident for each fault in the request ledger of s. If only is not empty, it
 // ignores the harms of a fault that lie outside that range.
-func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
-	faults := mechanism.JoinQuoted(s, findFaults(s, series.ErrorRatios(prepared), known))
+func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
+	faults := mechanism.JoinQuoted(s, findFaults(s, state, series.ErrorRatios(prepared), known))
 	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) || isLostTelemetry(s, prepared, f) })
 
 	whole := slices.Clone(faults)
@@ -63,11 +63,8 @@ func findInLedger(s *evidence.Snapshot, prepared []series.Prepared, m Model, all
 	return incidents
 }
 
-// findFaults continues detection from the checkpoint of s to its end, and returns the faults of its alerts.
-func findFaults(s *evidence.Snapshot, ratios []*evidence.Series, known []incident.Known) []owner.Fault {
-	state := detect.Resume(s)
-	state.Advance(s, s.Range.End, incident.Dismissals(known))
-
+// findFaults returns the faults of the alerts in the request ledger.
+func findFaults(s *evidence.Snapshot, state *detect.State, ratios []*evidence.Series, known []incident.Known) []owner.Fault {
 	return owner.Find(s, harm.NewFinder(s, ratios, knownTimes(s, known)), state)
 }
 

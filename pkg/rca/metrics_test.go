@@ -12,6 +12,7 @@ import (
 	"gonum.org/v1/gonum/floats"
 	"gonum.org/v1/gonum/stat"
 
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -129,9 +130,9 @@ func TestLoadRampIsNoIncident(t *testing.T) {
 	require.Empty(t, Analyze(s, Model{}))
 }
 
-// routes returns one hour of request metrics, and the same hour of two earlier days. The functions give
-// the requests per minute and the latency of each route of each service.
-func routes(of map[[2]string]func(today bool, minute int) (requests, latency float64)) *evidence.Snapshot {
+// routes returns one hour of request metrics, with a checkpoint from the same hour of two earlier days. The functions
+// give the requests per minute and the latency of each route of each service.
+func routes(t *testing.T, of map[[2]string]func(today bool, minute int) (requests, latency float64)) *evidence.Snapshot {
 	const start, day = evidence.Time(1_700_000_000_000), 24 * time.Hour
 	random := rand.New(rand.NewPCG(1, 2))
 	keys := slices.SortedFunc(maps.Keys(of), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
@@ -156,17 +157,25 @@ func routes(of map[[2]string]func(today bool, minute int) (requests, latency flo
 	s := &evidence.Snapshot{Complete: start.Add(time.Hour)}
 	s.Range, s.Series = generate(0)
 
-	for _, lag := range []time.Duration{day, 2 * day} {
-		e := evidence.Earlier{Lag: lag}
-		e.Range, e.Series = generate(lag)
-		s.Earlier = append(s.Earlier, e)
+	detection := detect.NewState()
+
+	for _, lag := range []time.Duration{2 * day, day} {
+		earlier := &evidence.Snapshot{}
+		earlier.Range, earlier.Series = generate(lag)
+		detection.Advance(earlier, earlier.Range.End, nil)
 	}
+
+	var err error
+
+	s.Checkpoint, err = detection.Encode()
+	require.NoError(t, err)
+
 	return s
 }
 
 func TestChangedMixOfRoutesIsNoIncident(t *testing.T) {
 	for slowdown, want := range map[float64]int{1: 0, 3: 1} {
-		s := routes(map[[2]string]func(bool, int) (float64, float64){
+		s := routes(t, map[[2]string]func(bool, int) (float64, float64){
 			{"api", "/fast"}: func(today bool, minute int) (float64, float64) {
 				if today && minute > 40 {
 					return 10, 0.05 * slowdown
@@ -211,7 +220,7 @@ func TestChangedMixOfOperationsExplainsSelfTime(t *testing.T) {
 }
 
 func TestUsualJobIsNoCauseOfSimultaneousFault(t *testing.T) {
-	s := routes(map[[2]string]func(bool, int) (float64, float64){
+	s := routes(t, map[[2]string]func(bool, int) (float64, float64){
 		{"job", "/"}: func(_ bool, minute int) (float64, float64) {
 			if minute > 40 {
 				return 600, 2

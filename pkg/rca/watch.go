@@ -9,7 +9,7 @@ import (
 // Locate returns the faults that are ongoing or overlap s.Range, sorted by start. It needs only the request
 // ledger, and so tells which other telemetry is worth reading. Analyze decides which faults are incidents.
 func Locate(s *evidence.Snapshot, known ...incident.Known) (faults []owner.Fault) {
-	for _, f := range findFaults(s, nil, withBaseline(known)) {
+	for _, f := range findFaults(s, detectHarm(s, withBaseline(known)), nil, withBaseline(known)) {
 		if f.Ongoing || f.Range.Overlaps(s.Range) {
 			faults = append(faults, f)
 		}

@@ -56,6 +56,9 @@ type Alert struct {
 	Owner  string
 	Kind   harm.Kind
 	Status Status
+	// Metric and Step are set if the harm is in a request metric, as in Subject and Test.
+	Metric string
+	Step   time.Duration
 	// Range ends with the last harm.
 	Range evidence.Range
 	// Opened is the end of the window that raised the alert.
@@ -80,6 +83,14 @@ type Alert struct {
 	Shape Shape
 	// Recovered is the last harm before the requests of the whole owner were healthy again, or 0.
 	Recovered evidence.Time
+}
+
+// subject returns that of the pooled gross test of a.
+func (a *Alert) subject() Subject { return Subject{Owner: a.Owner, Kind: a.Kind, Metric: a.Metric} }
+
+// concerns reports whether a has the harm of a subject.
+func (a *Alert) concerns(s Subject) bool {
+	return a.Owner == s.Owner && a.Kind == s.Kind && a.Metric == s.Metric
 }
 
 // Member is an operation that an alert covers.
@@ -155,8 +166,8 @@ func (st *step) addHarm(s Subject, t *Test) {
 	}
 
 	// A test stays firing between bursts that are too brief to show health. A lack of requests is no pause.
-	if pause := st.End.Sub(a.Range.End); pause > minHold && t.WasSpared && a.Range.End > t.Range.Start {
-		a.resume(pause, st.End.Add(-baseline.Resolution))
+	if pause := st.End.Sub(a.Range.End); pause > minHold+imprecision(t.Step) && t.WasSpared && a.Range.End > t.Range.Start {
+		a.resume(pause, st.End.Add(-baseline.Resolution-imprecision(t.Step)))
 	}
 
 	t.Severity = max(t.Severity, severity)
@@ -181,7 +192,7 @@ func (st *step) prolongsAlert(s Subject, t *Test) bool {
 	}
 
 	return slices.ContainsFunc(st.Alerts, func(a *Alert) bool {
-		return a.Status == Holding && a.Owner == s.Owner && a.Kind == s.Kind && !a.Chronic && st.recurs(s, t, a)
+		return a.Status == Holding && a.concerns(s) && !a.Chronic && st.recurs(s, t, a)
 	})
 }
 
@@ -190,7 +201,7 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 	isChronic := st.isChronic(s)
 
 	for _, a := range slices.Backward(st.Alerts) {
-		if a.Owner != s.Owner || a.Kind != s.Kind || a.Chronic != isChronic || a.Adopted {
+		if !a.concerns(s) || a.Chronic != isChronic || a.Adopted {
 			continue
 		}
 
@@ -211,11 +222,11 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 
 	st.LastAlertID++
 	a := &Alert{
-		ID: st.LastAlertID, Owner: s.Owner, Kind: s.Kind, Range: t.Range, Opened: st.End,
+		ID: st.LastAlertID, Owner: s.Owner, Kind: s.Kind, Metric: s.Metric, Step: t.Step, Range: t.Range, Opened: st.End,
 		Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t),
 	}
 	a.Range.Start = st.onset(s, t)
-	a.IsRegression = s.Kind == harm.Slow && st.followsEdit(s.Owner, a.Range.Start)
+	a.IsRegression = s.Kind == harm.Slow && st.isEdited(s, aroundOnset(a.Range.Start, baseline.MaxRollout, t.Step))
 
 	st.Alerts = append(st.Alerts, a)
 	return a
@@ -228,7 +239,7 @@ func (a *Alert) resume(pause time.Duration, start evidence.Time) {
 }
 
 // isBurst reports whether the latest period of harm was brief.
-func (a *Alert) isBurst() bool { return a.Range.End.Sub(a.Burst) <= maxBurst }
+func (a *Alert) isBurst() bool { return a.Range.End.Sub(a.Burst) <= maxBurst+imprecision(a.Step) }
 
 // onset returns the start of the alert that a test raises. A gross test knows it best. It includes the harm to
 // other operations that has not fired yet.
@@ -238,14 +249,14 @@ func (st *step) onset(s Subject, t *Test) evidence.Time {
 	}
 
 	start := t.Range.Start
-	if pooled := st.Tests[Subject{Owner: s.Owner, Kind: s.Kind}]; pooled != nil && pooled.Alert == 0 && pooled.Evidence >= harmEvidence/2 {
+	if pooled := st.Tests[s.of(profile.Operation{}, Gross)]; pooled != nil && pooled.Alert == 0 && pooled.Evidence >= harmEvidence/2 {
 		start = pooled.Range.Start
 	}
 
 	// Harm that an earlier alert has covered does not count again.
 	for _, a := range st.Alerts {
-		if a.Owner == s.Owner && a.Kind == s.Kind && a.Status != Firing {
-			start = max(start, min(a.Range.End, st.End.Add(-baseline.Resolution)))
+		if a.concerns(s) && a.Status != Firing {
+			start = max(start, min(a.Range.End, st.End.Add(-baseline.Resolution-imprecision(t.Step))))
 		}
 	}
 	return start
@@ -254,7 +265,7 @@ func (st *step) onset(s Subject, t *Test) evidence.Time {
 // isNews reports whether an operation has begun to fail that was still working after an alert had begun.
 func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
 	p := st.Profiles[s.Operation]
-	if p == nil || s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation)) {
+	if p == nil || s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation+imprecision(a.Step))) {
 		return false
 	}
 
@@ -276,7 +287,7 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 	isSoon := a.Status == Holding || pause <= baseline.Recurrence || a.isBurst() && pause <= maxPause
 
 	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
-	followsEdit := st.isEdited(s.Owner, around(t.Range.Start, min(pause, baseline.Propagation), baseline.Propagation))
+	followsEdit := st.isEdited(s, aroundOnset(t.Range.Start, min(pause, baseline.Propagation), t.Step))
 	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a, Gross)
 
 	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !followsEdit && !st.isDismissed(a)
@@ -285,7 +296,7 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 // harmsMember reports whether an operation of an alert has evidence of the same harm again.
 func (st *step) harmsMember(a *Alert, level Level) bool {
 	return slices.ContainsFunc(a.Members, func(m Member) bool {
-		return st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Operation: m.Operation, Level: level}] != nil
+		return st.Tests[a.subject().of(m.Operation, level)] != nil
 	})
 }
 
@@ -344,13 +355,18 @@ func (st *step) mayReturn(a *Alert) bool {
 		hold = maxPause
 	}
 
-	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.Owner, evidence.Range{Start: fixedSince, End: st.End})
+	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.subject(), evidence.Range{Start: fixedSince, End: st.End})
 }
 
 // isNewLevel reports whether an alert has lasted so long that its level is the usual one. Failures never are, and
 // neither is harm that has paged, until a user resolves it.
 func (st *step) isNewLevel(a *Alert) bool {
-	history := time.Duration(st.Windows)*baseline.Resolution - a.Range.Duration()
+	observed := time.Duration(st.Windows) * baseline.Resolution
+	if metric := st.Services[a.Metric]; a.Metric != "" && metric != nil {
+		observed = st.End.Sub(metric.Since)
+	}
+
+	history := observed - a.Range.Duration()
 	if a.Kind == harm.Failed || a.Range.End.Sub(a.Opened) < min(max(history, minAdoption), maxAdoption) {
 		return false
 	}
@@ -382,19 +398,19 @@ func (st *step) addMembers(a *Alert) {
 	}
 
 	for _, level := range []Level{Gross, Mild} {
-		pooled := st.Tests[Subject{Owner: a.Owner, Kind: a.Kind, Level: level}]
+		pooled := st.Tests[a.subject().of(profile.Operation{}, level)]
 		if pooled == nil || pooled.Alert != a.ID {
 			continue
 		}
 
 		// One failure among the ordinary ones of an operation does not make it a part of a lasting alert.
 		minEvidence := windowEvidence + returnEvidence
-		if st.End.Sub(a.Burst) <= maxBurst || len(a.Members) == 0 {
+		if a.isBurst() || len(a.Members) == 0 {
 			minEvidence = 0
 		}
 
 		for s, t := range st.Tests {
-			isOwn := s.Owner == a.Owner && s.Kind == a.Kind && s.Level == level && !s.isPooled() && t.Alert == 0
+			isOwn := a.concerns(s) && s.Level == level && !s.isPooled() && t.Alert == 0
 			if isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start && !st.isChronic(s) {
 				a.addMember(s.Operation, t.Range.Start)
 			}
@@ -416,7 +432,7 @@ func (a *Alert) Covers(op profile.Operation) bool {
 
 func (st *step) isDismissed(a *Alert) bool {
 	for _, k := range st.Dismissed {
-		isSame := k.Has(a.Owner) && k.Window.Fault.Start.Sub(a.Range.Start).Abs() <= baseline.Propagation
+		isSame := k.Has(a.Owner) && k.Window.Fault.Start.Sub(a.Range.Start).Abs() <= baseline.Propagation+imprecision(a.Step)
 		if isSame && k.Dismissed <= st.End {
 			return true
 		}

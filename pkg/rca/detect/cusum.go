@@ -23,6 +23,9 @@ const (
 	// windowEvidence is the most that one window adds or removes. The requests of a window are not independent: a
 	// pause of 10 s harms all requests in three windows.
 	windowEvidence = harmEvidence / 4.0
+	// The longer window of a metric counts as several, but only up to these limits. One point alone then neither fires
+	// a test nor ends it.
+	maxPointEvidence, minPointEvidence = 3 * windowEvidence, -2 * windowEvidence
 	// healthEvidence ends a test that is firing. It takes at least three windows.
 	healthEvidence = 10
 	// returnEvidence is the harm in one window that cancels the evidence of health.
@@ -55,16 +58,25 @@ type Subject struct {
 	// Operation is zero for the pooled test, which covers all operations that reach the owner.
 	Operation profile.Operation
 	Level     Level
+	// Metric is as in evidence.Entry. Two metrics may count the same requests, so each has its own tests.
+	Metric string
 }
 
 func (s Subject) isPooled() bool { return s.Operation == profile.Operation{} }
 
-func (s Subject) pooled() Subject { return Subject{Owner: s.Owner, Kind: s.Kind, Level: s.Level} }
+func (s Subject) pooled() Subject { return s.of(profile.Operation{}, s.Level) }
+
+// of returns the subject with the same harm as s for an operation and a level.
+func (s Subject) of(op profile.Operation, level Level) Subject {
+	s.Operation = op
+	s.Level = level
+	return s
+}
 
 // compareSubjects puts gross before mild tests, and those of operations before the pooled one.
 func compareSubjects(a, b Subject) int {
 	return cmp.Or(
-		cmp.Compare(a.Level, b.Level), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Kind, b.Kind),
+		cmp.Compare(a.Level, b.Level), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Metric, b.Metric),
 		-compareOperations(a.Operation, b.Operation),
 	)
 }
@@ -76,6 +88,8 @@ type Test struct {
 	// Range ends with the last harm, and Seen is the last window with any request.
 	Range evidence.Range
 	Seen  evidence.Time
+	// Step is the length of the first window, as in Entry.
+	Step time.Duration
 	// Idle is the part of the time since Seen in which other requests were observed.
 	Idle time.Duration
 	// Evidence is that of harm. Health is that of its end, once the test fires.
@@ -103,19 +117,29 @@ type Test struct {
 	Alert int64
 }
 
-// logRatio returns the evidence of a window for a share of harmed requests against the usual share.
+// logRatio returns the evidence of independent requests for a share of harmed ones against the usual share.
 func logRatio(t Tally, share float64) float64 {
 	usual := t.Expected / t.Requests
-	ratio := t.Harmed*math.Log(share/usual) + (t.Requests-t.Harmed)*math.Log((1-share)/(1-usual))
+	return t.Harmed*math.Log(share/usual) + (t.Requests-t.Harmed)*math.Log((1-share)/(1-usual))
+}
 
-	return min(max(ratio, -windowEvidence), windowEvidence)
+// evidenceFor is like logRatio, within the limit of one window.
+func (v *verdict) evidenceFor(share float64) float64 {
+	limit := windowEvidence * windowsIn(v.step)
+	return min(max(logRatio(v.Tally, share), -limit, minPointEvidence), limit, maxPointEvidence)
+}
+
+// isBurst reports whether the failures of one window would have fired a test if it had been divided like the ledger.
+func (v *verdict) isBurst(s Subject) bool {
+	isLong := windowEvidence*windowsIn(v.step) >= harmEvidence
+	return isLong && s.Kind == harm.Failed && s.Level == Gross && logRatio(v.Tally, v.Alternative/v.Requests) >= harmEvidence
 }
 
 func (v *verdict) evidence() float64 {
 	if v.Requests <= 0 {
 		return 0
 	}
-	return logRatio(v.Tally, v.Alternative/v.Requests)
+	return v.evidenceFor(v.Alternative / v.Requests)
 }
 
 // startTests adds a test for each subject for which the window has evidence of harm.
@@ -124,7 +148,7 @@ func (st *step) startTests() {
 		for _, charges := range o.Owners {
 			for _, kind := range o.possibleKinds(charges) {
 				for _, level := range []Level{Gross, Mild} {
-					st.start(Subject{Owner: charges[0].Owner, Kind: kind, Operation: o.operation, Level: level})
+					st.start(Subject{Owner: charges[0].Owner, Kind: kind, Operation: o.operation, Level: level, Metric: o.Metric})
 				}
 			}
 		}
@@ -161,13 +185,16 @@ func (st *step) start(s Subject) {
 		return
 	}
 
-	if v := st.judge(s); v.evidence() <= 0 {
+	v := st.judge(s)
+	if v.evidence() <= 0 {
 		return
 	}
 
+	window := evidence.Range{Start: st.End.Add(-max(v.step, baseline.Resolution)), End: st.End}
+
 	for _, subject := range []Subject{s, pooled} {
 		if st.Tests[subject] == nil {
-			st.Tests[subject] = &Test{Range: evidence.Range{Start: st.End.Add(-baseline.Resolution), End: st.End}, Seen: st.End}
+			st.Tests[subject] = &Test{Range: window, Seen: st.End, Step: v.step}
 		}
 	}
 }
@@ -178,13 +205,27 @@ func (st *step) updateTests() (firing []Subject) {
 	const maxPending = 6 * time.Hour
 
 	for s, t := range st.Tests {
-		t.Idle += st.period
-		if v := st.judge(s); v.Requests > 0 {
+		if s.Metric == "" {
+			t.Idle += st.period
+		} else {
+			t.Idle += st.elapsed
+		}
+
+		v := st.judge(s)
+		if v.Requests > 0 {
 			t.add(s, v, st.End)
 		}
 
 		threshold := st.threshold(s, t)
 		t.Evidence = min(t.Evidence, threshold)
+
+		if v.Requests > 0 && v.isBurst(s) {
+			if isRepeated := st.Bursts[s] >= st.End.Add(-maxPause); isRepeated {
+				t.Evidence = threshold
+			}
+
+			st.Bursts[s] = st.End
+		}
 
 		if t.Evidence == threshold && t.differsFromHistory(s) {
 			t.Firing = true
@@ -207,12 +248,13 @@ func (st *step) updateTests() (firing []Subject) {
 
 // threshold returns the evidence at which a test fires. Harm that was to be expected needs less.
 func (st *step) threshold(s Subject, t *Test) float64 {
-	isHolding := func(a *Alert) bool { return a.Status == Holding && a.Owner == s.Owner && a.Kind == s.Kind }
+	isHolding := func(a *Alert) bool { return a.Status == Holding && a.concerns(s) }
+	outlastsWindow := t.Range.Duration() > t.Step
 
 	switch {
 	case s.Level == Gross && slices.ContainsFunc(st.Alerts, isHolding):
 		return harmEvidence / 2
-	case s.Kind == harm.Failed && st.isEdited(s.Owner, around(t.Range.Start, baseline.Propagation, baseline.Propagation)):
+	case s.Kind == harm.Failed && outlastsWindow && st.isEdited(s, aroundOnset(t.Range.Start, baseline.Propagation, t.Step)):
 		return editEvidence
 	case s.Level == Mild && s.Kind != harm.Slow:
 		return 2 * harmEvidence
@@ -225,7 +267,7 @@ func (t *Test) add(s Subject, v verdict, end evidence.Time) {
 	isSpared := t.Seen > t.Range.End
 
 	recent := v.Tally
-	recent.add(t.Recent, max(minKept, math.Exp(-max(0, v.Harmed)/recentHarmed)))
+	recent.add(t.Recent, max(math.Pow(minKept, windowsIn(v.step)), math.Exp(-max(0, v.Harmed)/recentHarmed)))
 
 	t.Recent = recent
 	t.Total.add(v.Tally, 1)
@@ -263,10 +305,10 @@ func (t *Test) addHealth(s Subject, v verdict) (isHarmed bool) {
 		mildest = v.Alternative / v.Requests
 	}
 
-	support := logRatio(v.Tally, max(mildest, min(t.Share, maxHealthShare)))
+	support := v.evidenceFor(max(mildest, min(t.Share, maxHealthShare)))
 	t.Health = max(0, t.Health-support)
 
-	if logRatio(v.Tally, mildest) >= returnEvidence {
+	if v.evidenceFor(mildest) >= returnEvidence {
 		t.Health = 0
 		return true
 	}
@@ -280,7 +322,7 @@ func (t *Test) isHealthy() bool {
 		return t.Health >= healthEvidence
 	}
 
-	windows := max(1, t.Range.Duration().Seconds()/baseline.Resolution.Seconds())
+	windows := max(1, t.Range.Duration().Seconds()/max(t.Step, baseline.Resolution).Seconds())
 	return t.Health >= healthEvidence+math.Log(windows)
 }
 
@@ -318,5 +360,5 @@ func logLikelihood(t Tally) (sum float64) {
 // hasStopped reports whether the requests of a test have been absent for much longer than their usual distance.
 func (t *Test) hasStopped(now evidence.Time) bool {
 	distance := t.Seen.Sub(t.Range.Start).Seconds() / max(1, t.Total.Requests)
-	return now.Sub(t.Seen).Seconds() >= max(harmEvidence*distance, harm.ExportDelay.Seconds())
+	return now.Sub(t.Seen).Seconds() >= max(harmEvidence*distance, (harm.ExportDelay+t.Step).Seconds())
 }

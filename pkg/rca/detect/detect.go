@@ -1,5 +1,6 @@
-// Package detect finds harm in the request ledger. It is a fold: State.Step sees each window once, in order, and
-// never a later one. A replay therefore gives the alerts that live data would have given.
+// Package detect finds harm in the request ledger, and in the request metrics of the entities without charges. It is a
+// fold: State.Step sees each window once, in order, and never a later one. A replay therefore gives the alerts that
+// live data would have given.
 //
 // Each request is judged against the profile of its operation. Sequential tests (CUSUM; Page, "Continuous
 // inspection schemes", Biometrika 1954) add up the verdicts for each owner, by operation and over all of its
@@ -17,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/meter"
 	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
@@ -34,18 +36,24 @@ const (
 // State is all that detection remembers of one tenant. Its fields are exported so that it can be stored. It is not
 // safe for concurrent use.
 type State struct {
-	// Since and Time are the ends of the first and the last window, and Windows the number of windows with requests.
+	// Since and Time are the ends of the first and the last window.
 	Since, Time evidence.Time
-	Windows     int64
-	// Pauses has the longest recent times without any request.
+	// LedgerTime is the end of the last window with requests in the ledger, and Windows the number of such windows.
+	LedgerTime evidence.Time
+	Windows    int64
+	// Pauses has the longest recent times without any request in the ledger.
 	Pauses []Excursion
+	// Meter converts request metrics to entries.
+	Meter meter.State
 
 	Profiles map[profile.Operation]*profile.Profile
-	// Services has those with entry operations.
+	// Services has those with entry operations. Each request metric counts as a service of its own.
 	Services map[string]*Service
 	// Tests has those that are pending or firing, and Excursions the recent runs of each subject.
 	Tests      map[Subject]*Test
 	Excursions map[Subject][]Excursion
+	// Bursts has the last time at which one long window of a metric had enough evidence to fire a test.
+	Bursts map[Subject]evidence.Time
 	// Alerts has those that are open or were recently resolved, sorted by ID.
 	Alerts      []*Alert
 	LastAlertID int64
@@ -68,6 +76,8 @@ type Window struct {
 	End evidence.Time
 	// Entries has those with requests in the window, in a fixed order.
 	Entries []Entry
+	// Metered has the entries of the request metrics whose window ends at End.
+	Metered []Entry
 	// Changes has those since the previous window.
 	Changes []evidence.Change
 	// Age is the time since End up to which the ledger is complete. Until the window is old enough, work may seem
@@ -79,20 +89,22 @@ type Window struct {
 	Dismissed []incident.Known
 }
 
-// Entry is one window of an entry of the ledger.
+// Entry is one window of an entry.
 type Entry struct {
 	*evidence.Entry
 	// Index is that of the window in the columns.
 	Index int
 	// Owners is harm.ByOwner of the entry.
 	Owners [][]*evidence.Charge
+	// Step is the length of the window of a metric. It is 0 for the ledger.
+	Step time.Duration
 }
 
 // NewState returns the state before the first window.
 func NewState() *State {
 	return &State{
 		Profiles: map[profile.Operation]*profile.Profile{}, Services: map[string]*Service{},
-		Tests: map[Subject]*Test{}, Excursions: map[Subject][]Excursion{},
+		Tests: map[Subject]*Test{}, Excursions: map[Subject][]Excursion{}, Bursts: map[Subject]evidence.Time{},
 	}
 }
 
@@ -100,13 +112,16 @@ func NewState() *State {
 type step struct {
 	*State
 	Window
-	// period is the time that the window stands for, which includes a short pause before it.
-	period time.Duration
+	// period is the time that the window stands for in the ledger, which includes a short pause before it. It is 0 if
+	// only metrics have requests. elapsed is the same for all requests.
+	period, elapsed time.Duration
 
+	// observed has Entries, and then Metered.
 	observed    []*observation
 	byOperation map[profile.Operation]*observation
-	// byOwner has the observations of the operations that reach an owner, now or usually.
-	byOwner map[string][]*observation
+	// byOwner has the observations of the ledger's operations that reach an owner, now or usually.
+	byOwner  map[string][]*observation
+	byMetric map[string][]*observation
 }
 
 // Step advances s by one window, and returns the resulting events. It is deterministic, and ignores a window that
@@ -119,7 +134,7 @@ func (s *State) Step(w Window) []Event {
 	s.expireAlerts()
 	before := s.OpenAlerts()
 
-	st := step{State: s, Window: w, period: baseline.Resolution}
+	st := step{State: s, Window: w}
 	st.advanceClock()
 	st.observe()
 	st.startTests()
@@ -161,16 +176,33 @@ func (s *State) eventsSince(before map[int64]harm.Severity) (events []Event) {
 	return events
 }
 
-func (st *step) advanceClock() {
+// periodSince returns the time that the window stands for if the previous one ended at t.
+func (st *step) periodSince(t evidence.Time) time.Duration {
 	const maxShortPause = 2 * time.Minute
 
-	s := st.State
-	if pause := st.End.Sub(s.Time); pause <= maxShortPause {
-		st.period = pause
+	if pause := st.End.Sub(t); pause <= maxShortPause {
+		return pause
+	}
+	return baseline.Resolution
+}
+
+func (st *step) advanceLedgerClock() {
+	st.period = st.periodSince(st.LedgerTime)
+
+	if st.LedgerTime != 0 {
+		st.addPause(evidence.Range{Start: st.LedgerTime, End: st.End})
 	}
 
-	if s.Time != 0 {
-		s.addPause(evidence.Range{Start: s.Time, End: st.End})
+	st.LedgerTime = st.End
+	st.Windows++
+}
+
+func (st *step) advanceClock() {
+	s := st.State
+	st.elapsed = st.periodSince(s.Time)
+
+	if len(st.Entries) > 0 {
+		st.advanceLedgerClock()
 	}
 
 	if isNewHour := st.End.UTC().Truncate(time.Hour).After(s.Time.UTC()); isNewHour {
@@ -179,7 +211,6 @@ func (st *step) advanceClock() {
 
 	s.Since = cmp.Or(s.Since, st.End)
 	s.Time = st.End
-	s.Windows++
 
 	for _, c := range st.Window.Changes {
 		s.Changes = append(s.Changes, evidence.Change{Time: c.Time, Kind: c.Kind, Entity: c.Entity})
@@ -195,10 +226,11 @@ func (s *State) expire(now evidence.Time) {
 
 	used := map[string]bool{}
 	for op := range s.Profiles {
-		used[op.Service] = true
+		used[cmp.Or(op.Metric, op.Service)] = true
 	}
 
 	maps.DeleteFunc(s.Services, func(id string, _ *Service) bool { return !used[id] })
+	maps.DeleteFunc(s.Bursts, func(_ Subject, t evidence.Time) bool { return now.Sub(t) > maxPause })
 	s.expireExcursions(now)
 }
 
@@ -249,7 +281,7 @@ func (st *step) learn() {
 			continue
 		}
 
-		o.profile.Hold(o.Entry.Entry, o.Index)
+		o.profile.Hold(o.Entry.Entry, o.Index, windowsIn(o.Step))
 
 		switch {
 		case o.isHarmed:
@@ -260,7 +292,7 @@ func (st *step) learn() {
 		}
 	}
 
-	if st.IsPartial {
+	if st.IsPartial || st.period == 0 {
 		return
 	}
 
@@ -285,5 +317,14 @@ func (s *State) Normal(a *Alert, e *evidence.Entry) harm.Normal {
 }
 
 func compareOperations(a, b profile.Operation) int {
-	return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
+	return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Metric, b.Metric))
 }
+
+// windowsIn returns the number of windows of the ledger that a window with some Entry.Step covers.
+func windowsIn(step time.Duration) float64 {
+	return max(1, step.Seconds()/baseline.Resolution.Seconds())
+}
+
+// imprecision returns the time by which a window with some Entry.Step is longer than those of the ledger. Harm may
+// have begun that much later than its first window, and ended that much earlier than its last.
+func imprecision(step time.Duration) time.Duration { return max(0, step-baseline.Resolution) }

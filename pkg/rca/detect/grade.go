@@ -63,17 +63,44 @@ func (st *step) grade(s Subject, t *Test) (severity harm.Severity, ok bool) {
 	case t.Total.excess() < minInfo:
 		return harm.Info, false
 	case st.isChronic(s):
-		return harm.Info, t.Range.Duration() >= minChronic && t.Background == 0
+		return harm.Info, t.Range.Duration() >= minChronic && t.Background == 0 && !st.isBackground(s, t)
 	case s.Kind == harm.Slow:
 		severity, ok = st.gradeSlowdown(s, t)
 	default:
 		severity, ok = st.gradeCount(s, t)
 	}
 
-	if isBackground := 2*t.Background > t.Total.Harmed; isBackground {
+	if severity > harm.Info && st.isBackground(s, t) {
 		severity = harm.Info
 	}
 	return severity, ok
+}
+
+// isBackground reports whether most of the harm of a test is in calls for which no user waits. A metric does not tell
+// which calls belong to a request, so only the caller's own requests show that.
+func (st *step) isBackground(s Subject, t *Test) bool {
+	m := st.Meter.Metrics[s.Metric]
+
+	switch {
+	case m == nil:
+		return 2*t.Background > t.Total.Harmed
+	case !m.Client, !st.Meter.Measures(m.Entity, s.Kind, st.End):
+		return false
+	}
+	return s.Kind != harm.Failed || !st.failsCaller(m.Entity, t)
+}
+
+// failsCaller reports whether the requests of an entity began to fail with the calls of a test, and at least half as often.
+func (st *step) failsCaller(caller string, calls *Test) bool {
+	for s, t := range st.Tests {
+		isOfCaller := s.Metric != "" && s.Owner == caller && s.Kind == harm.Failed && s.isPooled()
+		beganTogether := t.Range.Start.Sub(calls.Range.Start).Abs() <= baseline.Smoothing
+
+		if isOfCaller && beganTogether && 2*t.Total.excess() >= calls.Total.excess() {
+			return true
+		}
+	}
+	return false
 }
 
 func (st *step) isChronic(s Subject) bool {
@@ -86,7 +113,7 @@ func (st *step) gradeCount(s Subject, t *Test) (severity harm.Severity, ok bool)
 	share := max(harmed/t.Total.Requests, t.Recent.excess()/t.Recent.Requests)
 	t.Size = harmed
 
-	if share < lastingShare && st.isDaily(s, t) {
+	if share < lastingShare && st.isDaily(s, t.excursion()) {
 		return harm.Info, false
 	}
 
@@ -133,9 +160,9 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 	t.Size = t.Total.slowdown(s.Level)
 
 	isGross := factor >= baseline.GrossFactor
-	isWarmUp := !isGross && baseline.IsWarmUp(t.Range, st.State.Changes, []string{s.Owner, s.Operation.Service}, baseline.WarmUp)
+	isWarmUp := !isGross && st.isWarmUp(s, t)
 
-	if factor < baseline.LatencyFactor || isWarmUp || st.isDaily(s, t) {
+	if factor < baseline.LatencyFactor || isWarmUp || st.isDaily(s, t.excursion()) {
 		return harm.Info, false
 	}
 
@@ -148,7 +175,7 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 		// The delay in the owner must be unusual by itself.
 		isUnusual := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds) > ordinary
 
-		return harm.Info, isUnusual || st.followsEdit(s.Owner, t.Range.Start) || length >= maxOrdinary
+		return harm.Info, isUnusual || st.isEdited(s, aroundOnset(t.Range.Start, baseline.MaxRollout, t.Step)) || length >= maxOrdinary
 	}
 
 	isSevere := t.Share >= harm.CriticalShare && recent.AddedSeconds >= harm.NoticeableDelay.Seconds()*recent.Harmed
@@ -184,19 +211,51 @@ func (s *State) ordinary(subject Subject, length time.Duration) (size float64) {
 	return size
 }
 
-// isDaily reports whether earlier days had an excursion like the run of t at the same time, as a scheduled job has.
-func (s *State) isDaily(subject Subject, t *Test) bool {
+// isDaily reports whether earlier days had an excursion like a run at the same time, as a scheduled job has.
+func (s *State) isDaily(subject Subject, run Excursion) bool {
 	days := map[time.Duration]bool{}
 
 	for _, e := range s.Excursions[subject] {
-		lag := t.Range.Start.Sub(e.Range.Start)
+		lag := run.Range.Start.Sub(e.Range.Start)
 		isSameTime := lag.Round(day) > 0 && (lag-lag.Round(day)).Abs() <= baseline.Jitter
 
-		if isSameTime && t.Size <= 2*e.Size && t.Range.Duration() <= e.Range.Duration()+baseline.Jitter {
+		if isSameTime && run.Size <= 2*e.Size && run.Range.Duration() <= e.Range.Duration()+baseline.Jitter {
 			days[lag.Round(day)] = true
 		}
 	}
 	return len(days) >= baseline.MinRepetitions
+}
+
+// DailyRun is harm that raised no alert, because earlier days had it at the same time.
+type DailyRun struct {
+	Subject
+	Range evidence.Range
+}
+
+// DailyRuns returns the sorted daily runs in request metrics that overlap r.
+func (s *State) DailyRuns(r evidence.Range) (runs []DailyRun) {
+	add := func(subject Subject, run Excursion) {
+		if subject.Metric != "" && !run.Paged && run.Range.Overlaps(r) && s.isDaily(subject, run) {
+			runs = append(runs, DailyRun{Subject: subject, Range: run.Range})
+		}
+	}
+
+	for subject, t := range s.Tests {
+		if t.Firing && t.Alert == 0 {
+			add(subject, t.excursion())
+		}
+	}
+
+	for subject, ended := range s.Excursions {
+		for _, run := range ended {
+			add(subject, run)
+		}
+	}
+
+	slices.SortFunc(runs, func(a, b DailyRun) int {
+		return cmp.Or(compareSubjects(a.Subject, b.Subject), cmp.Compare(a.Range.Start, b.Range.Start))
+	})
+	return runs
 }
 
 // addExcursion records the run of a test that has ended. If there are too many, the smallest is forgotten.
@@ -206,7 +265,11 @@ func (s *State) addExcursion(subject Subject, t *Test) {
 		return
 	}
 
-	s.Excursions[subject] = withExcursion(earlier, Excursion{Range: t.Range, Size: t.Size, Paged: t.Severity > harm.Info})
+	s.Excursions[subject] = withExcursion(earlier, t.excursion())
+}
+
+func (t *Test) excursion() Excursion {
+	return Excursion{Range: t.Range, Size: t.Size, Paged: t.Severity > harm.Info}
 }
 
 func withExcursion(all []Excursion, e Excursion) []Excursion {
@@ -228,21 +291,39 @@ func (s *State) expireExcursions(now evidence.Time) {
 	s.Pauses = slices.DeleteFunc(s.Pauses, isExpired)
 }
 
-// isEdited reports whether the code or the configuration of an entity was changed in r.
-func (s *State) isEdited(id string, r evidence.Range) bool {
+// suspects returns the entities whose changes can cause the harm of a subject. A metric does not show which part of
+// the harm arises in a dependency.
+func (s *State) suspects(subject Subject) []string {
+	if subject.Metric == "" {
+		return []string{subject.Owner}
+	}
+	return s.Meter.Reached(subject.Owner, s.Time)
+}
+
+// isEdited reports whether the code or the configuration of a suspect was changed in r.
+func (s *State) isEdited(subject Subject, r evidence.Range) bool {
 	for _, c := range s.Changes {
-		if c.Entity == id && c.Kind.IsEdit() && r.Contains(c.Time) {
+		if c.Kind.IsEdit() && r.Contains(c.Time) && slices.Contains(s.suspects(subject), c.Entity) {
 			return true
 		}
 	}
 	return false
 }
 
-// followsEdit reports whether harm began during the rollout of an edit of its owner.
-func (s *State) followsEdit(owner string, start evidence.Time) bool {
-	return s.isEdited(owner, around(start, baseline.MaxRollout, baseline.Propagation))
+// aroundOnset returns the time in which a change can have caused harm whose first window has a start and a step.
+func aroundOnset(start evidence.Time, lead, step time.Duration) evidence.Range {
+	return evidence.Range{Start: start.Add(-lead), End: start.Add(baseline.Propagation + imprecision(step))}
 }
 
-func around(t evidence.Time, before, after time.Duration) evidence.Range {
-	return evidence.Range{Start: t.Add(-before), End: t.Add(after)}
+// isWarmUp reports whether the run of t can be the warm-up of a process, wherever it began in its first window.
+func (s *State) isWarmUp(subject Subject, t *Test) bool {
+	entities := append(s.suspects(subject), subject.Operation.Service)
+	end := t.Range.End.Add(-imprecision(t.Step))
+
+	for delay := time.Duration(0); delay <= imprecision(t.Step); delay += baseline.Resolution {
+		if baseline.IsWarmUp(evidence.Range{Start: t.Range.Start.Add(delay), End: end}, s.Changes, entities, baseline.WarmUp) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,6 +1,7 @@
 package detect
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -106,36 +107,49 @@ type verdict struct {
 	part      evidence.Part
 	// background is the number of harmed requests for which no user waits.
 	background float64
+	// step is as in Entry.
+	step time.Duration
 }
 
 func (st *step) observe() {
 	st.byOperation = make(map[profile.Operation]*observation, len(st.Entries))
 	st.byOwner = map[string][]*observation{}
+	st.byMetric = map[string][]*observation{}
 
 	for _, e := range st.Entries {
-		o := &observation{Entry: e, operation: profile.OperationOf(e.Entry), service: st.serviceOf(e)}
-		o.profile = st.profileOf(o.operation)
-		o.isJudged = st.End.Sub(o.service.Since) >= baseline.MinHistory
+		st.indexOwners(st.addObservation(e))
+	}
 
-		if o.profile.Usual.Timed >= minTimed && e.Timed[e.Index] > 0 {
-			o.judgeDurations()
-		}
-
-		st.observed = append(st.observed, o)
-		st.byOperation[o.operation] = o
-		st.indexOwners(o)
+	for _, e := range st.Metered {
+		st.byMetric[e.Metric] = append(st.byMetric[e.Metric], st.addObservation(e))
 	}
 }
 
+func (st *step) addObservation(e Entry) *observation {
+	o := &observation{Entry: e, operation: profile.OperationOf(e.Entry), service: st.serviceOf(e)}
+	o.profile = st.profileOf(o.operation)
+	o.isJudged = st.End.Sub(o.service.Since) >= max(baseline.MinHistory, coldStart+e.Step)
+
+	if o.profile.Usual.Timed >= minTimed && e.Timed[e.Index] > 0 {
+		o.judgeDurations()
+	}
+
+	st.observed = append(st.observed, o)
+	st.byOperation[o.operation] = o
+	return o
+}
+
 func (st *step) serviceOf(e Entry) *Service {
-	service := st.Services[e.Entity]
+	id := cmp.Or(e.Metric, e.Entity)
+
+	service := st.Services[id]
 	if service == nil {
 		service = &Service{Since: st.End}
-		st.Services[e.Entity] = service
+		st.Services[id] = service
 	}
 
 	service.Seen = st.End
-	service.IsCalled = service.IsCalled || e.Kind == otlp.KindServer
+	service.IsCalled = service.IsCalled || e.Kind == otlp.KindServer && e.Metric == ""
 	service.Serves = service.Serves || e.Kind == otlp.KindServer || e.Kind == otlp.KindConsumer
 	return service
 }
@@ -273,8 +287,13 @@ func (st *step) judge(s Subject) (v verdict) {
 		return v
 	}
 
+	pooled := st.byOwner[s.Owner]
+	if s.Metric != "" {
+		pooled = st.byMetric[s.Metric]
+	}
+
 	var most float64
-	for _, o := range st.byOwner[s.Owner] {
+	for _, o := range pooled {
 		if s.Kind == harm.Failed && isChronic(o.profile) {
 			continue
 		}
@@ -282,6 +301,7 @@ func (st *step) judge(s Subject) (v verdict) {
 		own := st.judgeOperation(s, o)
 		v.add(own.Tally, 1)
 		v.background += own.background
+		v.step = o.Step
 
 		if own.Harmed > 0 {
 			v.history.add(own.history, 1)
@@ -311,6 +331,7 @@ func (st *step) judgeOperation(s Subject, o *observation) (v verdict) {
 	v.add(raw.Tally, perRequest)
 	v.history.add(raw.history, perRequest)
 	v.operation = o.operation
+	v.step = o.Step
 
 	var most float64
 	for _, c := range charges {
@@ -437,7 +458,7 @@ func mildAlternative(usual float64) float64 {
 // judgeTraffic counts the requests that a service lacks, compared with the same time on earlier days.
 func (st *step) judgeTraffic(id string) (v verdict) {
 	service := st.Services[id]
-	if service == nil || st.IsPartial || !st.isSettled(Subject{Kind: harm.Missing}) {
+	if service == nil || st.period == 0 || st.IsPartial || !st.isSettled(Subject{Kind: harm.Missing}) {
 		return v
 	}
 
@@ -461,8 +482,10 @@ func (st *step) requestsTo(id string) (requests float64) {
 		}
 	}
 
-	first, _ := slices.BinarySearchFunc(st.observed, id, compareService)
-	for _, o := range st.observed[first:] {
+	ledger := st.observed[:len(st.Entries)]
+
+	first, _ := slices.BinarySearchFunc(ledger, id, compareService)
+	for _, o := range ledger[first:] {
 		if o.Entity != id {
 			break
 		}

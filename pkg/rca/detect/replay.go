@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/gob"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -44,6 +45,9 @@ func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismis
 	complete = min(complete, cmp.Or(snapshot.Complete, complete))
 	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Entity, b.Entity) })
 
+	metered := s.readMetrics(snapshot, until)
+	times = evidence.Union(times, slices.Sorted(maps.Keys(metered)))
+
 	changes := snapshot.Changes
 	w := Window{IsPartial: snapshot.OmittedAccounts > 0, Dismissed: dismissed}
 
@@ -51,6 +55,7 @@ func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismis
 		w.End = end
 		w.Age = complete.Sub(end)
 		w.Entries = w.Entries[:0]
+		w.Metered = metered[end]
 		w.Changes = w.Changes[:0]
 
 		for i := range entries {
@@ -70,6 +75,20 @@ func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismis
 	}
 
 	return events
+}
+
+// readMetrics returns the windows of request metrics that follow s.Time and end by a time, by their ends.
+func (s *State) readMetrics(snapshot *evidence.Snapshot, until evidence.Time) map[evidence.Time][]Entry {
+	windows := map[evidence.Time][]Entry{}
+
+	for _, e := range s.Meter.Read(snapshot, evidence.Range{Start: s.Time, End: until}) {
+		owners := harm.ByOwner(&e.Entry)
+
+		for i, end := range e.Times {
+			windows[end] = append(windows[end], Entry{Entry: &e.Entry, Index: i, Owners: owners, Step: e.Periods[i]})
+		}
+	}
+	return windows
 }
 
 // Encode returns s as a checkpoint.

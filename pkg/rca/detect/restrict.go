@@ -7,7 +7,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
-// Restrict returns the checkpoint of a snapshot without the profiles of the services whose entries it lacks.
+// Restrict returns the checkpoint of a snapshot without the profiles of the services whose entries it lacks. It
+// keeps those of request metrics.
 func Restrict(snapshot *evidence.Snapshot) ([]byte, error) {
 	hasEntries := map[string]bool{}
 	for i := range snapshot.Entries {
@@ -15,7 +16,7 @@ func Restrict(snapshot *evidence.Snapshot) ([]byte, error) {
 	}
 
 	s := Resume(snapshot)
-	maps.DeleteFunc(s.Profiles, func(op profile.Operation, _ *profile.Profile) bool { return !hasEntries[op.Service] })
+	maps.DeleteFunc(s.Profiles, func(op profile.Operation, _ *profile.Profile) bool { return op.Metric == "" && !hasEntries[op.Service] })
 
 	return s.Encode()
 }

@@ -11,7 +11,10 @@ import (
 type quantity struct {
 	kind                          symptom.Kind
 	entity, peer, operation, name string
-	median                        bool
+}
+
+func quantityOf(p *series.Prepared) quantity {
+	return quantity{kind: p.Kind, entity: p.Entity, peer: p.Peer, operation: p.Operation, name: p.Name}
 }
 
 // earlierDay is the time of the snapshot on an earlier day.
@@ -27,8 +30,9 @@ func newEarlierDay(e *evidence.Earlier) earlierDay {
 	prepared := series.Prepare(s)
 
 	for i := range prepared {
-		for q, t := range tracks(&prepared[i]) {
-			day.tracks[q] = append(day.tracks[q], t)
+		if p := &prepared[i]; !p.Counted {
+			q := quantityOf(p)
+			day.tracks[q] = append(day.tracks[q], p.Track(p.Values, p.Harmful))
 		}
 	}
 

@@ -1,7 +1,8 @@
 // Package episode finds the periods during which series were abnormal, without a given fault time.
 //
-// Each series is scanned from its first point with package baseline. An episode must be statistically
-// significant, large enough to matter, sustained, and not a recurring behavior of its series. All
+// Requests that metrics count are judged by package detect, whose alerts become episodes. Each other
+// series is scanned from its first point with package baseline. Its episodes must be statistically
+// significant, large enough to matter, sustained, and not a recurring behavior of the series. All
 // functions are safe for concurrent use.
 package episode
 
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/harm"
@@ -25,6 +27,9 @@ type Episode struct {
 	symptom.Episode
 	// Shows is the harm in the period, unless the episode is only evidence.
 	Shows harm.Harm
+	// Alert is set if detection has found the episode. It then decides about the range, and Severity grades the harm.
+	Alert    *detect.Alert
+	Severity harm.Severity
 	// Step is the sampling interval, and so the uncertainty of both ends of Range.
 	Step time.Duration
 	// Gauge is true for a metric without event counts, which may be an average over baseline.Smoothing.
@@ -53,7 +58,7 @@ type finder struct {
 	coverage
 }
 
-// Find returns the episodes in the prepared series, error logs and traces of s, including those
+// Find returns the episodes in the prepared series that are not counted, error logs and traces of s, including those
 // below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
 // incidents of an entity. While the ledger has the charges of an entity, only its memory usage, its lag and its
 // code paths are examined.

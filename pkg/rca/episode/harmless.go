@@ -1,19 +1,14 @@
 package episode
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"time"
-
-	"gonum.org/v1/gonum/floats"
-	"gonum.org/v1/gonum/stat"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -70,63 +65,6 @@ func followsLoad(loads []*evidence.Series, t *baseline.Track, r baseline.Run) bo
 		before, during := baseline.Median(load.Values[max(0, from-baseline.MaxPoints):from]), baseline.Median(load.Values[from:to])
 		return during > minLoadGrowth*before && r.During*before < t.Effect.Factor*r.Before*during
 	})
-}
-
-// followsMix reports whether the latency p of a whole entity rose only because its slow operations
-// received a larger share of the requests (Simpson's paradox).
-func (f *finder) followsMix(p *series.Prepared, q quantity, during evidence.Range) bool {
-	const minCoverage = 0.9 // the share of the requests that must have a known operation
-	if p.Class != semantics.Latency || p.Operation != "" {
-		return false
-	}
-	if p.Source == evidence.Spans && (p.Kind == symptom.SelfTime || p.Kind == symptom.CallLatency || p.Kind == symptom.Latency && p.Instance != "") {
-		return f.latencyFollowsMix(cmp.Or(p.Peer, p.Entity), q, during)
-	}
-	var covered, expected, actual float64
-	for i := range f.prepared {
-		o := &f.prepared[i]
-		if o.Operation == "" || o.Entity != p.Entity || o.Instance != p.Instance || o.Peer != p.Peer || o.Kind != p.Kind || o.Name != p.Name {
-			continue
-		}
-
-		usual, _ := q.mean(o, evidence.Range{End: during.Start})
-		mean, requests := q.mean(o, during)
-		covered += requests
-		expected += requests * usual
-		actual += requests * mean
-	}
-
-	_, requests := q.mean(p, during)
-	return covered >= minCoverage*requests && actual < minLoadGrowth*expected
-}
-
-// latencyFollowsMix reports whether the latency of an entity rose, and only because of its mix of
-// operations. That also explains its self time, its instances and the calls to it, whose series have
-// no operations.
-func (f *finder) latencyFollowsMix(entity string, q quantity, during evidence.Range) bool {
-	for i := range f.prepared {
-		p := &f.prepared[i]
-		if p.Entity == entity && p.Source == evidence.Spans && p.Kind == symptom.Latency && p.Operation == "" && p.Instance == "" {
-			usual, _ := q.mean(p, evidence.Range{End: during.Start})
-			mean, _ := q.mean(p, during)
-			return mean >= minLoadGrowth*usual && f.followsMix(p, q, during)
-		}
-	}
-	return false
-}
-
-// mean returns the mean of q in p during r, and the number of its requests. Both are 0 without counts.
-func (q quantity) mean(p *series.Prepared, r evidence.Range) (mean, requests float64) {
-	column := p.Values
-	if q.median {
-		column = p.P50
-	}
-
-	from, to := p.Bounds(r)
-	if from == to || len(p.Counts) == 0 || len(column) == 0 {
-		return 0, 0
-	}
-	return stat.Mean(column[from:to], p.Counts[from:to]), floats.Sum(p.Counts[from:to])
 }
 
 // withoutPeriodic removes the runs of a scheduled job: three in a row of similar size and length at

@@ -1,7 +1,6 @@
 package episode
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -11,54 +10,52 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// inSeries returns the episodes of metrics and of series derived from spans.
-func (f *finder) inSeries(prepared []series.Prepared) []Episode {
-	var counted, gauged []Episode
+// inSeries returns the episodes of the metrics that count no requests.
+func (f *finder) inSeries(prepared []series.Prepared) (episodes []Episode) {
 	for _, p := range scanned(prepared) {
-		if f.isInLedger(p) {
-			continue
-		}
-
-		for q, t := range tracks(p) {
-			t.Received = f.received(p.Source)
-			skipRampUp(p, t, f.traffic[p.Entity])
-
-			followsMix := func(r baseline.Run) bool { return f.followsMix(p, q, t.Range(r)) }
-			runs := t.Scan(f.known(p.Entity), func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
-			if !describesRequests(p) {
-				runs = withoutPeriodic(t, runs)
-			}
-
-			runs = slices.DeleteFunc(f.withDrift(p, t, runs), followsMix)
-			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.beginsInLedger(p, t.Range(r)) })
-			// Runs before the start of an instance belong to its predecessor.
-			runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return t.Range(r).End < p.Started })
-			found := f.episodes(p.Source, t, runs, q)
-			for i, r := range runs {
-				found[i].Gauge = len(p.Counts) == 0 // the counts of the track may be estimates
-				// An outage is never usual.
-				if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
-					found[i].Usual = false
-				}
-
-				found[i] = f.withHarm(found[i], f.harmIn(p, q, found[i]), rangesOf(found))
-			}
-			if len(p.Counts) > 0 {
-				counted = append(counted, found...)
-			} else {
-				gauged = append(gauged, found...)
-			}
+		if !f.isInLedger(p) {
+			episodes = append(episodes, f.scan(p)...)
 		}
 	}
-	discountNoise(gauged, baseline.Threshold(len(f.snapshot.Series)))
-	return append(counted, gauged...)
+
+	discountNoise(episodes, baseline.Threshold(len(f.snapshot.Series)))
+	return episodes
+}
+
+func (f *finder) scan(p *series.Prepared) []Episode {
+	t := p.Track(p.Values, p.Harmful)
+	t.Received = f.received(p.Source)
+	skipRampUp(p, t, f.traffic[p.Entity])
+
+	runs := t.Scan(f.known(p.Entity), func(r baseline.Run) bool { return f.isHarmless(p, t, r) })
+	if !describesRequests(p) {
+		runs = withoutPeriodic(t, runs)
+	}
+
+	runs = slices.DeleteFunc(f.withDrift(p, t, runs), func(r baseline.Run) bool {
+		isOfPredecessor := t.Range(r).End < p.Started
+		return isOfPredecessor || f.beginsInLedger(p, t.Range(r))
+	})
+
+	found := f.episodes(p.Source, t, runs, quantityOf(p))
+	for i, r := range runs {
+		found[i].Gauge = len(p.Counts) == 0 // the counts of the track may be estimates
+
+		// An outage is never usual.
+		if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
+			found[i].Usual = false
+		}
+
+		found[i] = f.withHarm(found[i], f.harmIn(p, found[i]), rangesOf(found))
+	}
+	return found
 }
 
 // isInLedger reports whether the ledger shows any harm that p could show, for all the time of p.
 func (f *finder) isInLedger(p *series.Prepared) bool {
 	charged, ok := f.charged[p.Entity]
-	if !ok || p.Source == evidence.Spans {
-		return ok
+	if !ok {
+		return false
 	}
 
 	startsEarlier := describesRequests(p) && charged.Start.Sub(p.Times[0]) > baseline.Smoothing
@@ -79,18 +76,6 @@ func precedesHarm(p *series.Prepared) bool {
 	return p.Kind == symptom.Memory || p.Kind == symptom.Lag
 }
 
-// tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests
-// hide in the mean.
-func tracks(p *series.Prepared) iter.Seq2[quantity, *baseline.Track] {
-	return func(yield func(quantity, *baseline.Track) bool) {
-		q := quantity{kind: p.Kind, entity: p.Entity, peer: p.Peer, operation: p.Operation, name: string(p.Signal) + p.Name}
-		if yield(q, p.Track(p.Values, p.Harmful)) && p.Class == semantics.Latency && len(p.P50) > 0 {
-			q.median = true
-			yield(q, p.Track(p.P50, p.Harmful))
-		}
-	}
-}
-
 func describesRequests(p *series.Prepared) bool {
 	return p.Class == semantics.Latency || p.Class == semantics.Errors
 }
@@ -108,6 +93,10 @@ func scanned(prepared []series.Prepared) (selected []*series.Prepared) {
 
 	classified := []semantics.Class{semantics.Latency, semantics.Errors, semantics.CPU, semantics.Memory, semantics.Lag, semantics.Pool}
 	for i := range prepared {
+		if prepared[i].Counted {
+			continue
+		}
+
 		switch p := prepared[i].WithHistory(); {
 		case len(p.Times) <= baseline.MinPoints, p.Indirect, p.Class == semantics.Traffic, p.Class == semantics.Network:
 		case p.Class == semantics.Latency && p.Client && p.Peer == "" && hasServerLatency:

@@ -26,6 +26,8 @@ type Entry struct {
 	Operation string `json:"operation,omitempty"`
 	// Kind is the OTLP span kind.
 	Kind uint8 `json:"kind,omitempty"`
+	// Metric identifies the request metric from which package meter has derived the entry. It is empty in a snapshot.
+	Metric string `json:"-"`
 	// Times has the ends of the windows with any request, in increasing order.
 	Times []Time `json:"times"`
 	// Requests omits probes and rejected requests. Timed is the part that succeeded and does not wait

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -24,8 +25,10 @@ type Input struct {
 	Snapshot *evidence.Snapshot
 	// Prepared is the result of series.Prepare for Snapshot.
 	Prepared []series.Prepared
-	Model    rank.Model
-	Known    []incident.Known
+	// Detection has seen all windows of Snapshot.
+	Detection *detect.State
+	Model     rank.Model
+	Known     []incident.Known
 	// Charged has the incidents in the request ledger.
 	Charged []Diagnosed
 	// Stopped reports whether an entity was stopped on purpose in a range.
@@ -64,6 +67,10 @@ func Find(in Input) []Diagnosed {
 	all, lost := f.findEpisodes()
 	all = slices.DeleteFunc(all, f.inLedger())
 
+	// Chronic failures have no healthy time from which to rank causes. They neither explain another fault nor hide it.
+	chronic := f.groupByOnset(all.filter(isChronic), f.areConnected)
+	all = slices.DeleteFunc(all, isChronic)
+
 	groups := f.groupByOnset(f.withoutPauses(all), f.mayBeOneFault)
 	for _, g := range groups {
 		fault := evidence.Range{Start: g.fault.Start.Add(-(g.step - baseline.Resolution) / 2), End: g.fault.End}
@@ -74,6 +81,12 @@ func Find(in Input) []Diagnosed {
 	for _, g := range f.join(slices.DeleteFunc(groups, f.isHarmless)) {
 		if g.overlaps(in.Snapshot.Range) {
 			incidents = append(incidents, f.diagnose(g)...)
+		}
+	}
+
+	for _, g := range chronic {
+		if g.overlaps(in.Snapshot.Range) {
+			incidents = append(incidents, f.incident(g, rank.Diagnosis{Window: f.window(g), Verdict: rank.Inconclusive}))
 		}
 	}
 
@@ -111,7 +124,10 @@ func newFinder(in Input) *finder {
 // findEpisodes returns the unusual episodes in series and traces, and the silences that mean lost telemetry.
 func (f *finder) findEpisodes() (all, lost episodes) {
 	found, lost := f.findSilences()
-	found = append(episode.Find(f.Snapshot, f.Prepared, f.knownTimes), found...)
+	found = slices.Concat(
+		episode.InAlerts(f.Snapshot, f.Detection), episode.InDailyRuns(f.Snapshot, f.Detection),
+		episode.Find(f.Snapshot, f.Prepared, f.knownTimes), found,
+	)
 
 	f.usual = found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
 	return found.filter(f.isUnusual), lost

@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -16,6 +19,18 @@ import (
 
 func (s *system) analyze(known ...incident.Known) []rca.Incident {
 	return rca.Analyze(&s.Snapshot, rca.Model{}, known...)
+}
+
+// resume passes s through detection, and gives it the resulting checkpoint.
+func (s *system) resume(t *testing.T, detection *detect.State) {
+	t.Helper()
+
+	detection.Advance(&s.Snapshot, s.Range.End, nil)
+
+	var err error
+
+	s.Checkpoint, err = detection.Encode()
+	require.NoError(t, err)
 }
 
 func TestOneIncidentPerFault(t *testing.T) {
@@ -27,14 +42,14 @@ func TestOneIncidentPerFault(t *testing.T) {
 		"resolved":          {api, db.slow(100, 160), []outcome{{"db", 100, 160}}},
 		"ongoing":           {api, db.slow(60, ongoing), []outcome{{"db", 60, ongoing}}},
 		"relapse":           {api, db.slow(100, 160).slow(180, 240), []outcome{{"db", 100, 240}}},
-		"repeated":          {api, db.slow(100, 150).slow(200, 250).slow(300, 350), []outcome{{"db", 100, ongoing}}},
+		"repeated":          {api, db.slow(100, 160).slow(200, 260).slow(300, 360), []outcome{{"db", 100, ongoing}}},
 		"returned once":     {api, db.slow(100, 150).slow(200, 250), []outcome{{"db", 100, 250}}},
-		"returned late":     {api, db.slow(60, 100).slow(300, 350), []outcome{{"db", 60, 100}, {"db", 300, 350}}},
+		"returned late":     {api, db.slow(40, 110).slow(300, 370), []outcome{{"db", 40, 110}, {"db", 300, 370}}},
 		"escalating":        {api, db.slow(100, 240).failing(0.5, 160, 240), []outcome{{"db", 100, 240}}},
 		"consecutive":       {api.failing(0.5, 160, ongoing), db.slow(100, 160), []outcome{{"db", 100, 160}, {"api", 160, ongoing}}},
 		"same service":      {api, db.slow(100, 160).failing(0.5, 160, 220), []outcome{{"db", 100, 160}, {"db", 160, 220}}},
 		"simultaneous":      {api.failing(0.5, 100, 200), db.slow(100, 200), []outcome{{"db", 100, 200}, {"api", 100, 200}}},
-		"errors at startup": {api.failing(1, 0, 15).failing(0.1, 100, 160), db, []outcome{{"api", 100, 160}}},
+		"errors at startup": {api.failing(1, 0, 10).failing(0.1, 100, 160), db, []outcome{{"api", 100, 160}}},
 		"brief pauses":      {api.slow(100, 115).failing(1, 200, 210), db.slow(300, 310), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -315,12 +330,17 @@ func TestLongOutageKeepsItsOnsetAndBaseline(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var known []incident.Known
+
+			detection := detect.NewState()
+
 			for end := 300; end <= 1800; end += 150 {
 				// The snapshot has the baseline and the last five minutes.
 				s, rate := newSystem(end), constant(10).with(0, 115, end-300)
 				s.Range.Start = at(end - 60)
 				s.chain(rate, healthy("web"))
 				build(s, rate)
+				s.resume(t, detection)
+
 				found := s.analyze(known...)
 				want := outcome{"api", 120, ongoing}
 				if name == "silent" {

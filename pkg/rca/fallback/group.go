@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -60,6 +61,16 @@ func isAt(e episode.Episode, entity string) bool {
 func location(e episode.Episode) string { return cmp.Or(e.Peer, e.Entity) }
 
 func isHarm(e episode.Episode) bool { return !e.Evidence }
+
+func isAlert(e episode.Episode) bool { return e.Alert != nil && isHarm(e) }
+
+func pages(e episode.Episode) bool { return e.Severity > harm.Info }
+
+func isStoppedWork(e episode.Episode) bool {
+	return isHarm(e) && (e.Kind == symptom.Silence || e.Kind == symptom.Lag)
+}
+
+func isChronic(e episode.Episode) bool { return e.Alert != nil && e.Alert.Chronic }
 
 // isFailure reports whether a symptom shows failed, as opposed to slow, requests.
 func isFailure(e episode.Episode) bool {
@@ -120,6 +131,9 @@ type group struct {
 	longestPause time.Duration
 }
 
+// hasAlert reports whether alerts decide when g pages and ends.
+func (g *group) hasAlert() bool { return slices.ContainsFunc(g.episodes, isAlert) }
+
 // tolerance returns the difference below which two times of the group are considered the same.
 func (g *group) tolerance() time.Duration { return max(propagation, g.step) }
 
@@ -136,6 +150,17 @@ func (f *finder) newGroup(es episodes) *group {
 			g.fault.Start = e.Range.Start
 		}
 	}
+
+	if alerts := es.filter(isAlert); len(alerts) > 0 {
+		// Minor harm does not prolong a page. Stopped work has no requests, so no alert shows its end.
+		deciding := slices.Concat(alerts.prefer(pages), es.filter(isStoppedWork))
+
+		g.fault.Start = min(g.fault.Start, alerts.finest().quantile(0.25, startOf))
+		g.fault.End = deciding.quantile(1, endOf)
+		g.ongoing = slices.ContainsFunc(deciding, isOngoing)
+		return g
+	}
+
 	// An incident ends with its harm.
 	significant = es.prefer(isHarm).prefer(f.isSignificant).prefer(func(e episode.Episode) bool { return !f.mayOutlastFault(e) })
 	fine = significant.finest()
@@ -199,6 +224,11 @@ func byStart(a, b *group) int { return cmp.Compare(a.fault.Start, b.fault.Start)
 
 func (f *finder) mayBeOneFault(a, b episode.Episode) bool {
 	return beganTogether(a, b) && !f.graph.Separates(a.Entity, b.Entity)
+}
+
+// areConnected reports whether two episodes are in one entity, or in a caller and its callee.
+func (f *finder) areConnected(a, b episode.Episode) bool {
+	return a.Entity == b.Entity || location(a) == location(b) || f.calls[call{a.Entity, b.Entity}] || f.calls[call{b.Entity, a.Entity}]
 }
 
 func beganTogether(a, b episode.Episode) bool {

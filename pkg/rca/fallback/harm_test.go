@@ -28,7 +28,7 @@ func (s *system) onlyIncident(t *testing.T) incident.Incident {
 
 func TestSeverityIsThatOfTheWorstOperation(t *testing.T) {
 	for _, withProxy := range []bool{false, true} {
-		s := newSystem(130)
+		s := newSystem(160)
 		services := []service{healthy("web").failing(0.01, 100, ongoing)}
 		if withProxy {
 			services = append([]service{healthy("proxy")}, services...)
@@ -38,8 +38,8 @@ func TestSeverityIsThatOfTheWorstOperation(t *testing.T) {
 		s.operation("web", "POST /checkout", 2, constant(0).with(0.5, 100, ongoing))
 		found := s.onlyIncident(t)
 		require.Equal(t, incident.Critical, found.Severity)
-		require.InDelta(t, 30, found.Impact.Failed, 0)
-		require.Equal(t, !withProxy, found.Impact.Requests == 60, "only checkouts are affected")
+		require.InDelta(t, 60, found.Impact.Failed, 0)
+		require.Equal(t, !withProxy, found.Impact.Requests == 120, "only checkouts are affected")
 		require.Equal(t, evidence.Errors, found.Impact.Series.Signal)
 		require.Equal(t, !withProxy, found.Impact.Series.Operation == "POST /checkout")
 	}
@@ -82,7 +82,7 @@ func TestOneFaultyInstanceIsGradedByTheShareOfAllRequests(t *testing.T) {
 
 	found := s.onlyIncident(t)
 	require.Equal(t, incident.Warning, found.Severity)
-	require.Equal(t, "1000 of 10000 requests to web failed.", found.Impact.String())
+	require.Equal(t, "1000 of 10000 requests to web (/pay) failed.", found.Impact.String())
 }
 
 func TestGaugesGiveSharesAndLevelsInsteadOfCounts(t *testing.T) {
@@ -119,7 +119,7 @@ func TestOnlyHarmIsVerified(t *testing.T) {
 		isEvidence[e.Kind] = e.Evidence
 	}
 
-	require.Equal(t, map[symptom.Kind]bool{symptom.Errors: false, symptom.OwnErrors: true, symptom.ErrorLogs: true}, isEvidence)
+	require.Equal(t, map[symptom.Kind]bool{symptom.Errors: false, symptom.ErrorLogs: true}, isEvidence)
 }
 
 func TestResourceUsageDoesNotExtendOrReopenAnIncident(t *testing.T) {
@@ -150,8 +150,8 @@ func TestErrorLogsOfSuccessfulRequestsAreNoIncident(t *testing.T) {
 
 func TestColdStartIsNoBaseline(t *testing.T) {
 	s := newSystem(300)
-	s.chain(constant(100), healthy("api").failing(0.5, 25, ongoing))
-	check(t, s.analyze())
+	s.chain(constant(100), healthy("api").failing(1, 0, 10).failing(0.5, 100, 160))
+	require.InDelta(t, 3000, s.onlyIncident(t).Impact.Failed, 0)
 }
 
 func TestRoutesOfAMetricAreJudgedSeparately(t *testing.T) {

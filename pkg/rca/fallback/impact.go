@@ -23,6 +23,11 @@ func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
 		}
 	}
 
+	// In a cycle of calls, each entity has a harmed caller.
+	if len(entries) == 0 {
+		entries = inner
+	}
+
 	found := incident.Of(distinct(entries))
 
 	// A proxy has one operation for all routes, so harm that reaches it is also graded where it has a route.
@@ -34,6 +39,10 @@ func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
 	}
 
 	found.Severity = incident.SeverityOf(entries)
+	if g.hasAlert() {
+		g.applyAlerts(&found)
+	}
+
 	found.Window = w
 	found.Ongoing = g.ongoing
 	found.Episodes = g.symptoms()
@@ -42,6 +51,25 @@ func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
 		found.Impact.Add(e.Entity, location(e))
 	}
 	return found
+}
+
+// applyAlerts sets the properties of an incident that the alerts of g decide.
+func (g *group) applyAlerts(found *incident.Incident) {
+	severity := harm.Info
+	found.Chronic = true
+
+	for _, e := range g.episodes {
+		switch {
+		case isAlert(e):
+			severity = max(severity, e.Severity)
+			found.Chronic = found.Chronic && e.Alert.Chronic
+			found.Adopted = found.Adopted || e.Alert.Adopted && !g.ongoing
+		case isStoppedWork(e):
+			severity = max(severity, e.Shows.Severity())
+		}
+	}
+
+	found.Severity = incident.Severity(severity.String())
 }
 
 // harms returns each harm that the episodes of g show, measured over its part of w, and the worst first.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
@@ -23,7 +24,7 @@ func (g *group) reach() evidence.Range {
 
 // overlaps reports whether g overlaps r or may still do so when its next point arrives.
 func (g *group) overlaps(r evidence.Range) bool {
-	return g.fault.Overlaps(r) || g.ongoing && g.reach().Overlaps(r)
+	return g.fault.Overlaps(r) || g.ongoing && (g.hasAlert() || g.reach().Overlaps(r))
 }
 
 // join adds each group to the latest earlier one that it continues. groups is sorted by start.
@@ -56,7 +57,7 @@ func (f *finder) join(groups []*group) []*group {
 	}
 
 	for _, g := range joined {
-		g.ongoing = g.ongoing || baseline.MayRecur(g.longestPause, f.Snapshot.Range.End.Sub(g.fault.End))
+		g.ongoing = g.ongoing || !g.hasAlert() && baseline.MayRecur(g.longestPause, f.Snapshot.Range.End.Sub(g.fault.End))
 	}
 	return joined
 }
@@ -73,10 +74,11 @@ func (f *finder) related(groups []*group, g *group) (related []*group) {
 	return related
 }
 
-// recurs reports whether g is the harm of an earlier group, which has returned after a pause.
+// recurs reports whether g is the harm of an earlier group, which has returned after a pause. Detection has
+// decided that for an alert.
 func (f *finder) recurs(g, earlier *group) bool {
 	isSoon := g.fault.Start.Sub(earlier.fault.End) <= baseline.Recurrence
-	return isSoon && g.episodes.filter(isHarm).all(earlier.hasSymptom) && !f.followsDeploy(g, earlier) && !f.wasDismissed(earlier, g.fault.Start)
+	return isSoon && !g.hasAlert() && g.episodes.filter(isHarm).all(earlier.hasSymptom) && !f.followsDeploy(g, earlier) && !f.wasDismissed(earlier, g.fault.Start)
 }
 
 // latestReaching returns the last of the groups that new symptoms at t may belong to, or nil.
@@ -89,9 +91,10 @@ func latestReaching(groups []*group, t evidence.Time) *group {
 	return nil
 }
 
-// lastsInto reports whether the symptoms of g continued after a later group began.
+// lastsInto reports whether the symptoms of g continued after a later group began, or have shown no recovery.
 func (g *group) lastsInto(later *group) bool {
-	return g.fault.End.Sub(later.fault.Start) >= g.tolerance()
+	isFiring := slices.ContainsFunc(g.episodes, func(e episode.Episode) bool { return isAlert(e) && e.Alert.Status == detect.Firing })
+	return isFiring || g.fault.End.Sub(later.fault.Start) >= g.tolerance()
 }
 
 // continues reports whether the symptoms of g belong to the fault of an earlier group. A fault spreads for

@@ -28,15 +28,17 @@ const (
 	markRequests = 10
 )
 
-// Operation identifies an entry of the request ledger.
+// Operation identifies an entry of the request ledger, or one that is derived from a request metric.
 type Operation struct {
 	Service, Name string
 	Kind          uint8
+	// Metric is as in evidence.Entry.
+	Metric string
 }
 
 // OperationOf returns the operation of e.
 func OperationOf(e *evidence.Entry) Operation {
-	return Operation{Service: e.Entity, Name: e.Operation, Kind: e.Kind}
+	return Operation{Service: e.Entity, Name: e.Operation, Kind: e.Kind, Metric: e.Metric}
 }
 
 // Profile describes the normal requests of one operation. The zero value is empty.
@@ -87,8 +89,8 @@ type Charge struct {
 	Harmed [len(harm.CountedKinds)]float64
 }
 
-// Hold adds a window of an entry to the held requests.
-func (p *Profile) Hold(e *evidence.Entry, window int) {
+// Hold adds a window of an entry to the held requests. length is that of the window, in windows of the ledger.
+func (p *Profile) Hold(e *evidence.Entry, window int, length float64) {
 	p.Seen = e.Times[window]
 	if p.Since == 0 {
 		p.Since = p.Seen
@@ -108,7 +110,10 @@ func (p *Profile) Hold(e *evidence.Entry, window int) {
 
 	if p.Group.Count >= levelRequests*max(1, p.Weight) {
 		level := p.Group.Sum / p.Group.Count
-		held.Levels.add(Levels{Count: 1, Sum: level, Squares: level * level})
+
+		// A long window stands for as many levels as the ledger would have had.
+		n := min(length, math.Floor(p.Group.Count/levelRequests))
+		held.Levels.add(Levels{Count: n, Sum: n * level, Squares: n * level * level})
 
 		p.Group = Group{}
 	}
@@ -138,7 +143,7 @@ func (p *Profile) Hold(e *evidence.Entry, window int) {
 func (p *Profile) updateWeight(e *evidence.Entry, window int) {
 	const growth = 1.05 // per window, in case the sampling ratio was lowered
 
-	if len(e.Durations) == 0 {
+	if len(e.Durations) == 0 || e.Metric != "" { // metrics are not sampled
 		return
 	}
 

@@ -40,7 +40,7 @@ func hold(p *profile.Profile, end time.Duration, failed float64, durations ...fl
 	p.Hold(&evidence.Entry{
 		Times: []evidence.Time{monday.Add(end)}, Requests: []float64{c.Calls[0] + failed}, Timed: c.Calls,
 		Durations: [][]evidence.Bucket{buckets}, Charges: []evidence.Charge{c},
-	}, 0)
+	}, 0, 1)
 }
 
 func logNormal(random *rand.Rand, n int, median, deviation float64) (durations []float64) {
@@ -162,7 +162,7 @@ func TestWeightIsTheCountOfOneTrace(t *testing.T) {
 
 		for _, count := range tc.counts {
 			column := []float64{count}
-			p.Hold(&evidence.Entry{Times: []evidence.Time{monday}, Requests: column, Timed: column, Durations: [][]evidence.Bucket{{{Count: count}}}}, 0)
+			p.Hold(&evidence.Entry{Times: []evidence.Time{monday}, Requests: column, Timed: column, Durations: [][]evidence.Bucket{{{Count: count}}}}, 0, 1)
 		}
 
 		assert.InDelta(t, tc.want, p.Weight, 1e-9, name)

@@ -24,6 +24,8 @@ type Prepared struct {
 	Kind symptom.Kind
 	// Ratio is true if the values are the fraction of requests that failed, 0 to 1.
 	Ratio bool
+	// Counted is true if the series is derived from spans, or from the streams of StreamOf. Detection judges its requests.
+	Counted bool
 	// Effect is the smallest deviation that matters.
 	Effect baseline.Effect
 	// Started is the first time of an instance that started after others, or 0.
@@ -53,7 +55,7 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 
 		switch p := fromMetric(s); {
 		case p.Class == semantics.Ignored, p.Class == semantics.Status:
-		case p.Sum && len(p.Counts) == 0:
+		case p.isPart():
 			parts = append(parts, &p)
 		case p.countsRequests():
 			requests = append(requests, &p)
@@ -94,7 +96,7 @@ func markErrorRatios(prepared []Prepared) {
 }
 
 func fromSpans(s *evidence.Series) Prepared {
-	p := Prepared{Series: *s}
+	p := Prepared{Series: *s, Counted: true}
 	p.Harmful = semantics.Up
 	p.Client = s.Peer != ""
 	switch s.Signal {
@@ -128,18 +130,23 @@ const (
 	perSecond = "1/s"
 )
 
-func fromMetric(s *evidence.Series) Prepared {
+func withMeaning(s *evidence.Series) Prepared {
 	p := Prepared{Series: *s, Meaning: *s.MetricMeaning()}
 	p.Client = p.Client || s.Peer != ""
 	if p.Unit == "" || p.Unit == "1" && p.Properties.Unit != "" {
 		p.Unit = p.Properties.Unit
 	}
+	return p
+}
+
+func fromMetric(s *evidence.Series) Prepared {
+	p := withMeaning(s)
 	if p.recordsAggregates() {
 		p.Counts = nil
 		p.P50 = nil
 		p.P90 = nil
 	}
-	if p.Counter && !p.Rate && len(p.Counts) == 0 && p.isCumulative() {
+	if p.needsDifferences() {
 		p.differentiate()
 	}
 	// A measured utilization can exceed 1 slightly. Beyond that, it is a percentage.
@@ -162,7 +169,19 @@ func fromMetric(s *evidence.Series) Prepared {
 // recordsAggregates reports whether p is a gauge in the form of a histogram: it has one observation
 // per interval, and no attribute other than the statistic.
 func (p *Prepared) recordsAggregates() bool {
-	return p.Guessed() && len(p.Counts) > baseline.MinCompared && slices.Max(p.Counts) == 1 && len(p.Attributes) <= 1 && !p.HasOutcome
+	return p.mayRecordAggregates() && len(p.Counts) > baseline.MinCompared && slices.Max(p.Counts) == 1
+}
+
+func (p *Prepared) mayRecordAggregates() bool {
+	return p.Guessed() && len(p.Attributes) <= 1 && !p.HasOutcome
+}
+
+// isPart reports whether only the sum of p and the other attribute sets of its metric is meaningful.
+func (p *Prepared) isPart() bool { return p.Sum && len(p.Counts) == 0 }
+
+// needsDifferences reports whether p is a counter that has arrived as a gauge.
+func (p *Prepared) needsDifferences() bool {
+	return p.Counter && !p.Rate && len(p.Counts) == 0 && p.isCumulative()
 }
 
 func (p *Prepared) kind() symptom.Kind {

@@ -26,10 +26,8 @@ func (p *Prepared) countsRequests() bool {
 
 // combineRequests returns the traffic of each metric and, where known, its error ratio and mean latency.
 func combineRequests(all []*Prepared) []Prepared {
-	key := func(p *Prepared) metricKey {
-		// Prometheus exposes the count and sum of a histogram as two counters.
-		return metricKey{p.subject(), strings.TrimSuffix(strings.TrimSuffix(p.Name, "_count"), "_sum")}
-	}
+	key := func(p *Prepared) metricKey { return metricKey{p.subject(), baseName(p.Name)} }
+
 	var combined []Prepared
 	for _, group := range groupBy(all, key) {
 		t := sumRequests(group)
@@ -38,6 +36,11 @@ func combineRequests(all []*Prepared) []Prepared {
 		combined = append(combined, byOperation(group)...)
 	}
 	return combined
+}
+
+// baseName returns the name of a histogram whose count and sum Prometheus exposes as two counters.
+func baseName(name string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(name, "_count"), "_sum")
 }
 
 // byOperation returns the error ratio and mean latency of each operation of a metric that has several.
@@ -67,12 +70,14 @@ func (t *requestTotals) outcomes(group []*Prepared) (all []Prepared) {
 		errors.Class = semantics.Errors
 		errors.Unit = ""
 		errors.Ratio = true
+		errors.Counted = true
 		errors.MinChange = 0
 		all = append(all, errors)
 	}
 	if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Class == semantics.Latency }); i >= 0 {
 		latency := t.perRequest(*group[i], t.duration)
 		latency.Derived = evidence.Latency
+		latency.Counted = latency.hasMeanSeconds()
 		latency.P50 = combinedMedians(group, &latency)
 		all = append(all, latency)
 	}

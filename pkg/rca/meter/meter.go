@@ -1,0 +1,298 @@
+// Package meter converts request metrics to entries like those of the request ledger, so that package detect can judge
+// the entities that have no charges.
+//
+// Like detection, it is a fold: the result does not depend on how the points are divided among snapshots.
+package meter
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/series"
+)
+
+const (
+	// lifetime is how long a metric or an entity without points is remembered. It covers a long weekend.
+	lifetime = 4 * 24 * time.Hour
+	// maxMetrics limits the metrics of a tenant. Further ones are ignored until others expire.
+	maxMetrics = 10_000
+)
+
+// State is what the conversion remembers of one tenant. The zero value is empty. Its fields are exported so that it
+// can be stored, and it is not safe for concurrent use.
+type State struct {
+	// Metrics is indexed by evidence.Entry.Metric.
+	Metrics map[string]*Metric
+	// Senders has the entities of the metrics.
+	Senders map[string]*Sender
+	// Charged has the last window in which the ledger charged an entity.
+	Charged map[string]evidence.Time
+}
+
+// Sender describes the request metrics of one entity. Its times are the windows of the first such points.
+type Sender struct {
+	Seen evidence.Time
+	// FailuresSince and DurationsSince concern the requests that it serves.
+	FailuresSince, DurationsSince evidence.Time
+	// PeersSince has the entities that it calls.
+	PeersSince map[string]evidence.Time
+}
+
+// Entry is one operation of a metric. It has one charge, to the entity that serves the requests.
+type Entry struct {
+	evidence.Entry
+	// Periods has the length of each window.
+	Periods []time.Duration
+}
+
+// Read returns the windows of request metrics that end in r, sorted by metric and operation. It omits the points of an
+// entity while the ledger charges it. Points that an earlier call has read are ignored.
+func (s *State) Read(snapshot *evidence.Snapshot, r evidence.Range) []Entry {
+	uncharged := s.uncharged(snapshot, r)
+
+	entries := s.read(snapshot, r, func(points *evidence.Series) []evidence.Range {
+		ranges, hasCharges := uncharged[points.Entity]
+
+		switch {
+		case !hasCharges:
+			return []evidence.Range{r}
+		case points.Source == evidence.Spans: // the ledger has the same requests
+			return nil
+		}
+		return ranges
+	})
+
+	s.expire(r.End)
+	return entries
+}
+
+// Entries returns all windows that a snapshot has of the request metrics of some entities.
+func Entries(snapshot *evidence.Snapshot, entities map[string]bool) []Entry {
+	all := evidence.Range{End: snapshot.Range.End}
+
+	return new(State).read(snapshot, all, func(points *evidence.Series) []evidence.Range {
+		if entities[points.Entity] {
+			return []evidence.Range{all}
+		}
+		return nil
+	})
+}
+
+// read converts the points of each series whose windows end in the ranges that selected returns.
+func (s *State) read(snapshot *evidence.Snapshot, r evidence.Range, selected func(*evidence.Series) []evidence.Range) (entries []Entry) {
+	points := map[string][]point{}
+	hasOperations := map[string]bool{}
+
+	for i := range snapshot.Series {
+		indexes := indexesIn(&snapshot.Series[i], selected(&snapshot.Series[i]))
+		if len(indexes) == 0 {
+			continue
+		}
+
+		if stream, ok := series.StreamOf(&snapshot.Series[i]); ok {
+			id := s.register(&stream)
+			points[id] = appendPoints(points[id], &stream, indexes)
+			hasOperations[id] = hasOperations[id] || stream.Operation != ""
+		}
+	}
+
+	// Spans have a series for all requests in addition to those of their operations.
+	for id := range points {
+		if hasOperations[id] {
+			points[id] = slices.DeleteFunc(points[id], func(p point) bool { return p.Operation == "" })
+		}
+	}
+
+	var due []string
+	for id, m := range s.Metrics {
+		if len(points[id]) > 0 || len(m.Pending) > 0 {
+			due = append(due, id)
+		}
+	}
+
+	slices.Sort(due)
+
+	for _, id := range due {
+		m := s.Metrics[id]
+		s.describeSender(m, points[id])
+		entries = append(entries, m.read(id, points[id], r.End)...)
+	}
+	return entries
+}
+
+func indexesIn(points *evidence.Series, ranges []evidence.Range) (indexes []int) {
+	for _, r := range ranges {
+		from, to := points.Bounds(evidence.Range{Start: lastWindow(r.Start), End: lastWindow(r.End)})
+		for i := from; i < to; i++ {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// register returns the ID of the metric of a stream, which it adds if necessary.
+func (s *State) register(stream *series.Stream) string {
+	id := stream.Entity + " " + stream.Metric
+	if stream.Client {
+		id += " to " + stream.Peer
+	}
+
+	if s.Metrics == nil {
+		s.Metrics = map[string]*Metric{}
+		s.Senders = map[string]*Sender{}
+	}
+
+	if s.Metrics[id] == nil && len(s.Metrics) < maxMetrics {
+		s.Metrics[id] = &Metric{Entity: stream.Entity, Peer: stream.Peer, Client: stream.Client}
+	}
+	return id
+}
+
+func (s *State) describeSender(m *Metric, points []point) {
+	sender := s.Senders[m.Entity]
+	if sender == nil {
+		sender = &Sender{}
+		s.Senders[m.Entity] = sender
+	}
+
+	if sender.PeersSince == nil {
+		sender.PeersSince = map[string]evidence.Time{}
+	}
+
+	for _, p := range points {
+		sender.Seen = max(sender.Seen, p.window)
+
+		if m.Peer != "" {
+			sender.PeersSince[m.Peer] = earliest(sender.PeersSince[m.Peer], p.window)
+		}
+
+		if !m.Client && p.HasOutcome {
+			sender.FailuresSince = earliest(sender.FailuresSince, p.window)
+		}
+
+		if !m.Client && (p.Quantity == series.MeanDuration || p.Quantity == series.TotalDuration) {
+			sender.DurationsSince = earliest(sender.DurationsSince, p.window)
+		}
+	}
+}
+
+// earliest returns the lower of two times, of which the first may be unset.
+func earliest(known, t evidence.Time) evidence.Time { return min(cmp.Or(known, t), t) }
+
+// Measures reports whether, at a time, the metrics of an entity can show a kind of harm to the requests that it serves.
+func (s *State) Measures(entity string, kind harm.Kind, at evidence.Time) bool {
+	sender := s.Senders[entity]
+	if sender == nil {
+		return false
+	}
+
+	since := sender.FailuresSince
+	if kind == harm.Slow {
+		since = sender.DurationsSince
+	}
+	return since != 0 && since <= at
+}
+
+// Reached returns an entity and those that its metrics have shown it to call by a time, directly or through others.
+func (s *State) Reached(entity string, at evidence.Time) []string {
+	reached := []string{entity}
+
+	for i := 0; i < len(reached); i++ {
+		sender := s.Senders[reached[i]]
+		if sender == nil {
+			continue
+		}
+
+		for peer, since := range sender.PeersSince {
+			if since <= at && !slices.Contains(reached, peer) {
+				reached = append(reached, peer)
+			}
+		}
+	}
+
+	slices.Sort(reached)
+	return reached
+}
+
+// uncharged returns, for each entity that has had charges, the parts of r that do not closely follow one. A point of a
+// metric counts requests up to a minute before it. It updates s.Charged.
+func (s *State) uncharged(snapshot *evidence.Snapshot, r evidence.Range) map[string][]evidence.Range {
+	windows := chargedWindows(snapshot, r)
+	if s.Charged == nil {
+		s.Charged = map[string]evidence.Time{}
+	}
+
+	for id := range windows {
+		s.Charged[id] = min(s.Charged[id], r.Start)
+	}
+
+	uncharged := make(map[string][]evidence.Range, len(s.Charged))
+
+	for id, last := range s.Charged {
+		var gaps []evidence.Range
+
+		addGap := func(end evidence.Time) {
+			if start := max(r.Start, last.Add(baseline.Smoothing)); start < end {
+				gaps = append(gaps, evidence.Range{Start: start, End: end})
+			}
+		}
+
+		for _, t := range windows[id] {
+			addGap(t.Add(-baseline.Resolution))
+			last = t
+		}
+
+		addGap(r.End)
+
+		uncharged[id] = gaps
+		s.Charged[id] = last
+	}
+	return uncharged
+}
+
+// chargedWindows returns the sorted windows in r in which the ledger charges each entity.
+func chargedWindows(snapshot *evidence.Snapshot, r evidence.Range) map[string][]evidence.Time {
+	windows := map[string][]evidence.Time{}
+
+	var used []evidence.Time
+
+	for i := range snapshot.Entries {
+		e := &snapshot.Entries[i]
+		from, to := (&evidence.Series{Times: e.Times}).Bounds(r)
+
+		for j := range e.Charges {
+			c := &e.Charges[j]
+			used = used[:0]
+
+			for w := from; w < to; w++ {
+				if c.Calls[w]+c.FailedCalls[w] > 0 {
+					used = append(used, e.Times[w])
+				}
+			}
+
+			if len(used) > 0 {
+				windows[c.Owner] = evidence.Union(windows[c.Owner], used)
+			}
+		}
+	}
+	return windows
+}
+
+func (s *State) expire(now evidence.Time) {
+	maps.DeleteFunc(s.Metrics, func(_ string, m *Metric) bool { return now.Sub(m.Time) > lifetime })
+	maps.DeleteFunc(s.Senders, func(_ string, sender *Sender) bool { return now.Sub(sender.Seen) > lifetime })
+	maps.DeleteFunc(s.Charged, func(_ string, t evidence.Time) bool { return now.Sub(t) > lifetime })
+}
+
+// lastWindow returns the end of the last window that ends by t.
+func lastWindow(t evidence.Time) evidence.Time {
+	return t - t%evidence.Time(baseline.Resolution.Milliseconds())
+}
+
+// windowOf returns the end of the window that contains t.
+func windowOf(t evidence.Time) evidence.Time { return lastWindow(t - 1).Add(baseline.Resolution) }
