@@ -59,7 +59,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	all := findStates(s, m)
 	prepared := series.Prepare(s)
 
-	var observations []symptom.Observation
+	observations := unharmed(s, r)
 	for _, p := range partition(s, known) {
 		observations = append(observations, p.observe(s, prepared, all.in(r), window(w.Fault, p.known), m)...)
 	}

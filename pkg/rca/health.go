@@ -24,7 +24,7 @@ func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.K
 	prepared := series.Prepare(s)
 	all := findStates(s, m)
 
-	var observations []symptom.Observation
+	observations := unharmed(s, r)
 	for _, p := range partition(s, known) {
 		w := window(sinceTransition(r, p.known), withBaseline(p.known))
 		observations = append(observations, p.observe(s, prepared, all.in(w.Fault), w, m)...)
@@ -134,4 +134,27 @@ func window(r evidence.Range, known []incident.Known) symptom.Window {
 		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
 	}
 	return w
+}
+
+// knownTimes returns a function that gives the times of the known incidents that affect an entity.
+func knownTimes(s *evidence.Snapshot, known []incident.Known) func(entity string) []evidence.Range {
+	return incident.NewGraph(s).Times(known, s.Range.Start)
+}
+
+// unharmed returns an observation without a symptom for each omitted service that has requests in r. A service that
+// harms any is a suspect, and is not omitted.
+func unharmed(s *evidence.Snapshot, r evidence.Range) (observations []symptom.Observation) {
+	if len(s.Omitted) == 0 {
+		return nil
+	}
+
+	owners := s.Owners()
+
+	for _, id := range s.Omitted {
+		if owners[id].End > r.Start {
+			observations = append(observations, symptom.Observation{Kind: symptom.Errors, Entity: id})
+		}
+	}
+
+	return observations
 }

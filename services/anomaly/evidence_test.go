@@ -198,7 +198,7 @@ func TestLimitPrefersRequestedAndAnomalousMetrics(t *testing.T) {
 	}
 }
 
-func TestOmittedServiceHasOnlyItsSummarizedMetrics(t *testing.T) {
+func TestOmittedServiceHasOnlyItsStateMetrics(t *testing.T) {
 	h := newHarness(t, nil)
 	metrics := []*metricsv1.Metric{gauge("memory", windowEnd(1), 1), gauge("restarts", windowEnd(1), 1), gauge("other", windowEnd(1), 1)}
 	h.deliver(metricsBatch(t, 1, metrics...))
@@ -208,12 +208,8 @@ func TestOmittedServiceHasOnlyItsSummarizedMetrics(t *testing.T) {
 		Source: evidencev1.Source_SOURCE_METRICS, OmittedServices: []string{"pay"},
 		HealthMetrics: []string{"memory"}, StateMetrics: []string{"restarts"},
 	}
-	require.Equal(t, []string{"cart items", "cart other"}, h.readNames(in))
+	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay restarts"}, h.readNames(in))
 
-	in.Summarize = true
-	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay memory", "pay restarts"}, h.readNames(in))
-
-	in.Summarize = false
 	in.OmittedServices = nil
 	in.PeripheralServices = []string{"pay"}
 	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay memory", "pay restarts"}, h.readNames(in))
@@ -229,15 +225,6 @@ func TestOmittedServiceHasOnlyItsCallsToOtherServices(t *testing.T) {
 
 	in := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, OmittedServices: []string{"ads", "web"}}
 	require.Equal(t, []string{"web cart errors", "web cart latency", "web cart requests"}, h.readNames(in))
-
-	in.Summarize = true
-	got, _ := h.readSeries(in, 0, 1)
-	require.Contains(t, got, "web requests")
-	require.NotContains(t, got, "web ads requests")
-
-	for name, s := range got {
-		require.Empty(t, s.GetResource().GetInstance(), name)
-	}
 }
 
 func TestViewsDivideSpanEvidence(t *testing.T) {

@@ -55,9 +55,8 @@ type fakeCollector struct {
 	generated *week
 	// hasLedger adds the request ledger, in which each service is an entry.
 	hasLedger bool
-	// isLarge omits the services that a request does not name, and scopes records the scope of each call.
+	// isLarge omits the services that a request does not name.
 	isLarge bool
-	scopes  []collect.Scope
 	// beforeCollect, if set, runs at the start of each call of Collect, and can fail it.
 	beforeCollect func(context.Context, collect.Request) error
 	// anomalies, if not nil, replaces the default ones.
@@ -89,9 +88,26 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 		}
 	}
 
+	f.collected++
+
+	s, err := f.snapshot(ctx, req, true)
+	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
+
+	return s, err
+}
+
+func (f *fakeCollector) Ledger(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {
+	return f.snapshot(ctx, req, true)
+}
+
+func (f *fakeCollector) Series(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {
+	return f.snapshot(ctx, req, false)
+}
+
+func (f *fakeCollector) snapshot(ctx context.Context, req collect.Request, withHistory bool) (*evidence.Snapshot, error) {
 	if f.generated != nil {
 		extent, err := f.Extent(ctx)
-		return f.generated.snapshot(req, extent.Contains), err
+		return f.generated.snapshot(req, withHistory, extent.Contains), err
 	}
 
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
@@ -113,18 +129,14 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 			series.Times, series.Values, series.Counts = append(series.Times, t), append(series.Values, seconds), append(series.Counts, 100)
 		}
 
-		isOmitted := f.isLarge && (req.Scope == collect.Overview || !slices.Contains(req.Causes, service))
-		if isOmitted {
-			s.Omitted = append(s.Omitted, service)
-		}
-
-		if isOmitted && req.Scope == collect.Neighborhood {
-			continue
-		}
-
 		if f.hasLedger {
 			s.Entries = append(s.Entries, entryOf(series))
 			s.Series = append(s.Series, evidence.Series{Entity: service, Source: evidence.Spans, Signal: evidence.Items, Times: series.Times, Values: series.Counts})
+		}
+
+		if f.isLarge && !slices.Contains(req.Causes, service) && !slices.Contains(req.Services, service) {
+			s.Omitted = append(s.Omitted, service)
+			continue
 		}
 
 		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
@@ -132,7 +144,6 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 		}
 	}
 
-	f.scopes = append(f.scopes, req.Scope)
 	s.AttributesSince = req.AttributesSince
 
 	if req.Reduced {
@@ -140,10 +151,7 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 		s.Warnings = []string{"needs more memory"}
 	}
 
-	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
-	if req.Scope != collect.Ledger {
-		f.collected++
-	}
+
 	return s, cmp.Or(f.err, f.collectErr)
 }
 

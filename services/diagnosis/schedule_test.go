@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -22,23 +21,16 @@ func TestLargeTenantIsAnalyzedRarelyUntilRequestsAreAnomalous(t *testing.T) {
 	anomaly := func(name string, start float64) []*anomalyv1.Anomaly {
 		return []*anomalyv1.Anomaly{{Series: &anomalyv1.Series{Name: name}, StartTime: timestamppb.New(at(start).UTC())}}
 	}
-	stream := func(from, to float64) (analyses int) {
-		before := h.collected
-		for step := from * 12; step < to*12; step++ {
-			h.send(step/12, (step+1)/12)
-		}
-		return h.collected - before
-	}
 	h.anomalies = anomaly("container.cpu.usage", 4)
-	require.Equal(t, 11, stream(0, 8), "one every 45 s")
+	require.Equal(t, 11, h.countAnalyses(0, 8), "one every 45 s")
 	h.expectStates("HEALTHY", "HEALTHY")
 	require.NotContains(t, h.log.String(), "falling behind")
 
 	h.anomalies = anomaly("service.latency.p90", 8)
-	require.Equal(t, 4, stream(8, 8.5), "one after 15 s, and from then on one every 5 s")
+	require.Equal(t, 4, h.countAnalyses(8, 8.5), "one after 15 s, and from then on one every 5 s")
 	h.expect("cart 8-8 OPEN")
 	h.anomalies = []*anomalyv1.Anomaly{}
-	require.Equal(t, 6, stream(8.5, 9), "the incident is open")
+	require.Equal(t, 6, h.countAnalyses(8.5, 9), "the incident is open")
 }
 
 func TestFaultWithoutAnomalyIsFoundInLargeTenant(t *testing.T) {
@@ -61,19 +53,15 @@ func TestOverloadSkipsNoTelemetry(t *testing.T) {
 	h.expect("cart 5-7 RESOLVED")
 }
 
-// countScopes sends one window every 5 s, and returns the number of calls of Collect in each scope.
-func (h *harness) countScopes(from, to float64) map[collect.Scope]int {
-	h.scopes = nil
+// countAnalyses sends one window every 5 s, and returns the number of calls of Collect.
+func (h *harness) countAnalyses(from, to float64) int {
+	before := h.collected
 
 	for step := from * 12; step < to*12; step++ {
 		h.send(step/12, (step+1)/12)
 	}
 
-	calls := map[collect.Scope]int{}
-	for _, scope := range h.scopes {
-		calls[scope]++
-	}
-	return calls
+	return h.collected - before
 }
 
 func newLargeHarness(t *testing.T, slow faults) *harness {
@@ -81,56 +69,64 @@ func newLargeHarness(t *testing.T, slow faults) *harness {
 	h.emptySeries = 10_000
 	h.anomalies = []*anomalyv1.Anomaly{}
 	h.isLarge = true
+	h.hasLedger = true
 	return h
 }
 
 func TestWorkFollowsHarm(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
-	h.hasLedger = true
 
-	calls := h.countScopes(0, 3)
-	require.Equal(t, 4, calls[collect.Overview], "one every 45 s")
-	require.NotZero(t, calls[collect.Ledger])
-	require.Zero(t, calls[collect.Neighborhood])
+	require.Equal(t, 4, h.countAnalyses(0, 3), "one every 45 s")
 	h.expectStates("HEALTHY", "HEALTHY")
 
-	h.countScopes(3, 3.25)
+	h.countAnalyses(3, 3.25)
 	h.expect()
 
 	// The fourth slow window makes the harm significant.
-	h.scopes = nil
+	before := h.collected
 	h.written = append(h.written, minutes(3.25, 3.25+1.0/12))
 	h.run(time.Second)
-	require.Equal(t, []collect.Scope{collect.Ledger, collect.Neighborhood}, h.scopes[:2])
-	require.NotContains(t, h.scopes, collect.Overview)
 	h.expect("cart 3-3 OPEN")
+	require.Equal(t, before+1, h.collected, "the first snapshot has the owner")
 
-	calls = h.countScopes(3.25+1.0/12, 5)
-	require.LessOrEqual(t, calls[collect.Overview], 3)
-	require.GreaterOrEqual(t, calls[collect.Neighborhood], 20)
+	require.Equal(t, 20, h.countAnalyses(3.25+1.0/12, 5), "one every 5 s")
 	h.expect("cart 3-5 OPEN")
 	h.expectStates("DEGRADED", "HEALTHY")
 }
 
-func TestSecondFaultDoesNotWaitForOverview(t *testing.T) {
+func TestSecondFaultIsFoundOutsideTheNeighborhood(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(3, 99), "mail": minutes(6, 99)})
-	h.hasLedger = true
 
-	h.countScopes(0, 6+1.0/12)
+	h.countAnalyses(0, 6+1.0/12)
 	h.expect("cart 3-6 OPEN")
 
-	calls := h.countScopes(6+1.0/12, 6+5.0/12)
-	require.Zero(t, calls[collect.Overview])
+	h.countAnalyses(6+1.0/12, 6+5.0/12)
 	h.expect("mail 6-6 OPEN", "cart 3-6 OPEN")
 }
 
-func TestOverviewFindsFaultOutsideTheLedger(t *testing.T) {
-	h := newLargeHarness(t, faults{"cart": minutes(2, 4)})
-	h.countScopes(0, 3.5)
-	h.expect("cart 2-4 OPEN")
+func TestAnomalyMakesItsServiceASuspect(t *testing.T) {
+	h := newLargeHarness(t, nil)
+	h.anomalies = []*anomalyv1.Anomaly{
+		{ServiceId: "cart", Series: &anomalyv1.Series{Name: "container.cpu.usage"}, Direction: anomalyv1.Direction_DIRECTION_UP},
+		{ServiceId: "mail", Series: &anomalyv1.Series{Name: "container.memory.usage"}, Direction: anomalyv1.Direction_DIRECTION_UP},
+	}
 
-	h.countScopes(3.5, 5)
-	h.expect("cart 2-4 RESOLVED")
+	var requested [][]string
+
+	h.beforeCollect = func(_ context.Context, req collect.Request) error {
+		requested = append(requested, req.Services)
+		return nil
+	}
+
+	h.countAnalyses(0, 1)
+	require.Equal(t, [][]string{nil, {"mail"}, {"mail"}}, requested)
+}
+
+func TestReplayOfLargeTenantFindsItsFaults(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(12, 14), "mail": minutes(40, 44)})
+	h.send(0, 60)
+	h.run(time.Minute)
+	h.expect("mail 40-44 RESOLVED", "cart 12-14 RESOLVED")
 }
 
 func TestAnalysisWaitsForMemory(t *testing.T) {
@@ -161,47 +157,40 @@ func (h *harness) exhaustMemory(isTooLarge func(collect.Request) bool) (attempts
 	return attempts
 }
 
-func isAnalysis(req collect.Request) bool {
-	return req.Scope == collect.Overview || req.Scope == collect.Neighborhood
-}
-
-func isFullAnalysis(req collect.Request) bool { return isAnalysis(req) && !req.Reduced }
+func isFullAnalysis(req collect.Request) bool { return !req.Reduced }
 
 func TestDiagnosisThatLacksMemoryIsReduced(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
-	h.hasLedger = true
-	h.countScopes(0, 3)
+	h.countAnalyses(0, 3)
 	h.expectStates("HEALTHY", "HEALTHY")
 
 	h.exhaustMemory(isFullAnalysis)
-	h.countScopes(3, 3.5)
+	h.countAnalyses(3, 3.5)
 	h.expect("cart 3-4 OPEN")
 	h.expectStates("UNKNOWN", "UNKNOWN")
 	require.Contains(t, h.latest().String(), "more memory")
 
 	h.beforeCollect = nil
-	h.countScopes(3.5, 5)
+	h.countAnalyses(3.5, 5)
 	h.expect("cart 3-5 OPEN")
 	h.expectStates("DEGRADED", "HEALTHY")
 	require.NotContains(t, h.latest().String(), "more memory")
 }
 
-func TestHarmIsDiagnosedWhileOverviewsLackMemory(t *testing.T) {
+func TestHarmIsDiagnosedWhileFullAnalysesLackMemory(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(40, 42), "mail": minutes(50, 99)})
-	h.hasLedger = true
 	attempts := h.exhaustMemory(isFullAnalysis)
 
 	h.send(0, 20)
-	calls := h.countScopes(20, 40)
-	require.Zero(t, calls[collect.Neighborhood])
+	h.countAnalyses(20, 40)
 	require.Less(t, *attempts, 20)
 	require.Contains(t, h.log.String(), "for lack of memory")
 	require.Greater(t, h.monitor.Delay(), 19*time.Minute)
 
-	h.countScopes(40, 40.5)
+	h.countAnalyses(40, 40.5)
 	h.expect("cart 40-40 OPEN")
 
-	h.countScopes(40.5, 50.5)
+	h.countAnalyses(40.5, 50.5)
 	h.expect("mail 50-50 OPEN", "cart 40-42 RESOLVED")
 }
 
@@ -211,8 +200,8 @@ func TestPostponedRangeIsAnalyzedWhenMemorySuffices(t *testing.T) {
 		h.exhaustMemory(isFullAnalysis)
 		started := h.now
 
-		h.countScopes(0, 40)
-		h.expect()
+		h.countAnalyses(0, 40)
+		require.Contains(t, h.latest().String(), "more memory")
 		require.False(t, h.monitor.AnalyzedTime(tenant.Default).After(started.Add(time.Minute)))
 
 		h.beforeCollect = nil
@@ -220,24 +209,27 @@ func TestPostponedRangeIsAnalyzedWhenMemorySuffices(t *testing.T) {
 			h.crash()
 		}
 
-		h.countScopes(40, 50)
+		h.countAnalyses(40, 50)
 		h.expect("cart 12-14 RESOLVED")
 		require.Less(t, h.monitor.Delay(), time.Minute)
+
+		if !restarts {
+			require.NotContains(t, h.latest().String(), "more memory")
+		}
 	}
 }
 
-func TestInterruptedDiagnosisDoesNotWaitForOverview(t *testing.T) {
+func TestInterruptedReducedAnalysisIsRepeated(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
-	h.hasLedger = true
-	h.countScopes(0, 3)
+	h.countAnalyses(0, 3)
 
-	attempts := h.exhaustMemory(isAnalysis)
-	h.countScopes(3, 4.5)
+	attempts := h.exhaustMemory(func(collect.Request) bool { return true })
+	h.countAnalyses(3, 4.5)
 	require.Greater(t, *attempts, 5)
-	require.Equal(t, 1, strings.Count(h.log.String(), "a diagnosis lacked memory"))
+	require.Contains(t, h.log.String(), "a reduced analysis lacked memory")
 	h.expect()
 
 	h.exhaustMemory(isFullAnalysis)
-	h.countScopes(4.5, 4.75)
+	h.countAnalyses(4.5, 4.75)
 	h.expect("cart 3-5 OPEN")
 }

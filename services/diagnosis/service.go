@@ -102,7 +102,9 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	}
 
 	checkpoints := checkpoint.New(deps.Log, db)
-	inputs := source.New(newCollector(base), db, checkpoints, files, base.Aliases)
+	inputs := source.New(source.Deps{
+		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Anomaly: deps.Anomaly, Knowledge: base, Files: files,
+	})
 	m, err := monitor.New(monitor.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Checkpoints: checkpoints,
 		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory,

@@ -85,10 +85,10 @@ func (w week) own(service int, t evidence.Time, requests float64) (seconds, fail
 	return seconds, min(1, distuv.Poisson{Lambda: failure * requests, Src: random}.Rand()/requests)
 }
 
-func (w week) snapshot(req collect.Request, available func(evidence.Time) bool) *evidence.Snapshot {
+func (w week) snapshot(req collect.Request, withHistory bool, available func(evidence.Time) bool) *evidence.Snapshot {
 	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End}
 	requested := append([]evidence.Range{req.Range}, req.Baselines...)
-	if req.Scope != collect.OnlySeries {
+	if withHistory {
 		requested[0].Start = req.Range.Start.Add(-15 * time.Minute)
 	}
 	var times []evidence.Time
@@ -103,7 +103,7 @@ func (w week) snapshot(req collect.Request, available func(evidence.Time) bool) 
 	}
 
 	add := func(service int, signal evidence.Signal, peer string, values []float64) {
-		if req.Scope != collect.OnlySeries || slices.Contains(req.Services, serviceName(service)) {
+		if withHistory || slices.Contains(req.Services, serviceName(service)) {
 			s.Series = append(s.Series, evidence.Series{
 				Entity: serviceName(service), Source: evidence.Spans, Signal: signal, Peer: peer, Times: times, Values: values, Counts: counts,
 			})

@@ -73,8 +73,6 @@ type Window struct {
 	// Age is the time since End up to which the ledger is complete. Until the window is old enough, work may seem
 	// unfinished or missing because its spans are on their way.
 	Age time.Duration
-	// IsPartial is true if the entries of some services were not read.
-	IsPartial bool
 	// Dismissed has the incidents that a user resolved.
 	Dismissed []incident.Known
 }
@@ -258,10 +256,6 @@ func (st *step) learn() {
 			o.profile.Learn()
 			o.service.Seconds = max(o.service.Seconds, o.profile.Latency.Median)
 		}
-	}
-
-	if st.IsPartial {
-		return
 	}
 
 	for id, service := range st.Services {

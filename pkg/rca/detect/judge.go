@@ -437,7 +437,7 @@ func mildAlternative(usual float64) float64 {
 // judgeTraffic counts the requests that a service lacks, compared with the same time on earlier days.
 func (st *step) judgeTraffic(id string) (v verdict) {
 	service := st.Services[id]
-	if service == nil || st.IsPartial || !st.isSettled(Subject{Kind: harm.Missing}) {
+	if service == nil || !st.isSettled(Subject{Kind: harm.Missing}) {
 		return v
 	}
 

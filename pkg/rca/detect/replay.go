@@ -45,7 +45,7 @@ func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismis
 	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Entity, b.Entity) })
 
 	changes := snapshot.Changes
-	w := Window{IsPartial: snapshot.OmittedAccounts > 0, Dismissed: dismissed}
+	w := Window{Dismissed: dismissed}
 
 	for _, end := range times {
 		w.End = end

@@ -77,12 +77,9 @@ type Snapshot struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// Earlier has the same time on earlier days. It is read only for entities with symptoms.
 	Earlier []Earlier `json:"earlier,omitempty"`
-	// Omitted has the sorted IDs of the services that are too far from any harm to be read in detail. The
-	// snapshot has their part of the ledger, and at most a summary of their other telemetry.
+	// Omitted has the sorted IDs of the services that are too far from any suspect to be read in detail. The snapshot
+	// has at most their recent ledger, their Items, their calls to dependencies and their state metrics.
 	Omitted []string `json:"omitted,omitempty"`
-	// OmittedAccounts is the number of pairs of an entry and an owner in the part of the request ledger that
-	// Entries lacks. If it is not 0, detection does not test for missing traffic.
-	OmittedAccounts int `json:"omittedAccounts,omitempty"`
 	// AttributesSince, if set, is the start before which traces may lack their attributes.
 	AttributesSince Time `json:"attributesSince,omitempty"`
 	// Warnings describes evidence that was unavailable or truncated.

@@ -84,7 +84,7 @@ func (r *reader) readFamilies(ctx context.Context, signal entity.Signal, familie
 
 	for _, f := range families {
 		needed := selector(f.matchers)
-		if len(r.omitted) > 0 && !r.isSummarized(&f) {
+		if len(r.omitted) > 0 && f.summary == nil {
 			needed = needed.and(notOmitted)
 		}
 
@@ -127,8 +127,6 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 	return ctx.Err()
 }
 
-func (r *reader) isSummarized(f *family) bool { return r.in.GetSummarize() && f.summary != nil }
-
 // subjectOf returns the subject to which a stored series is added, or false if it is not needed.
 func (r *reader) subjectOf(f *family, ls labels.Labels) (subject, bool) {
 	s, ok := f.subject(ls)
@@ -138,7 +136,7 @@ func (r *reader) subjectOf(f *family, ls labels.Labels) (subject, bool) {
 		return subject{}, false
 	case !r.omitted[s.resource.id], r.needsCallsTo(s.peer):
 		return s, true
-	case r.isSummarized(f):
+	case f.summary != nil:
 		return f.summary(s)
 	}
 	return subject{}, false

@@ -30,7 +30,6 @@ func (r *reader) readLogs(ctx context.Context) error {
 		subject:  byTemplate,
 		rate:     evidence.LogRecords,
 		detail:   "log templates",
-		summary:  unchanged,
 	}
 
 	return r.readFamilies(ctx, entity.Logs, templates, itemsFamily(entity.Logs))
@@ -85,14 +84,14 @@ func spanFamilies(hasKinds map[string]bool) []family {
 		}, detail)
 	}
 	return []family{
-		requests(spanseries.InstanceRequests, byService, "").summarizedBy(unchanged),
+		requests(spanseries.InstanceRequests, byService, ""),
 		requests(spanseries.InstanceRequests, byInstance, "instances"),
 		requests(spanseries.Spans, byRequestOperation, "operations"),
 		requests(spanseries.EdgeClient, byEdge, "edges").summarizedBy(ifDependency),
-		inferred(byService, "").summarizedBy(unchanged),
+		inferred(byService, ""),
 		inferred(byInstance, "instances"),
 		inferred(byOperation, "operations"),
-		{matchers: included(spanseries.SelfTime), subject: byService, ratio: evidence.OwnErrors, mean: evidence.SelfTime, summary: unchanged},
+		{matchers: included(spanseries.SelfTime), subject: byService, ratio: evidence.OwnErrors, mean: evidence.SelfTime},
 		{matchers: included(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit, detail: "edges"},
 		{matchers: included(spanseries.EdgeConnect), subject: byEdge, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait, detail: "edges"},
 		itemsFamily(entity.Traces),
@@ -134,8 +133,6 @@ func (f family) summarizedBy(summary func(subject) (subject, bool)) family {
 	f.summary = summary
 	return f
 }
-
-func unchanged(s subject) (subject, bool) { return s, true }
 
 // ifDependency keeps the calls to a peer without spans, because nothing else measures that peer.
 func ifDependency(s subject) (subject, bool) { return s, s.peer.kind != "" }

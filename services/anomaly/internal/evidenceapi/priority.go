@@ -39,7 +39,7 @@ func (r *reader) stateSelector(ctx context.Context) (states selector) {
 	for _, name := range r.in.GetStateMetrics() {
 		states = append(states, r.store.MetricMatchers(ctx, "", []string{name}, nil)...)
 	}
-	return r.unlessOmitted(states)
+	return states
 }
 
 // streamSelector selects the streams that the request needs, most important first. It also returns the IDs
@@ -79,17 +79,9 @@ func (r *reader) streamSelector(ctx context.Context) (all selector, anomalyIDs [
 		health.and(ofServices(r.in.GetServices())),
 		ofServices(central),
 		ofServices(anomalous),
-		r.unlessOmitted(health),
+		health.and(exceptServices(r.in.GetOmittedServices())),
 		exceptServices(slices.Concat(r.in.GetOmittedServices(), r.in.GetPeripheralServices())),
 	), anomalyIDs, nil
-}
-
-// unlessOmitted limits s, which is a part of the summary, to the services that the request needs it for.
-func (r *reader) unlessOmitted(s selector) selector {
-	if r.in.GetSummarize() {
-		return s
-	}
-	return s.and(exceptServices(r.in.GetOmittedServices()))
 }
 
 // strongestAnomalies returns the strongest anomalies in the range of the OTLP metrics that the request needs.
@@ -99,15 +91,10 @@ func (r *reader) strongestAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, 
 		return !ended && a.GetStartTime().AsTime().UnixMilli() <= r.end
 	})
 
-	isHealthMetric := func(name string) bool { return slices.Contains(r.in.GetHealthMetrics(), name) }
-
 	var needed []*anomalyv1.Anomaly
 
 	for _, a := range inRange {
-		isSummarized := r.in.GetSummarize() && slices.ContainsFunc(metricNames(a), isHealthMetric)
-		isNeeded := isSummarized || r.needsAllMetrics(a.GetServiceId())
-
-		if isNeeded && !derive.IsReserved(a.GetSeries().GetName()) {
+		if r.needsAllMetrics(a.GetServiceId()) && !derive.IsReserved(a.GetSeries().GetName()) {
 			needed = append(needed, a)
 		}
 	}

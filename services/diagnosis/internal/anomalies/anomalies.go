@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -110,16 +111,56 @@ func mayShowHarm(a *anomalyv1.Anomaly, table *semantics.Table) bool {
 	if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE || slices.Contains(slices.Collect(maps.Values(seriesNames)), name) {
 		return true
 	}
-	if severity := a.GetSeries().GetLabels()["severity"]; name == "log.template.rate" {
-		return severity == "error" && a.GetDirection() == anomalyv1.Direction_DIRECTION_UP
+	if name == "log.template.rate" {
+		return isRiseOfErrorLogs(a)
 	}
 
+	harms := []semantics.Class{semantics.Latency, semantics.Errors, semantics.Availability, semantics.Traffic, semantics.Lag, semantics.Status}
+
+	return slices.Contains(harms, classOf(a, table))
+}
+
+func isRiseOfErrorLogs(a *anomalyv1.Anomaly) bool {
+	isErrorLog := a.GetSeries().GetName() == "log.template.rate" && a.GetSeries().GetLabels()["severity"] == "error"
+
+	return isErrorLog && a.GetDirection() == anomalyv1.Direction_DIRECTION_UP
+}
+
+// classOf returns the class of the metric of an anomaly.
+func classOf(a *anomalyv1.Anomaly, table *semantics.Table) semantics.Class {
+	name := a.GetSeries().GetName()
 	for _, statistic := range []string{".rate", ".mean", ".p90"} {
 		name = strings.TrimSuffix(name, statistic)
 	}
 
-	harms := []semantics.Class{semantics.Latency, semantics.Errors, semantics.Availability, semantics.Traffic, semantics.Lag, semantics.Status}
-	return slices.Contains(harms, table.Resolve(semantics.Series{Name: name}).Class)
+	return table.Resolve(semantics.Series{Name: name}).Class
+}
+
+// Suspects returns the IDs of the services of the context's tenant whose anomalies in r may be a bad state that no
+// request shows: a rise of memory usage, of lag or of error logs. The strongest comes first.
+func Suspects(ctx context.Context, client Client, table *semantics.Table, r evidence.Range) (ids []string, err error) {
+	const maxSuspects = 16
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	out, err := client.ListAnomalies(ctx, &anomalyv1.ListAnomaliesRequest{
+		StartTime: timestamppb.New(r.Start.UTC()), EndTime: timestamppb.New(r.End.UTC()), PageSize: pageSize, OmitLogTemplates: true,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list anomalies: %w", err)
+	}
+
+	for _, a := range slices.SortedFunc(slices.Values(out.GetAnomalies()), compareScores) {
+		class := classOf(a, table)
+		isBacklog := (class == semantics.Memory || class == semantics.Lag) && a.GetDirection() == anomalyv1.Direction_DIRECTION_UP
+
+		if (isBacklog || isRiseOfErrorLogs(a)) && len(ids) < maxSuspects && !slices.Contains(ids, a.GetServiceId()) {
+			ids = append(ids, a.GetServiceId())
+		}
+	}
+
+	return ids, nil
 }
 
 // Link sets the anomaly of each piece of evidence for which the incident lists one. It adds a

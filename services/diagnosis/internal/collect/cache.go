@@ -8,13 +8,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
-// MaxReadInterval is the longest time between two calls of Collect in which cached telemetry does not expire.
-const MaxReadInterval = 2 * time.Minute
-
 const (
-	// maxCacheIdle frees the entries that the analysis of live data has moved past. It allows for a read that
-	// starts late.
-	maxCacheIdle = MaxReadInterval + 30*time.Second
+	// maxCacheIdle frees the entries that the analysis of live data has moved past.
+	maxCacheIdle = 150 * time.Second
 	// maxCacheAge limits the effect of changes that have no update, such as deletions.
 	maxCacheAge = 15 * time.Minute
 	// entryBytes is the overhead of an entry.

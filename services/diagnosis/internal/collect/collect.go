@@ -2,7 +2,7 @@
 //
 // The metric store records which event-time ranges were written at which revision. A Collector
 // caches what it has read and, on the next call, reads only the ranges that have changed since. It reads the
-// request ledger first, and other telemetry only for the services near a harm; see Scope.
+// request ledger first, and other telemetry only for the services near a suspect; see neighborhood.go.
 package collect
 
 import (
@@ -16,7 +16,6 @@ import (
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -45,12 +44,11 @@ type Collector struct {
 	knowledge *knowledge.Base
 	now       func() time.Time
 	cache     *cache
-	indexes   *cache // of *ledgerIndex
 }
 
 // New returns a Collector whose cache has an estimated size of at most maxCacheBytes.
 func New(clients Clients, base *knowledge.Base, now func() time.Time, maxCacheBytes int) *Collector {
-	return &Collector{clients: clients, knowledge: base, now: now, cache: newCache(maxCacheBytes, now), indexes: newCache(maxIndexBytes, now)}
+	return &Collector{clients: clients, knowledge: base, now: now, cache: newCache(maxCacheBytes, now)}
 }
 
 // AllTraces is the value of Request.AttributesSince that precedes all traces.
@@ -62,14 +60,13 @@ type Request struct {
 	Range evidence.Range
 	// Baselines lists further ranges to include, such as the time before a long incident.
 	Baselines []evidence.Range
-	Scope     Scope
-	// Causes and Services list the IDs of entities that are known to cause or to have harm. The collector
-	// adds those that the ledger shows, given the Known incidents.
+	// Causes and Services list the IDs of the entities that must not be omitted, most important first. Causes are
+	// read with their neighborhood.
 	Causes, Services []string
-	Known            []incident.Known
-	// Checkpoint becomes Snapshot.Checkpoint.
-	Checkpoint []byte
-	// Omitted lists the services whose metrics are not needed in the scope OnlySeries.
+	// Checkpoint becomes Snapshot.Checkpoint. It has seen the windows up to CheckpointTime.
+	Checkpoint     []byte
+	CheckpointTime evidence.Time
+	// Omitted lists the services whose metrics Series does not need.
 	Omitted []string
 	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces
 	// have them only if they are cached.
@@ -91,13 +88,14 @@ type collection struct {
 	input   snapshot.Input
 	// strata has the samples of traces that were cached at the start, until they are used.
 	strata map[evidence.Time]cacheEntry
-	// index describes the whole ledger. Unless entryServices is nil, only their part of it was read.
-	index         *ledgerIndex
-	entryServices []string
+	// near has the sorted services in the ledger that are not omitted, if any is.
+	near []string
 	// preferred has the IDs of the entities that are read first if a limit is reached.
 	preferred []string
 	// peripheral has the sorted services of a neighborhood that are not adjacent to a cause.
 	peripheral []string
+	// traced has the entities whose traces are needed if services are omitted.
+	traced []string
 	// reachesHarm tells for each entry whether its traces are needed. If it is nil, all are.
 	reachesHarm map[operation]bool
 }
@@ -105,7 +103,7 @@ type collection struct {
 // Collect returns a snapshot of the context's tenant. It fails if series cannot be read, and adds a
 // warning if traces or logs cannot. The points and spans of the result must not be modified.
 func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapshot, error) {
-	updates, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{})
+	run, err := c.newCollection(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -113,64 +111,102 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	// The cache holds much of what an interrupted call has read.
 	defer func() {
 		if errors.Is(context.Cause(ctx), membudget.ErrCritical) {
-			c.cache.forget(tenant.FromContext(ctx))
+			c.cache.forget(run.tenant)
 		}
 	}()
 
-	run := collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
-	run.Causes = c.knowledge.WithAliases(req.Causes)
-	run.Services = c.knowledge.WithAliases(req.Services)
-	if req.Fresh {
-		run.cache = newCache(0, c.now)
-	}
-
-	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}
-
-	run.index = c.recentIndex(run.tenant, req)
 	run.strata = run.cache.getAll(run.tenant, strataKind)
 
-	ledger, err := run.readLedger(ctx)
-	if err != nil {
+	if run.input.Ledger, err = run.readRecentLedger(ctx); err != nil {
 		return nil, err
 	}
 
-	if req.Scope == Ledger {
-		return run.buildLedger(ledger), nil
+	run.selectServices()
+
+	if err := run.addEarlierLedger(ctx); err != nil {
+		return nil, err
 	}
 
-	if req.Scope == Overview {
-		c.keepIndex(run.tenant, run.index)
-	}
-
-	run.selectServices(ledger)
-
-	if err := run.readSeries(ctx, ledger); err != nil {
+	if err := run.readSeries(ctx, true); err != nil {
 		return nil, err
 	}
 
 	withLogs := run.activeStrata(evidence.Logs)
-	if req.Scope != OnlySeries {
-		run.readTraces(ctx, withLogs)
-		run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
+	run.readTraces(ctx, withLogs)
+	run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
+
+	return run.finish(ctx)
+}
+
+// Series is like Collect, without history, the ledger, traces and events. The series that are derived from spans
+// and logs are limited to req.Services.
+func (c *Collector) Series(ctx context.Context, req Request) (*evidence.Snapshot, error) {
+	run, err := c.newCollection(ctx, req)
+	if err != nil {
+		return nil, err
 	}
-	if len(withLogs) > 0 {
-		run.warn("Log templates", run.readTemplates(ctx))
+
+	run.preferred = run.Services
+
+	if err := run.readSeries(ctx, false); err != nil {
+		return nil, err
 	}
+
+	return run.finish(ctx)
+}
+
+func (c *Collector) newCollection(ctx context.Context, req Request) (*collection, error) {
+	updates, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{})
+	if err != nil {
+		return nil, err
+	}
+
+	run := &collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
+	run.Causes = c.withAliases(req.Causes)
+	run.Services = c.withAliases(req.Services)
+	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}
+
+	if req.Fresh {
+		run.cache = newCache(0, c.now)
+	}
+
+	return run, nil
+}
+
+// withAliases returns some IDs in their order, each with its aliases.
+func (c *Collector) withAliases(ids []string) (all []string) {
+	for _, id := range ids {
+		all = appendNew(all, c.knowledge.WithAliases([]string{id})...)
+	}
+
+	return all
+}
+
+// finish adds the log templates to the input, and returns its snapshot.
+func (c *collection) finish(ctx context.Context) (*evidence.Snapshot, error) {
+	if len(c.input.ActiveWindows(evidence.Logs)) > 0 {
+		c.warn("Log templates", c.readTemplates(ctx))
+	}
+
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
-	s := snapshot.Build(&run.input)
-	s.Checkpoint = req.Checkpoint
-	s.Omitted = run.Omitted
-	s.OmittedAccounts = run.omittedAccounts()
-	s.AttributesSince = req.AttributesSince
+	return c.build(), nil
+}
 
-	if req.Reduced {
+func (c *collection) build() *evidence.Snapshot {
+	s := snapshot.Build(&c.input)
+	s.Checkpoint = c.Checkpoint
+	s.Omitted = c.Omitted
+	s.AttributesSince = c.AttributesSince
+
+	if c.Reduced {
 		s.Reduced = true
 		s.Warnings = append(s.Warnings, "Triflow lacked memory, so it read fewer services and traces than usual. Diagnose this time range again with more memory.")
 	}
-	return s, nil
+
+	return s
 }
 
 // limit returns the part of a limit of the snapshot that applies to the request.
@@ -184,7 +220,6 @@ func (r *Request) limit(n int) int {
 // Forget discards the cached telemetry of a tenant.
 func (c *Collector) Forget(tenant string) {
 	c.cache.forget(tenant)
-	c.indexes.forget(tenant)
 }
 
 // warn marks the snapshot as partial if err is not nil.

@@ -34,8 +34,6 @@ type fakeStores struct {
 	now       time.Time
 	traceErr  error
 	ledger    []*evidencev1.Series
-	// ledgerSeries counts the elements of ledger that were read.
-	ledgerSeries int
 	// roots has the service of some traces, by their time.
 	roots map[int64]string
 	// requests has those for other series than the ledger.
@@ -85,12 +83,24 @@ func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRe
 		out := &evidencev1.ReadSeriesResponse{}
 
 		for _, s := range f.ledger {
-			if !in.GetExclusive() || slices.Contains(in.GetServices(), s.GetAttributes()[spanseries.Service]) {
-				out.Series = append(out.Series, s)
+			if in.GetExclusive() && !slices.Contains(in.GetServices(), s.GetAttributes()[spanseries.Service]) {
+				continue
+			}
+
+			part := &evidencev1.Series{Id: s.GetId(), Signal: s.GetSignal(), Name: s.GetName(), Attributes: s.GetAttributes()}
+
+			for i, t := range s.GetTimes() {
+				if (in.GetHistory() || t > in.GetRange().GetStart()) && t <= in.GetRange().GetEnd() {
+					part.Times = append(part.Times, t)
+					part.Values = append(part.Values, s.GetValues()[i])
+				}
+			}
+
+			if len(part.GetTimes()) > 0 {
+				out.Series = append(out.Series, part)
 			}
 		}
 
-		f.ledgerSeries += len(out.GetSeries())
 		return out, nil
 	}
 
@@ -274,26 +284,26 @@ func TestSampleThatExceedsTheCacheIsPartlyReused(t *testing.T) {
 	require.InDelta(t, all/2, f.strata, float64(all)/10)
 }
 
-func TestCacheLastsFromOneOverviewToTheNext(t *testing.T) {
+func TestCacheLastsFromOneAnalysisToTheNext(t *testing.T) {
 	f, c := newFakeStores()
 	f.write(1, spans, traces)
 
-	overview := func() {
+	analyze := func() {
 		_, _, err := c.Updates(t.Context(), 0)
 		require.NoError(t, err)
 
-		_, err = c.Collect(tenant.NewContext(t.Context(), "a"), Request{Range: windows(0, 2), Scope: Overview})
+		_, err = c.Collect(tenant.NewContext(t.Context(), "a"), Request{Range: windows(0, 2)})
 		require.NoError(t, err)
 	}
 
-	overview()
+	analyze()
 
 	read := f.strata
 	require.NotZero(t, read)
 
-	f.now = f.now.Add(MaxReadInterval + SettleTime)
+	f.now = f.now.Add(2 * time.Minute)
 
-	overview()
+	analyze()
 	require.Equal(t, read, f.strata)
 }
 

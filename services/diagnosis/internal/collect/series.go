@@ -3,8 +3,8 @@ package collect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -40,8 +40,8 @@ func exclusiveServices(req *evidencev1.ReadSeriesRequest) []string {
 	return req.GetServices()
 }
 
-// readSeries sets the series of the input.
-func (c *collection) readSeries(ctx context.Context, ledger []*snapshot.Series) error {
+// readSeries sets the series of the input. Without history, it reads only those of the preferred services.
+func (c *collection) readSeries(ctx context.Context, withHistory bool) error {
 	stateMetrics, healthMetrics, err := c.listMetrics(ctx)
 	if err != nil {
 		return err
@@ -58,9 +58,10 @@ func (c *collection) readSeries(ctx context.Context, ledger []*snapshot.Series) 
 	for _, req := range requests {
 		req.Services = c.preferred
 		req.OmittedServices = c.Omitted
-		req.Summarize = len(c.Omitted) > 0 && (c.Scope == Overview || c.Scope == NeighborhoodAndOverview)
+		req.History = withHistory
+		req.Exclusive = !withHistory
 
-		series, err := c.read(ctx, req)
+		series, err := c.readUntil(ctx, req, c.Range.End)
 		if err != nil {
 			return err
 		}
@@ -68,7 +69,6 @@ func (c *collection) readSeries(ctx context.Context, ledger []*snapshot.Series) 
 		all = append(all, series...)
 	}
 
-	c.input.Ledger = ledger
 	c.input.Series = make([]snapshot.Series, len(all))
 
 	for i, s := range all {
@@ -98,32 +98,33 @@ func (c *collection) listMetrics(ctx context.Context) (states, health []string, 
 	return c.metrics.StateMetrics(names), health, nil
 }
 
-// read returns the series that req selects in the range, its history and the baselines, sorted by ID. It sets
-// the other fields of req.
-func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest) (all []*snapshot.Series, err error) {
-	aligned := evidence.Range{Start: floor(c.Range.Start, startAlignment), End: c.Range.End}
-	req.Exclusive = req.GetExclusive() || c.Scope == OnlySeries
+// readUntil returns the series that req selects in the range up to a time and in the baselines, sorted by ID.
+func (c *collection) readUntil(ctx context.Context, req *evidencev1.ReadSeriesRequest, end evidence.Time) ([]*snapshot.Series, error) {
+	all, err := c.readSliding(ctx, req, evidence.Range{Start: floor(c.Range.Start, startAlignment), End: end})
+	if err != nil {
+		return nil, err
+	}
 
-	for i, r := range append([]evidence.Range{aligned}, union(slices.Clone(c.Baselines))...) {
-		req.Range = toProto(r)
-		req.History = i == 0 && c.needsHistory()
-		req.After = 0
+	req.History = false
 
-		set, err := c.cachedSeries(ctx, req)
+	for _, r := range union(slices.Clone(c.Baselines)) {
+		baseline, err := c.read(ctx, req, r)
 		if err != nil {
 			return nil, err
 		}
 
-		all = overlay(set.series, all)
-		c.input.Warnings = append(c.input.Warnings, set.warnings...)
+		all = overlay(baseline, all)
 	}
+
 	return all, nil
 }
 
-func (c *collection) needsHistory() bool {
-	isResumed := c.Scope == Ledger && len(c.Checkpoint) > 0
+// readSliding is like read for a range that advances in steps of startAlignment, and so does not return to its
+// previous start.
+func (c *collection) readSliding(ctx context.Context, req *evidencev1.ReadSeriesRequest, r evidence.Range) ([]*snapshot.Series, error) {
+	c.cache.discard(c.seriesKey(req, r.Start.Add(-startAlignment)))
 
-	return c.Scope != OnlySeries && !isResumed
+	return c.read(ctx, req, r)
 }
 
 // overlay merges two lists that are sorted by ID. Where both have points, it uses those of top.
@@ -150,37 +151,22 @@ func overlay(top, base []*snapshot.Series) []*snapshot.Series {
 	return append(merged, base...)
 }
 
-// seriesKey returns the key of the result of req. Requests that omit different services have the same key, so
-// that a neighborhood replaces its predecessor.
-func (c *collection) seriesKey(req *evidencev1.ReadSeriesRequest) cacheKey {
-	parts := []string{req.GetSource().String(), req.GetView().String()}
-	if req.GetHistory() {
-		parts = append(parts, "with history")
-	}
-	if req.GetSummarize() {
-		parts = append(parts, "with summaries")
-	}
+// seriesKey returns the key of the result of req from a start. Requests for different neighborhoods have the same
+// key, so that one replaces its predecessor.
+func (c *collection) seriesKey(req *evidencev1.ReadSeriesRequest, start evidence.Time) cacheKey {
+	kind := fmt.Sprint(req.GetSource(), req.GetView(), req.GetHistory(), req.GetExclusive())
 
-	switch {
-	case c.Scope == OnlySeries:
-		parts = append(parts, req.GetServices()...)
-	case req.GetExclusive():
-		parts = append(parts, "of a neighborhood")
-	}
-	return cacheKey{c.tenant, strings.Join(parts, " "), evidence.Time(req.GetRange().GetStart())}
+	return cacheKey{c.tenant, kind, start}
 }
 
-// cachedSeries returns the result of req, reading only the points after the first change.
-func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSeriesRequest) (seriesSet, error) {
-	r := fromProto(req.GetRange())
-	key := c.seriesKey(req)
-	entry := c.cache.get(key)
+// read returns the result of req in r, sorted by ID. It reads only the points after the first change.
+func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest, r evidence.Range) ([]*snapshot.Series, error) {
+	req.Range = toProto(r)
+	req.After = 0
 
-	set, isCached := entry.value.(seriesSet)
-	if !isCached && (req.GetHistory() || c.Scope == Ledger) {
-		// A sliding range does not return to its previous start.
-		c.cache.discard(cacheKey{key.tenant, key.kind, key.start.Add(-startAlignment)})
-	}
+	key := c.seriesKey(req, r.Start)
+	entry := c.cache.get(key)
+	set, _ := entry.value.(seriesSet)
 
 	if !set.hasServicesOf(req) {
 		c.cache.discard(key)
@@ -196,12 +182,14 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 
 		var err error
 		if set, err = c.refreshSeries(ctx, req, set); err != nil {
-			return set, err
+			return nil, err
 		}
 	}
 
 	c.cache.put(entry, set, set.sizeBytes, c.updates.GetRevision())
-	return set, nil
+	c.input.Warnings = append(c.input.Warnings, set.warnings...)
+
+	return set.series, nil
 }
 
 // refreshSeries returns the points of old up to req.After, followed by the stored ones.

@@ -67,12 +67,22 @@ type sampler struct {
 }
 
 func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]bool) {
+	if len(c.Omitted) > 0 {
+		c.reachesHarm = entriesReaching(c.input.Ledger, c.traced)
+	}
+
 	active := c.activeStrata(evidence.Spans)
 	maps.Copy(active, withLogs)
 	starts, quota := planSample(active, c.limit(maxTraces))
 	s := sampler{collection: c, quota: quota}
 	for _, start := range starts {
-		c.input.Traces = append(c.input.Traces, s.cached(ctx, evidence.Range{Start: start, End: start.Add(stratumLength)})...)
+		for _, t := range s.cached(ctx, evidence.Range{Start: start, End: start.Add(stratumLength)}) {
+			if s.isRelevant(&t) {
+				c.input.Traces = append(c.input.Traces, t)
+			} else {
+				c.input.OtherTraces = append(c.input.OtherTraces, t)
+			}
+		}
 	}
 
 	c.strata = nil
@@ -81,8 +91,8 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 	c.warn("The logs of traces", s.logErr)
 }
 
-// cached returns the relevant traces of a stratum.
-func (s *sampler) cached(ctx context.Context, r evidence.Range) (relevant []snapshot.Trace) {
+// cached returns the traces of a stratum.
+func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace {
 	entry, isCached := s.strata[r.Start]
 	if !isCached {
 		entry = s.cache.get(cacheKey{s.tenant, strataKind, r.Start})
@@ -108,16 +118,13 @@ func (s *sampler) cached(ctx context.Context, r evidence.Range) (relevant []snap
 
 	for i := range st.traces {
 		sizeBytes += st.traces[i].SizeBytes()
-
-		if s.isRelevant(&st.traces[i]) {
-			relevant = append(relevant, st.traces[i])
-		}
 	}
 
 	if isIncomplete := isRead && (s.traceErr != nil || s.logErr != nil); !isIncomplete {
 		s.cache.put(entry, st, sizeBytes, s.updates.GetRevision())
 	}
-	return relevant
+
+	return st.traces
 }
 
 // withAttributes returns traces, or a copy in which the relevant ones have their attributes.
@@ -163,8 +170,7 @@ func (s *sampler) isRelevant(t *snapshot.Trace) bool {
 			return true
 		}
 
-		// The ledger of an entry service is not read if none of its entries reaches the harm.
-		hasEntry = hasEntry || isEntry || s.isLedgerOmitted(span.Entity)
+		hasEntry = hasEntry || isEntry || s.isOmitted(span.Entity)
 	}
 	return !hasEntry
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -31,15 +31,14 @@ const (
 	sparsePoints, densePoints = 120, 360
 	// healthInterval is how often service states are assessed while no incident changes.
 	healthInterval = 15 * time.Second
-	// The time between overviews of live data is proportional to their size. Service states expire soon
+	// The time between analyses of healthy live data is proportional to their size. Service states expire soon
 	// after maxIdle.
 	idlePerSeries, maxIdle = 5 * time.Millisecond, 45 * time.Second
 )
 
 var (
-	errDense               = errors.New("range has too much data")
-	errPanic               = errors.New("analysis panicked")
-	errOverviewInterrupted = errors.New("overview was interrupted for lack of memory")
+	errDense = errors.New("range has too much data")
+	errPanic = errors.New("analysis panicked")
 )
 
 // analyze updates the incidents in the range of a task.
@@ -57,15 +56,19 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 		defer func() { state.liveState = live }()
 	}
 
-	run := &taskRun{Monitor: m, task: task, state: state, started: m.deps.Now()}
+	run := &taskRun{Monitor: m, task: task, state: state, started: task.Started}
 	run.draft = &draft{view: view, changes: map[string]*change{}}
 	run.snapshotRange = schedule.Expand(task.Range, view.Known())
+	run.isReduced = state.isReduced(task)
 
 	if outcome, err = run.analyze(ctx); err != nil {
 		return outcome, err
 	}
 
-	state.isHastened = false
+	if task.Provisional && !run.isReduced {
+		state.backoff = 0
+	}
+
 	outcome.Skipped = task.Range.End.Sub(run.task.Range.End)
 	outcome.Until = run.replayEnd()
 
@@ -89,126 +92,74 @@ type taskRun struct {
 	started       time.Time
 	snapshotRange evidence.Range
 	resumed       checkpoint.Checkpoint
+	// isReduced is collect.Request.Reduced.
+	isReduced bool
 }
 
 // findings is the result of analyzing one snapshot.
 type findings struct {
-	analysis.Input
+	source.Reading
 	model     rca.Model
 	incidents []rca.Incident
 	// points is the most that a series has in the range of the task.
 	points int
 }
 
-// analyze looks for faults in an overview if that is due. It diagnoses them, and those in the request ledger,
-// in their neighborhood. An overview that omits no service is that neighborhood too.
+// analyze advances detection, replays the range unless it is live, and updates the incidents at its end.
 func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
-	if err := t.resume(); err != nil {
+	if err := t.resume(ctx); err != nil {
 		return schedule.Outcome{}, err
 	}
 
-	state := t.state
+	found, err := t.find(ctx)
+	if err != nil {
+		return schedule.Outcome{}, err
+	}
 
-	needsOverview := t.needsOverview()
-	if needsOverview {
-		overview, isUnfinished, err := t.overview(ctx)
-		if err != nil {
+	events, err := t.fold(found)
+	if err != nil {
+		return schedule.Outcome{}, err
+	}
+
+	isUnfinished := false
+
+	if t.isReplay() {
+		if isUnfinished, err = t.replay(ctx, found, events); err != nil {
 			return schedule.Outcome{}, err
 		}
-
-		if isUnfinished {
-			_, err := t.commit(ctx)
-			return schedule.Outcome{Unsettled: t.task.Range.End.Sub(overview.Snapshot.Complete), Partial: overview.Snapshot.Partial}, err
-		}
-
-		if len(overview.Snapshot.Omitted) == 0 {
-			return t.conclude(ctx, overview, collect.Overview)
-		}
-
-		t.assess(t.task.Tenant, state, overview, collect.Overview)
-
-		if len(overview.incidents) == 0 && !t.hasStoredIncidents() {
-			state.isActive = false
-			state.attributesSince = 0
-			_, err := t.commit(ctx) // a replay may have removed incidents
-			return t.outcome(overview), err
-		}
 	}
 
-	// A new cause has another neighborhood, which may explain its symptoms.
-	found, err := t.find(ctx, collect.Neighborhood)
-	if err == nil && state.addSuspects(found) && len(found.Snapshot.Omitted) > 0 {
-		found, err = t.find(ctx, collect.Neighborhood)
-	}
-	if err != nil {
-		return schedule.Outcome{}, err
+	if isUnfinished {
+		_, err := t.commit(ctx)
+		return schedule.Outcome{Unsettled: t.task.Range.End.Sub(found.Snapshot.Complete), Partial: found.Snapshot.Partial}, err
 	}
 
-	outcome, err := t.conclude(ctx, found, collect.Neighborhood)
-	if !needsOverview {
-		outcome.Unsettled = t.task.Range.Duration()
-	}
-	return outcome, err
+	return t.conclude(ctx, found)
 }
 
-// overview analyzes all services, advances detection, and replays the range unless it is live. isUnfinished is true if
-// the replay has shortened the task.
-func (t *taskRun) overview(ctx context.Context) (overview findings, isUnfinished bool, err error) {
-	if err = t.catchUp(ctx); err == nil {
-		overview, err = t.find(ctx, collect.Overview)
-	}
-
-	if err != nil && isInterrupted(ctx) {
-		return overview, false, errOverviewInterrupted
-	}
-
-	if err != nil {
-		return overview, false, err
-	}
-
-	t.state.setOverview(overview, t.started, t.deps.Now())
-
-	events, err := t.fold(overview)
-	if err == nil && t.isReplay() {
-		isUnfinished, err = t.replay(ctx, overview, events)
-	}
-
-	return overview, isUnfinished, err
-}
-
-// needsOverview reports whether the task must look at all services. A new harm does not wait for that.
-func (t *taskRun) needsOverview() bool {
-	if !t.state.omitsServices || !t.task.Provisional {
-		return true
-	}
-	return !t.state.isHastened && !t.started.Before(t.state.nextOverview)
-}
-
-func (t *taskRun) hasStoredIncidents() bool {
-	return slices.ContainsFunc(t.view.Entries, func(e store.Entry) bool { return e.Ongoing || e.Window.Fault.Overlaps(t.snapshotRange) })
+// request returns the request for a range that follows the checkpoint.
+func (t *taskRun) request(r evidence.Range) collect.Request {
+	return collect.Request{Range: r, Checkpoint: t.resumed.State, CheckpointTime: t.resumed.Time, Reduced: t.isReduced}
 }
 
 // find reads and analyzes a snapshot.
-func (t *taskRun) find(ctx context.Context, scope collect.Scope) (f findings, err error) {
-	req := collect.Request{Range: t.snapshotRange, Scope: scope, Checkpoint: t.resumed.State}
-	if scope == collect.Neighborhood {
-		req.Causes = slices.Clone(t.state.causes)
-		req.Services = slices.Clone(t.state.suspects)
-		req.Reduced = t.state.lacksMemory()
-	}
-	if scope == collect.Neighborhood || !t.state.omitsServices {
-		req.AttributesSince = t.state.attributesSince
-	}
+func (t *taskRun) find(ctx context.Context) (f findings, err error) {
+	req := t.request(t.snapshotRange)
+	req.Causes = slices.Clone(t.state.suspects.Causes)
+	req.Services = slices.Clone(t.state.suspects.Others)
+	req.AttributesSince = t.state.attributesSince
 
-	if f.Input, err = t.input(ctx, t.state, req, t.view); err != nil {
+	if f.Reading, err = t.read(ctx, t.state, req, t.view); err != nil {
 		return f, err
 	}
+
+	t.state.suspects = f.Suspects
 
 	if err := ctx.Err(); err != nil {
 		return f, err
 	}
 
-	f.points = mostPoints(f.Snapshot, t.task.Range)
+	f.points = mostPoints(f.Whole, t.task.Range)
 	if t.task.Range.Duration() > schedule.MinChunk && f.points > densePoints {
 		return f, errDense
 	}
@@ -223,14 +174,14 @@ func (t *taskRun) find(ctx context.Context, scope collect.Scope) (f findings, er
 
 // step adds the changes to incidents that follow from f to the draft. It returns the findings that it has used, and
 // whether it deferred a decision.
-func (t *taskRun) step(ctx context.Context, f findings, scope collect.Scope) (_ findings, deferred bool, err error) {
+func (t *taskRun) step(ctx context.Context, f findings) (_ findings, deferred bool, err error) {
 	task, state := t.task, t.state
 
 	// An analysis that finds harmed requests is repeated with attributes, so that a new incident has its cohort.
 	if hasHarmedRequests(f.incidents) && f.Snapshot.AttributesSince == 0 {
 		state.attributesSince = collect.AllTraces
 
-		if f, err = t.find(ctx, scope); err != nil {
+		if f, err = t.find(ctx); err != nil {
 			return f, false, err
 		}
 	}
@@ -260,10 +211,10 @@ func (t *taskRun) step(ctx context.Context, f findings, scope collect.Scope) (_ 
 }
 
 // conclude stores the changes to incidents and service states that follow from f.
-func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope) (outcome schedule.Outcome, err error) {
+func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Outcome, err error) {
 	task, state := t.task, t.state
 
-	f, deferred, err := t.step(ctx, f, scope)
+	f, deferred, err := t.step(ctx, f)
 	if err != nil {
 		return outcome, err
 	}
@@ -275,28 +226,34 @@ func (t *taskRun) conclude(ctx context.Context, f findings, scope collect.Scope)
 
 	healthDue := hasChanged || !task.Provisional || t.deps.Now().Sub(state.assessed) >= healthInterval
 	if healthDue {
-		t.assess(task.Tenant, state, f, scope)
+		t.assess(task.Tenant, state, f)
 	}
 
-	state.isActive = deferred || hasActiveIncident(f.incidents)
-
-	outcome = t.outcome(f)
-	outcome.Urgent = deferred
+	outcome = schedule.Outcome{
+		Unsettled: task.Range.End.Sub(f.Snapshot.Complete), Partial: f.Snapshot.Partial, Sparse: f.points <= sparsePoints, Urgent: deferred,
+	}
 
 	if deferred || !healthDue {
 		outcome.Unsettled = task.Range.Duration()
 	}
+
+	if !deferred && !hasActiveIncident(f.incidents) {
+		outcome.Idle = min(time.Duration(size(f.Whole))*idlePerSeries, maxIdle)
+	}
+
+	state.wakeTime = t.started.Add(outcome.Idle / anomalySpeedup)
+
 	return outcome, nil
 }
 
-func (t *taskRun) outcome(f findings) schedule.Outcome {
-	s := f.Snapshot
-	outcome := schedule.Outcome{Unsettled: t.task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: f.points <= sparsePoints}
-
-	if !t.state.isActive {
-		outcome.Idle = max(0, t.state.nextOverview.Sub(t.started))
+// size returns about the number of stored series behind s.
+func size(s *evidence.Snapshot) int {
+	n := len(s.Series)
+	for i := range s.Entries {
+		n += len(s.Entries[i].Charges)
 	}
-	return outcome
+
+	return n
 }
 
 // hasActiveIncident reports whether any incident is ongoing. It ignores a chronic bad state, which has
@@ -333,7 +290,6 @@ func (m *Monitor) prepare(name string, view store.View) *tenantState {
 
 		state.redactions, state.health = view.Redactions, HealthReport{Services: state.health.Services}
 		state.assessed = time.Time{}
-		state.nextOverview = time.Time{}
 	}
 	return state
 }
@@ -351,29 +307,19 @@ func mostPoints(s *evidence.Snapshot, r evidence.Range) (most int) {
 }
 
 // assess updates the service states if f has the latest telemetry, not counting future timestamps.
-func (m *Monitor) assess(name string, state *tenantState, f findings, scope collect.Scope) {
-	s, now := f.Snapshot, m.deps.Now()
-	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
+func (m *Monitor) assess(name string, state *tenantState, f findings) {
+	s, now := f.Whole, m.deps.Now()
+	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) || s.Reduced {
 		return
 	}
 
-	assessment := assessHealth(s, scope, f.model, m.deps.Store.View(name).Known(), now)
+	assessment := assessHealth(s, f.model, m.deps.Store.View(name).Known(), now)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if scope == collect.Neighborhood && len(s.Omitted) > 0 {
-		assessment = state.health.updated(assessment.Services, s.Omitted)
-	}
-
 	state.health = assessment
-
-	// An overview that omits services leaves the neighborhood to be assessed.
 	state.assessed = now
-	if scope == collect.Overview && len(s.Omitted) > 0 {
-		state.assessed = time.Time{}
-		state.health.Expiry = state.health.Expiry.Add(max(0, state.nextOverview.Sub(state.lastOverview)-maxIdle))
-	}
 }
 
 // store stores and announces updates.

@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 )
 
@@ -18,14 +17,16 @@ import (
 const maxLiveCatchUp, maxCatchUp = time.Hour, 24 * time.Hour
 
 // resume selects the checkpoint from which the task is analyzed.
-func (t *taskRun) resume() (err error) {
+func (t *taskRun) resume(ctx context.Context) (err error) {
 	if err := t.deps.Checkpoints.Rewind(t.task.Tenant, t.task.Range, t.started); err != nil {
 		return err
 	}
 
-	t.resumed, err = t.deps.Checkpoints.For(t.task.Tenant, t.task.Range)
+	if t.resumed, err = t.deps.Checkpoints.For(t.task.Tenant, t.task.Range); err != nil {
+		return err
+	}
 
-	return err
+	return t.catchUp(ctx)
 }
 
 // catchUp passes the telemetry between the checkpoint and the snapshot of the task through detection.
@@ -47,13 +48,13 @@ func (t *taskRun) catchUp(ctx context.Context) error {
 			return nil
 		}
 
-		in, err := t.deps.Source.Input(ctx, collect.Request{Range: next, Scope: collect.Overview, Checkpoint: t.resumed.State}, t.view)
+		in, err := t.deps.Source.Read(ctx, t.request(next), t.view)
 		if err != nil {
 			return err
 		}
 
-		detection := detect.Resume(in.Snapshot)
-		detection.Advance(in.Snapshot, next.End, incident.Dismissals(in.Known))
+		detection := detect.Resume(in.Whole)
+		detection.Advance(in.Whole, next.End, incident.Dismissals(in.Known))
 
 		if t.resumed, err = t.deps.Checkpoints.Add(t.task.Tenant, detection, next.End); err != nil {
 			return err
@@ -63,9 +64,9 @@ func (t *taskRun) catchUp(ctx context.Context) error {
 	}
 }
 
-// fold passes an overview through detection, and adds a checkpoint if one is due. It returns the events.
-func (t *taskRun) fold(overview findings) (events []detect.Event, err error) {
-	s, dismissed := overview.Snapshot, incident.Dismissals(overview.Known)
+// fold passes the ledger of f through detection, and adds a checkpoint if one is due. It returns the events.
+func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
+	s, dismissed := f.Whole, incident.Dismissals(f.Known)
 
 	// A state from the future would ignore all windows until then.
 	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(lifecycle.MaxStreamLag))).Add(-checkpoint.Lag)

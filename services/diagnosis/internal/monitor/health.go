@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -36,7 +34,7 @@ type HealthReport struct {
 }
 
 // assessHealth compares the end of a snapshot with the earlier time outside the given incidents.
-func assessHealth(s *evidence.Snapshot, scope collect.Scope, model rca.Model, known []incident.Known, now time.Time) HealthReport {
+func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known, now time.Time) HealthReport {
 	r := evidence.Range{Start: s.Range.End.Add(-window), End: s.Range.End}
 	anyOngoing := slices.ContainsFunc(known, func(k incident.Known) bool { return k.Ongoing })
 
@@ -45,8 +43,7 @@ func assessHealth(s *evidence.Snapshot, scope collect.Scope, model rca.Model, kn
 		hosts[e.ID] = e.Kind == evidence.Host
 	}
 
-	// The states of the neighborhood of an incident are assessed in detail after those of the overview.
-	if !anyOngoing || scope == collect.Overview && len(s.Omitted) > 0 {
+	if !anyOngoing {
 		s = withoutDetail(s)
 	}
 
@@ -87,23 +84,6 @@ func shortestInterval(s *evidence.Snapshot) (shortest time.Duration) {
 		}
 	}
 	return shortest
-}
-
-// updated returns r with the states of a neighborhood. Its other states and its times stay those of the overview.
-func (r HealthReport) updated(neighborhood []rank.Health, omitted []string) HealthReport {
-	byID := map[string]rank.Health{}
-	for _, h := range r.Services {
-		byID[h.Entity] = h
-	}
-
-	for _, h := range neighborhood {
-		if _, isOmitted := slices.BinarySearch(omitted, h.Entity); !isOmitted {
-			byID[h.Entity] = h
-		}
-	}
-
-	r.Services = slices.SortedFunc(maps.Values(byID), func(a, b rank.Health) int { return cmp.Compare(a.Entity, b.Entity) })
-	return r
 }
 
 // Unknown returns the same services in the unknown state.

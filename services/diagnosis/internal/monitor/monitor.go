@@ -1,9 +1,9 @@
 // Package monitor keeps the incidents and service states of all tenants up to date.
 //
-// Its work follows harm. While no entry operation is harmed, it watches the request ledger and now and then looks at an
-// overview of all services. It diagnoses a harm in the neighborhood of its owner.
+// Its work follows harm. An analysis passes the recent request ledger of all services through detection, and reads
+// other telemetry only near the suspects. Between analyses, it watches the ledger for new alerts.
 //
-// An overview that lacks memory is postponed. The watch continues, and a harm is diagnosed with less evidence.
+// An analysis that lacks memory is postponed. Live data is meanwhile diagnosed with less evidence.
 //
 // It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
 // the last checkpoint.
@@ -25,6 +25,7 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -47,6 +48,8 @@ const (
 	warnDelay, warnInterval = 30 * time.Second, time.Minute
 	// maxFailures is the number of retries after which a range that cannot be analyzed is skipped.
 	maxFailures = 3
+	// The time in which live analyses are reduced doubles with each full one that lacks memory.
+	minBackoff, maxBackoff = 30 * time.Second, 2 * time.Minute
 	// maxIdleTime limits the reported time without telemetry.
 	maxIdleTime = 24 * time.Hour
 	// maxInvalidations limits the calls of Invalidate per tenant between two polls.
@@ -111,9 +114,11 @@ type tenantState struct {
 type liveState struct {
 	// attributesSince is the next collect.Request.AttributesSince. It is 0 unless requests are harmed.
 	attributesSince evidence.Time
-	// isActive is true while an incident is ongoing or about to open.
-	isActive bool
-	overviewState
+	// suspects has those of the last snapshot, and those that the watch has found since.
+	suspects rca.Suspects
+	// Live analyses are reduced until reducedUntil. backoff is the length of that time, or 0 if memory suffices.
+	reducedUntil time.Time
+	backoff      time.Duration
 	watchState
 }
 
@@ -241,7 +246,6 @@ func (m *Monitor) poll(ctx context.Context) error {
 				m.schedule.Repeat(name, r, m.polled, now)
 				m.schedule.Wake(name, now)
 
-				state.nextOverview = time.Time{}
 			}
 		}
 
@@ -275,10 +279,8 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	switch {
 	case err == nil:
 		m.schedule.Done(task, outcome, now)
-	case errors.Is(err, errOverviewInterrupted), isInterrupted(ctx) && !task.Provisional:
-		m.postpone(task, now)
 	case isInterrupted(ctx):
-		m.reduce(task, now)
+		m.postpone(task, now)
 	case errors.Is(err, store.ErrConflict), errors.Is(err, errDense):
 		m.schedule.Retry(task, 0, now)
 	case task.Failures >= maxFailures && isPermanent(err):
@@ -295,45 +297,39 @@ func isInterrupted(ctx context.Context) bool {
 	return errors.Is(context.Cause(ctx), membudget.ErrCritical)
 }
 
-// postpone sets aside a task that lacked memory. The caller holds m.mu.
-func (m *Monitor) postpone(task schedule.Task, now time.Time) {
-	state := m.tenants[task.Tenant]
-
-	var idle time.Duration
-	if task.Provisional {
-		state.postponeOverview(now)
-		state.health.Expiry = time.Time{}
-
-		// Otherwise only a complete overview discards them. Ongoing faults and incidents add theirs again.
-		state.causes = nil
-		state.suspects = nil
-
-		if !state.isActive && !state.isHastened {
-			idle = state.nextOverview.Sub(now)
-		}
-	}
-
-	m.schedule.Postpone(task, idle, now)
-	m.deps.Log.Warn("postponed the analysis of a time range for lack of memory; faults that harm no request are found later",
-		"tenant", task.Tenant, "start", task.Range.Start.UTC(), "end", task.Range.End.UTC())
+// isReduced reports whether a task reads less evidence, because an earlier one lacked memory.
+func (s *liveState) isReduced(task schedule.Task) bool {
+	return task.Provisional && task.Started.Before(s.reducedUntil)
 }
 
-// reduce repeats a live diagnosis that lacked memory, with a reduced neighborhood. The caller holds m.mu.
-func (m *Monitor) reduce(task schedule.Task, now time.Time) {
+// postpone sets aside a task that lacked memory. If it is live, it is repeated at once with less evidence. The caller
+// holds m.mu.
+func (m *Monitor) postpone(task schedule.Task, now time.Time) {
 	state := m.tenants[task.Tenant]
-	state.health.Expiry = time.Time{}
+	log := m.deps.Log.With("tenant", task.Tenant)
 
-	if task.Failures == 0 {
-		m.deps.Log.Warn("a diagnosis lacked memory and is repeated; incidents may open or resolve late", "tenant", task.Tenant, "causes", state.causes)
-	}
+	if state.isReduced(task) {
+		if task.Failures == 0 {
+			log.Warn("a reduced analysis lacked memory and is repeated; incidents may open or resolve late")
+		}
 
-	if state.lacksMemory() {
 		m.schedule.Retry(task, retryDelay, now)
+
 		return
 	}
 
-	state.postponeOverview(now)
-	m.schedule.Retry(task, 0, now)
+	m.schedule.Postpone(task, now)
+	log.Warn("postponed the analysis of a time range for lack of memory; faults that harm no request may be found later",
+		"start", task.Range.Start.UTC(), "end", task.Range.End.UTC())
+
+	if task.Provisional {
+		state.backoff = min(max(2*state.backoff, minBackoff), maxBackoff)
+		state.reducedUntil = now.Add(state.backoff)
+		state.health.Expiry = time.Time{}
+
+		m.schedule.Add(task.Tenant, task.Range, now, now)
+		m.schedule.Hasten(task.Tenant, now)
+	}
 }
 
 // isPermanent reports whether err is due to the data in a range instead of an outage or overload.

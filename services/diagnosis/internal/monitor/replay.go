@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
@@ -34,24 +33,19 @@ func (t *taskRun) isReplay() bool {
 }
 
 // replay analyzes the range of the task as if it were live, up to its last stop. It stops wherever an incident may
-// change, and each stop sees only the earlier data. The overview and its events only tell where to stop. It reports
-// whether it has left stops for the next task.
-func (t *taskRun) replay(ctx context.Context, overview findings, events []detect.Event) (isUnfinished bool, err error) {
-	if err := t.setAsideRewritten(overview.Snapshot); err != nil {
+// change, and each stop sees only the earlier data. The findings and the events of the whole range only tell where
+// to stop. It reports whether it has left stops for the next task.
+func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Event) (isUnfinished bool, err error) {
+	if err := t.setAsideRewritten(found.Snapshot); err != nil {
 		return false, err
 	}
 
-	scope := collect.Overview
-	if len(overview.Snapshot.Omitted) > 0 {
-		scope = collect.Neighborhood
-	}
-
-	detection := detect.Resume(overview.Snapshot)
+	detection := detect.Resume(found.Whole)
 	at := t.firstUnrecorded()
 	isDeferred := false
 
 	for stops := 0; ; stops++ {
-		next := nextStop(at, events, overview.incidents, t.view.Entries)
+		next := nextStop(at, events, found.incidents, t.view.Entries)
 		if isDeferred {
 			next = min(next, at.Add(lifecycle.HoldTime))
 		}
@@ -65,9 +59,9 @@ func (t *taskRun) replay(ctx context.Context, overview findings, events []detect
 			return true, nil
 		}
 
-		detection.Advance(overview.Snapshot, next.Add(-checkpoint.Lag), incident.Dismissals(overview.Known))
+		detection.Advance(found.Whole, next.Add(-checkpoint.Lag), incident.Dismissals(found.Known))
 
-		if isDeferred, err = t.stopAt(ctx, next, scope, detection); err != nil {
+		if isDeferred, err = t.stopAt(ctx, next, detection); err != nil {
 			return false, err
 		}
 
@@ -139,23 +133,25 @@ func (t *taskRun) firstUnrecorded() evidence.Time {
 }
 
 // stopAt updates the draft with the telemetry up to a time. It reports whether a decision was deferred.
-func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, scope collect.Scope, detection *detect.State) (isDeferred bool, err error) {
+func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, detection *detect.State) (isDeferred bool, err error) {
 	stop := *t
 	stop.task.Range = evidence.Range{Start: at.Add(-lifecycle.HoldTime), End: at}
 	stop.task.Written = evidence.Range{Start: min(t.task.Written.Start, at), End: at}
 	stop.task.Provisional = true
 	stop.snapshotRange = schedule.Expand(stop.task.Range, t.view.Known())
 
+	stop.resumed.Time = detection.Time
+
 	if stop.resumed.State, err = detection.Encode(); err != nil {
 		return false, err
 	}
 
-	found, err := stop.find(ctx, scope)
+	found, err := stop.find(ctx)
 	if err != nil {
 		return false, err
 	}
 
-	_, isDeferred, err = stop.step(ctx, found, scope)
+	_, isDeferred, err = stop.step(ctx, found)
 
 	return isDeferred, err
 }

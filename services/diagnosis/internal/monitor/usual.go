@@ -9,15 +9,16 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
 // maxUsual limits tenantState.usual. The latest elements are kept.
 const maxUsual = 8
 
-// input returns the input for req. It includes the baseline of each usual deviation that continues in its range,
+// read returns the input for req. It includes the baseline of each usual deviation that continues in its range,
 // which would otherwise become normal and could then last for any time.
-func (m *Monitor) input(ctx context.Context, state *tenantState, req collect.Request, view store.View) (analysis.Input, error) {
+func (m *Monitor) read(ctx context.Context, state *tenantState, req collect.Request, view store.View) (source.Reading, error) {
 	r := req.Range
 	var known []incident.Known
 	for _, u := range state.usual {
@@ -28,7 +29,7 @@ func (m *Monitor) input(ctx context.Context, state *tenantState, req collect.Req
 		}
 	}
 
-	in, err := m.deps.Source.Input(ctx, req, view)
+	in, err := m.deps.Source.Read(ctx, req, view)
 	in.Known = append(in.Known, known...)
 	return in, err
 }

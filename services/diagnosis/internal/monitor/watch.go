@@ -10,102 +10,19 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
-	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
 )
 
 const (
 	// The request ledger of a tenant is watched for at most one part in watchCostFactor of the time.
 	watchCostFactor = 4
-	// An anomaly divides the time between overviews by anomalySpeedup.
+	// An anomaly divides the idle time between analyses by anomalySpeedup.
 	anomalySpeedup = 3
-	// Overviews delay the diagnosis of a new harm. Those that omit services therefore take at most one part in
-	// overviewCostFactor of the time, unless they would be more than maxOverviewInterval apart.
-	// Beyond that the cache would expire, and each slow overview would cause another.
-	overviewCostFactor, maxOverviewInterval = 10, collect.MaxReadInterval
-	// minOverviewPause is the first wait after an overview has lacked memory. It doubles up to maxOverviewInterval.
-	minOverviewPause = 30 * time.Second
 	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
 	// traces. Reading all of them would delay the notification by seconds. The next diagnosis does.
 	firstCohortBaseline = 3 * time.Minute
 )
-
-// overviewState is the result of the last overview of a tenant.
-type overviewState struct {
-	omitsServices bool
-	// lastOverview and nextOverview are wall-clock times.
-	lastOverview, nextOverview time.Time
-	// pause is the time between them if an analysis has lacked memory since the last complete overview, and otherwise 0.
-	pause time.Duration
-	// causes and suspects have the IDs of the entities that the next neighborhood must include.
-	causes, suspects []string
-}
-
-func (s *overviewState) setOverview(f findings, started, now time.Time) {
-	*s = overviewState{omitsServices: len(f.Snapshot.Omitted) > 0, lastOverview: started}
-
-	interval := min(time.Duration(size(f.Snapshot))*idlePerSeries, maxIdle)
-	if s.omitsServices {
-		interval = max(interval, min(overviewCostFactor*now.Sub(started), maxOverviewInterval))
-	}
-
-	s.nextOverview = started.Add(interval)
-	s.addSuspects(f)
-}
-
-// postponeOverview records that an analysis lacked memory. Until an overview completes, the tenant is treated as a
-// large one: its request ledger is watched, and a harm is diagnosed in a reduced neighborhood.
-func (s *overviewState) postponeOverview(now time.Time) {
-	s.omitsServices = true
-	s.pause = min(max(2*s.pause, minOverviewPause), maxOverviewInterval)
-	s.lastOverview = now
-	s.nextOverview = now.Add(s.pause)
-}
-
-func (s *overviewState) lacksMemory() bool { return s.pause > 0 }
-
-// size returns about the number of stored series behind s.
-func size(s *evidence.Snapshot) int {
-	n := len(s.Series)
-	for i := range s.Entries {
-		n += len(s.Entries[i].Charges)
-	}
-	return n
-}
-
-// addSuspects adds the entities of the incidents of f, and reports whether one of their causes is new.
-func (s *overviewState) addSuspects(f findings) (hasNewCause bool) {
-	for _, i := range f.incidents {
-		s.suspects = append(s.suspects, i.Impact.Entities...)
-
-		if len(i.Diagnosis.Causes) == 0 {
-			continue
-		}
-
-		if id := i.Diagnosis.Causes[0].Entity; !slices.Contains(s.causes, id) {
-			s.causes = append(s.causes, id)
-			hasNewCause = true
-		}
-	}
-
-	slices.Sort(s.suspects)
-	s.suspects = slices.Compact(s.suspects)
-	return hasNewCause
-}
-
-// addAlert adds the owner and the harmed entries of an alert.
-func (s *overviewState) addAlert(a *detect.Alert) {
-	if a.Owner != "" && !slices.Contains(s.causes, a.Owner) {
-		s.causes = append(s.causes, a.Owner)
-	}
-
-	for _, m := range a.Members {
-		s.suspects = append(s.suspects, m.Service)
-	}
-
-	slices.Sort(s.suspects)
-	s.suspects = slices.Compact(s.suspects)
-}
 
 // watchState is the result of watching the request ledger of a tenant.
 type watchState struct {
@@ -114,8 +31,8 @@ type watchState struct {
 	// seen describes the ledger at the last look, and alerts has its open alerts.
 	seen   requestCount
 	alerts []*detect.Alert
-	// isHastened is true if a new fault awaits its first analysis.
-	isHastened bool
+	// wakeTime is the earliest time at which an anomaly causes an analysis.
+	wakeTime time.Time
 }
 
 // watch brings forward the analysis of the tenants that have new harm. A failure only leaves that harm to the
@@ -130,24 +47,24 @@ func (m *Monitor) watch(ctx context.Context) {
 		ctx := tenant.NewContext(ctx, name)
 		state := m.tenants[name]
 
-		// While an incident is active, its analyses see a new harm, unless they omit services.
-		if state == nil || state.isActive && !state.omitsServices {
+		if state == nil {
 			continue
 		}
 
-		m.watchLedger(ctx, state, r)
+		hasNews := m.watchLedger(ctx, state, r)
 
-		if _, isIdle := idle[name]; isIdle && !state.isHastened {
+		if _, isIdle := idle[name]; isIdle && !hasNews {
 			m.watchAnomalies(ctx, state, r.End)
 		}
 	}
 }
 
-// watchLedger hastens the analysis of a tenant if the request ledger has a new alert, or one is more severe.
-func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written evidence.Range) {
+// watchLedger hastens the analysis of a tenant if the request ledger has a new alert, or one is more severe. It
+// reports whether it did.
+func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written evidence.Range) bool {
 	started := m.deps.Now()
 	if state.written.Equal(state.watched) || started.Before(state.nextWatch) {
-		return
+		return false
 	}
 
 	earlier := state.alerts
@@ -159,13 +76,13 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 
 	if err != nil {
 		state.nextWatch = now.Add(retryDelay)
-		return
+		return false
 	}
 
 	var news *detect.Alert
 
 	for _, a := range state.alerts {
-		state.addAlert(a)
+		state.suspects.AddAlert(a)
 
 		if !hasAlert(earlier, a) {
 			news = a
@@ -173,13 +90,12 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 	}
 
 	if news == nil {
-		return
+		return false
 	}
 
 	m.deps.Log.Debug("found a new fault in the request ledger", "tenant", tenant.FromContext(ctx), "owner", news.Owner,
 		"start", news.Range.Start.UTC(), "data_end", written.End.UTC(), "duration", now.Sub(started))
 
-	state.isHastened = true
 	if state.attributesSince == 0 {
 		state.attributesSince = news.Range.Start.Add(-firstCohortBaseline)
 	}
@@ -188,6 +104,8 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 	defer m.mu.Unlock()
 
 	m.schedule.Hasten(tenant.FromContext(ctx), now)
+
+	return true
 }
 
 // hasAlert reports whether one of the alerts has the owner and the kind of a, and at least its severity.
@@ -213,10 +131,9 @@ func (m *Monitor) updateAlerts(ctx context.Context, state *tenantState, written 
 		return err
 	}
 
-	r := evidence.Range{Start: max(resumed.Time, written.Start.Add(-checkpoint.History)), End: written.End}
-	r.Start = min(r.Start, written.Start)
+	r := schedule.Expand(written, nil)
 
-	ledger, err := m.deps.Source.Collect(ctx, collect.Request{Range: r, Scope: collect.Ledger, Checkpoint: resumed.State})
+	ledger, err := m.deps.Source.Ledger(ctx, collect.Request{Range: r, Checkpoint: resumed.State, CheckpointTime: resumed.Time})
 	if err != nil {
 		return err
 	}
@@ -236,7 +153,7 @@ func (m *Monitor) updateAlerts(ctx context.Context, state *tenantState, written 
 	return nil
 }
 
-// requestCount tells whether two snapshots of the scope collect.Ledger differ.
+// requestCount tells whether two snapshots of the ledger differ.
 type requestCount struct {
 	lastWindow evidence.Time
 	requests   float64
@@ -255,17 +172,13 @@ func countRequests(ledger *evidence.Snapshot) (c requestCount) {
 	return c
 }
 
-// watchAnomalies brings forward the overview of a tenant in which the streaming detector has found a symptom.
+// watchAnomalies brings forward the analysis of a tenant in which the streaming detector has found a symptom.
 // This covers the harm that the entries do not show, such as that in metrics.
 func (m *Monitor) watchAnomalies(ctx context.Context, state *tenantState, end evidence.Time) {
 	now := m.deps.Now()
-	earliest := state.lastOverview.Add(state.nextOverview.Sub(state.lastOverview) / anomalySpeedup)
-
-	if now.Before(earliest) || !anomalies.HasNewHarm(ctx, m.deps.Anomaly, m.deps.Knowledge.Metrics, end.UTC()) {
+	if now.Before(state.wakeTime) || !anomalies.HasNewHarm(ctx, m.deps.Anomaly, m.deps.Knowledge.Metrics, end.UTC()) {
 		return
 	}
-
-	state.nextOverview = now
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

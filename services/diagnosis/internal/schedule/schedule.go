@@ -160,9 +160,10 @@ type Task struct {
 	Postponed bool
 	// Failures counts the preceding attempts.
 	Failures int
+	// Started is the wall-clock time of the call to Next.
+	Started time.Time
 
-	job     *job
-	started time.Time
+	job *job
 }
 
 // Next returns the task to run now, if there is one.
@@ -171,7 +172,7 @@ func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
 		if j := s.next(q, now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
 			t, ok = Task{
 				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))},
-				Provisional: s.isProvisional(j, now), Postponed: j.isPostponed(), Failures: j.failures, WriteTime: j.written, job: j, started: now,
+				Provisional: s.isProvisional(j, now), Postponed: j.isPostponed(), Failures: j.failures, WriteTime: j.written, job: j, Started: now,
 			}, true
 			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
 		}
@@ -286,11 +287,11 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	}
 
 	if t.Provisional {
-		q.idleUntil = t.started.Add(o.Idle)
+		q.idleUntil = t.Started.Add(o.Idle)
 		if o.Urgent || q.idleUntil.After(q.nextLive) {
 			// An incident may be about to open, so the next analysis must not wait for the regular
 			// interval. For an idle tenant, that is the analysis that follows Wake.
-			q.nextLive = t.started.Add(minInterval)
+			q.nextLive = t.Started.Add(minInterval)
 		}
 	}
 
@@ -309,8 +310,8 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 	j := t.job
 	// Advancing since lets AnalyzedTime follow live data, whose end is never settled.
-	again := &job{Range: t.Range, modified: j.modified, since: later(j.since, t.started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
-	switch age := t.started.Sub(j.written); {
+	again := &job{Range: t.Range, modified: j.modified, since: later(j.since, t.Started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
+	switch age := t.Started.Sub(j.written); {
 	case age < s.settleTime && (o.Unsettled > 0 || o.Partial):
 		again.due = j.written.Add(s.settleTime)
 		if !j.replay {
@@ -339,13 +340,9 @@ func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 }
 
 // Postpone records that a task lacked memory. All that remains of its job is set aside, and is later analyzed
-// in the smallest chunks. If the task is provisional, the next live one can wait for idle.
-func (s *Schedule) Postpone(t Task, idle time.Duration, now time.Time) {
+// in the smallest chunks.
+func (s *Schedule) Postpone(t Task, now time.Time) {
 	q, j := s.charge(t, now), t.job
-	if t.Provisional {
-		q.idleUntil = now.Add(idle)
-	}
-
 	j.postponement = min(max(2*j.postponement, minPostponement), maxPostponement)
 	q.absorbNear(j)
 
@@ -359,10 +356,10 @@ func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, Max
 
 // charge accounts for the time that a task took and returns the queue of its tenant.
 func (s *Schedule) charge(t Task, now time.Time) *queue {
-	q, cost := s.tenants[t.Tenant], now.Sub(t.started)
+	q, cost := s.tenants[t.Tenant], now.Sub(t.Started)
 	q.served, t.job.served = now, now
 	if !t.job.replay {
-		q.nextLive = t.started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
+		q.nextLive = t.Started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
 	}
 	return q
 }

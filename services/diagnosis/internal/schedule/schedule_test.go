@@ -98,7 +98,7 @@ func TestPostponedRangeWaitsForLiveData(t *testing.T) {
 	s.Add("a", seconds(0, 600), second(0), second(0))
 
 	task, _ := s.Next(second(5))
-	s.Postpone(task, 0, second(5))
+	s.Postpone(task, second(5))
 
 	var tasks []string
 

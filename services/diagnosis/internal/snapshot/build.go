@@ -23,11 +23,13 @@ type Input struct {
 	Complete evidence.Time
 	Series   []Series
 	// Ledger has the series with the signal evidence.Ledger. They are not modified.
-	Ledger    []*Series
-	Traces    []Trace
-	Templates []*logsv1.LogTemplate
-	Events    []*evidencev1.KubernetesEvent
-	Watched   Watched
+	Ledger []*Series
+	Traces []Trace
+	// OtherTraces are not part of the snapshot. They only show which service answers at an address.
+	OtherTraces []Trace
+	Templates   []*logsv1.LogTemplate
+	Events      []*evidencev1.KubernetesEvent
+	Watched     Watched
 	// Aliases is knowledge.Base.Aliases.
 	Aliases  map[string]string
 	Warnings []string

@@ -29,12 +29,16 @@ func newDirectory(in *Input) *directory {
 		aliases: in.Aliases, kinds: map[string]evidence.EntityKind{}, nodes: map[string]string{},
 		responders: entity.Unique[target, string]{}, ids: map[[2]string]string{},
 	}
-	for i := range in.Traces {
-		for _, r := range in.Traces[i].responses {
-			d.responders.Add(r.target, r.callee)
-			d.nodes[r.callee] = ""
+
+	for _, traces := range [][]Trace{in.Traces, in.OtherTraces} {
+		for i := range traces {
+			for _, r := range traces[i].responses {
+				d.responders.Add(r.target, r.callee)
+				d.nodes[r.callee] = ""
+			}
 		}
 	}
+
 	locateTargets(in.Series)
 	var traced, others []entity.Resource
 	seen := map[entity.Resource]bool{}

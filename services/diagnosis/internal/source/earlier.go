@@ -49,12 +49,12 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 
 	var days []evidence.Earlier
 	for _, lag := range lags {
-		req := collect.Request{Range: shift(today.Range, lag), Scope: collect.OnlySeries, Services: today.Services, Omitted: omitted}
+		req := collect.Request{Range: shift(today.Range, lag), Services: today.Services, Omitted: omitted}
 		for _, onset := range today.Baselines {
 			req.Baselines = append(req.Baselines, shift(onset, lag))
 		}
 
-		e, err := s.Collect(ctx, req)
+		e, err := s.Series(ctx, req)
 		if err != nil {
 			return nil, err
 		}

@@ -5,12 +5,14 @@ package source
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -18,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -39,29 +42,49 @@ const (
 // Collector is implemented by collect.Collector.
 type Collector interface {
 	Collect(context.Context, collect.Request) (*evidence.Snapshot, error)
+	Ledger(context.Context, collect.Request) (*evidence.Snapshot, error)
+	Series(context.Context, collect.Request) (*evidence.Snapshot, error)
 	Extent(context.Context) (evidence.Range, error)
 	Updates(ctx context.Context, cursor uint64) (map[string][]evidence.Range, uint64, error)
 	Forget(tenant string)
 }
 
+// Deps holds the dependencies of a Source.
+type Deps struct {
+	Collector   Collector
+	Store       *store.Store
+	Checkpoints *checkpoint.Store
+	Anomaly     anomalies.Client
+	// Knowledge is the result of loading Files.
+	Knowledge *knowledge.Base
+	Files     []knowledge.File
+}
+
 // Source is safe for concurrent use. Its methods are scoped to the tenant of their context.
 type Source struct {
 	Collector
-	store       *store.Store
-	checkpoints *checkpoint.Store
-	knowledge   []knowledge.File
-	aliases     map[string]string
-	slots       chan struct{}
+	deps  Deps
+	slots chan struct{}
 }
 
 // New returns a Source.
-func New(c Collector, db *store.Store, checkpoints *checkpoint.Store, files []knowledge.File, aliases map[string]string) *Source {
-	return &Source{Collector: c, store: db, checkpoints: checkpoints, knowledge: files, aliases: aliases, slots: make(chan struct{}, maxAdHoc)}
+func New(deps Deps) *Source {
+	return &Source{Collector: deps.Collector, deps: deps, slots: make(chan struct{}, maxAdHoc)}
+}
+
+// Reading is what has been read for one analysis.
+type Reading struct {
+	// Input has the neighborhood of the suspects.
+	analysis.Input
+	// Whole also has what detection needs of the omitted services. It is Input.Snapshot if there are none.
+	Whole *evidence.Snapshot
+	// Suspects is empty unless services are omitted. A request that names them is read faster.
+	Suspects rca.Suspects
 }
 
 // AdHoc calls use with the input for a user's request, which bypasses the cache.
 func (s *Source) AdHoc(ctx context.Context, r evidence.Range, service string, use func(analysis.Input) error) error {
-	req := collect.Request{Range: r, Scope: collect.NeighborhoodAndOverview, AttributesSince: collect.AllTraces, Fresh: true}
+	req := collect.Request{Range: r, AttributesSince: collect.AllTraces, Fresh: true}
 	if service != "" {
 		req.Causes = []string{service}
 	}
@@ -94,24 +117,29 @@ func (s *Source) withInput(ctx context.Context, req collect.Request, use func(an
 		return status.FromContextError(ctx.Err()).Err()
 	}
 
-	resumed, err := s.checkpoints.For(tenant.FromContext(ctx), req.Range)
+	resumed, err := s.deps.Checkpoints.For(tenant.FromContext(ctx), req.Range)
 	if err != nil {
 		return status.Convert(err).Err()
 	}
 
 	req.Checkpoint = resumed.State
+	req.CheckpointTime = resumed.Time
 
-	in, err := s.Input(ctx, req, s.store.View(tenant.FromContext(ctx)))
+	r, err := s.Read(ctx, req, s.deps.Store.View(tenant.FromContext(ctx)))
 	if err != nil {
 		return status.Convert(err).Err()
 	}
-	return use(in)
+
+	r.Snapshot = r.Whole
+
+	return use(r.Input)
 }
 
-// Input returns the input for req. Incidents that began within its range are left for the analysis to
+// Read returns the input for req. Incidents that began within its range are left for the analysis to
 // find again, so that a result from partial data does not affect later results.
-func (s *Source) Input(ctx context.Context, req collect.Request, view store.View) (in analysis.Input, err error) {
-	in.Knowledge = s.knowledge
+func (s *Source) Read(ctx context.Context, req collect.Request, view store.View) (Reading, error) {
+	in := analysis.Input{Knowledge: s.deps.Files}
+
 	for _, e := range slices.Backward(view.Entries) {
 		if e.Example != nil && len(in.Examples) < maxExamples {
 			in.Examples = append(in.Examples, *e.Example)
@@ -140,23 +168,53 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 		}
 	}
 
-	req.Services = slices.Compact(slices.Sorted(slices.Values(req.Services)))
-	req.Known = in.Known
-
-	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
-		return in, err
+	r, state, err := s.collect(ctx, req, in)
+	if err != nil || state == nil {
+		return r, err
 	}
 
-	// The profiles of a large system would dominate the cost and the bundle of a neighborhood.
-	if in.Snapshot.OmittedAccounts > 0 {
-		if in.Snapshot.Checkpoint, err = detect.Restrict(in.Snapshot); err != nil {
-			return in, err
+	// A new suspect was read only as far as detection needs it.
+	if requested := (rca.Suspects{Causes: req.Causes, Others: req.Services}); !requested.Includes(r.Suspects) {
+		req.Causes = slices.Concat(r.Suspects.Causes, req.Causes)
+		req.Services = slices.Concat(r.Suspects.Others, req.Services)
+
+		if r, state, err = s.collect(ctx, req, in); err != nil || state == nil {
+			return r, err
 		}
 	}
 
-	reported, err := s.store.ChangesUntil(tenant.FromContext(ctx), req.Range.End, maxChanges)
-	addChanges(in.Snapshot, reported, s.aliases)
-	return in, err
+	r.Snapshot, err = rca.Neighborhood(r.Whole, state)
+
+	return r, err
+}
+
+// collect adds a snapshot to in. If that omits services, it also finds the suspects, and returns the state of
+// detection at its end.
+func (s *Source) collect(ctx context.Context, req collect.Request, in analysis.Input) (r Reading, state *detect.State, err error) {
+	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
+		return r, nil, err
+	}
+
+	reported, err := s.deps.Store.ChangesUntil(tenant.FromContext(ctx), req.Range.End, maxChanges)
+	addChanges(in.Snapshot, reported, s.deps.Knowledge.Aliases)
+
+	r = Reading{Input: in, Whole: in.Snapshot}
+	if err != nil || len(r.Whole.Omitted) == 0 {
+		return r, nil, err
+	}
+
+	state = detect.Resume(r.Whole)
+	state.Advance(r.Whole, req.Range.End, incident.Dismissals(in.Known))
+	r.Suspects = rca.FindSuspects(r.Whole, state, rca.Model{Knowledge: s.deps.Knowledge})
+
+	anomalous, err := anomalies.Suspects(ctx, s.deps.Anomaly, s.deps.Knowledge.Metrics, req.Range)
+	if err != nil { // harm to requests must not wait for them
+		r.Whole.Warnings = append(r.Whole.Warnings, fmt.Sprintf("Anomalies are incomplete: %v.", err))
+	}
+
+	r.Suspects.Others = append(r.Suspects.Others, anomalous...)
+
+	return r, state, nil
 }
 
 func withHistory(r evidence.Range) evidence.Range {

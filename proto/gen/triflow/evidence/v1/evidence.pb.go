@@ -210,10 +210,12 @@ type ReadSeriesRequest struct {
 	StateMetrics []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
 	// The part of SOURCE_SPANS to read.
 	View SpanView `protobuf:"varint,8,opt,name=view,proto3,enum=triflow.evidence.v1.SpanView" json:"view,omitempty"`
-	// IDs of the services whose series are not needed. This does not apply to the request ledger.
+	// IDs of the services whose series are not needed. Only their request ledger, their rate of telemetry by
+	// version, their calls to dependencies without spans and their state metrics are returned.
 	OmittedServices []string `protobuf:"bytes,9,rep,name=omitted_services,json=omittedServices,proto3" json:"omitted_services,omitempty"`
-	// Whether to return a summary of each omitted service: its totals, its calls to dependencies, its log
-	// templates, and its state metrics and health metrics.
+	// Has no effect.
+	//
+	// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 	Summarize bool `protobuf:"varint,10,opt,name=summarize,proto3" json:"summarize,omitempty"`
 	// Names of the OTLP metrics that measure requests or resources. They are preferred to the others.
 	HealthMetrics []string `protobuf:"bytes,11,rep,name=health_metrics,json=healthMetrics,proto3" json:"health_metrics,omitempty"`
@@ -316,6 +318,7 @@ func (x *ReadSeriesRequest) GetOmittedServices() []string {
 	return nil
 }
 
+// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 func (x *ReadSeriesRequest) GetSummarize() bool {
 	if x != nil {
 		return x.Summarize
@@ -2210,7 +2213,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xdd\x03\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\xe1\x03\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
@@ -2220,9 +2223,9 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\texclusive\x18\x06 \x01(\bR\texclusive\x12#\n" +
 	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\x121\n" +
 	"\x04view\x18\b \x01(\x0e2\x1d.triflow.evidence.v1.SpanViewR\x04view\x12)\n" +
-	"\x10omitted_services\x18\t \x03(\tR\x0fomittedServices\x12\x1c\n" +
+	"\x10omitted_services\x18\t \x03(\tR\x0fomittedServices\x12 \n" +
 	"\tsummarize\x18\n" +
-	" \x01(\bR\tsummarize\x12%\n" +
+	" \x01(\bB\x02\x18\x01R\tsummarize\x12%\n" +
 	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x12/\n" +
 	"\x13peripheral_services\x18\f \x03(\tR\x12peripheralServices\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +

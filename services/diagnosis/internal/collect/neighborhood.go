@@ -9,28 +9,6 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
 )
 
-// Scope determines how much of the telemetry of a tenant a snapshot has.
-//
-// Only services in the request ledger are ever omitted, because the ledger shows their harm. None is omitted
-// if there are at most neighborhoodSize.
-type Scope int
-
-// The scopes.
-const (
-	// Neighborhood has all telemetry of the services that are nearest to a harm. After an overview, it has the
-	// ledger of only the entry services that reach Request.Causes and Request.Services.
-	Neighborhood Scope = iota
-	// Overview has the ledger, and a summary of each service. It shows the faults that harm no request.
-	Overview
-	// NeighborhoodAndOverview has both.
-	NeighborhoodAndOverview
-	// Ledger has only Snapshot.Entries. With a checkpoint, it omits history.
-	Ledger
-	// OnlySeries omits history, the ledger, traces and events. The series that are derived from spans
-	// and logs are limited to Request.Services.
-	OnlySeries
-)
-
 const (
 	// neighborhoodSize is the number of services that a diagnosis reads in detail, unless more are harmed.
 	// It covers the largest application in the evaluation.
@@ -126,42 +104,40 @@ func appendNew(list []string, ids ...string) []string {
 }
 
 // selectServices sets the services that are preferred and those that are omitted.
-func (c *collection) selectServices(ledger []*snapshot.Series) {
-	if c.Scope == OnlySeries {
-		c.preferred = c.Services
-		return
-	}
+//
+// Only services in the recent ledger are ever omitted, because the ledger shows their harm. None is omitted if there
+// are at most neighborhoodSize.
+func (c *collection) selectServices() {
+	g := newCallGraph(c.input.Ledger)
+	size := c.limit(neighborhoodSize)
 
-	all := slices.Sorted(maps.Keys(c.index.services))
+	origins := withIDs(c.Causes, g.services)
+	adjacent := g.adjacent(origins)
 
-	if c.isLarge() && c.Scope == Overview {
-		c.Omitted = all
-		return
-	}
-
-	harmed := withIDs(slices.Concat(c.Causes, c.Services), c.index.services)
+	harmed := withIDs(slices.Concat(c.Causes, c.Services), g.services)
 	harmed = harmed[:min(len(harmed), maxHarmed)]
 
-	size := c.limit(neighborhoodSize)
 	if c.Reduced {
 		harmed = harmed[:min(len(harmed), size)]
 	}
 
-	origins := withIDs(c.Causes, c.index.services)
+	c.traced = origins
 	if len(origins) == 0 {
-		origins = harmed
+		c.traced = harmed
 	}
 
-	g := newCallGraph(ledger)
-	adjacent := g.adjacent(origins)
+	if len(g.services) > size {
+		isNear := g.neighborhood(harmed, origins, size)
 
-	if c.isLarge() {
-		near := g.neighborhood(harmed, origins, size)
-		c.reachesHarm = entriesReaching(ledger, origins)
-		c.Omitted = slices.DeleteFunc(all, func(id string) bool { return near[id] || slices.Contains(harmed, id) })
+		for _, id := range slices.Sorted(maps.Keys(g.services)) {
+			if !isNear[id] {
+				c.Omitted = append(c.Omitted, id)
+				continue
+			}
 
-		for _, id := range slices.Sorted(maps.Keys(near)) {
-			if !slices.Contains(origins, id) && !slices.Contains(adjacent, id) {
+			c.near = append(c.near, id)
+
+			if !slices.Contains(c.traced, id) && !slices.Contains(adjacent, id) {
 				c.peripheral = append(c.peripheral, id)
 			}
 		}
@@ -178,12 +154,7 @@ func (c *collection) isOmitted(id string) bool {
 type operation struct{ service, name string }
 
 // entriesReaching reports for each entry in the ledger whether one of the entities takes part in its requests.
-// It returns nil if there are no entities.
 func entriesReaching(ledger []*snapshot.Series, ids []string) map[operation]bool {
-	if len(ids) == 0 {
-		return nil
-	}
-
 	reaches := map[operation]bool{}
 
 	for _, s := range ledger {
@@ -197,14 +168,15 @@ func entriesReaching(ledger []*snapshot.Series, ids []string) map[operation]bool
 // neighborhood returns the harmed services, and those nearest to the origins of the harm, for a total of size.
 func (g callGraph) neighborhood(harmed, origins []string, size int) map[string]bool {
 	near := map[string]bool{}
-	if len(harmed) == 0 {
-		return near
-	}
 
 	for _, id := range harmed {
 		if g.services[id] {
 			near[id] = true
 		}
+	}
+
+	if len(origins) == 0 {
+		return near
 	}
 
 	// Many harmed entries must not displace the neighbors of their cause.

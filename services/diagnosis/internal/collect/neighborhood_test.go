@@ -1,0 +1,202 @@
+package collect
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/tenant"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+const ledgerWindows = 180
+
+// liveRequest returns a request for the last 5 minutes, with a checkpoint that is 2 minutes old.
+func liveRequest(causes ...string) Request {
+	return Request{Range: windows(ledgerWindows-60, ledgerWindows), CheckpointTime: window(ledgerWindows - 24), Causes: causes}
+}
+
+func serviceID(n int) string { return fmt.Sprintf("s%04d", n) }
+
+// setChains writes the ledger of n services. They form chains of four, the first of which is an entry.
+func (f *fakeStores) setChains(n int) {
+	add := func(name string, labels map[string]string) {
+		s := &evidencev1.Series{Id: uint64(len(f.ledger)), Signal: string(evidence.Ledger), Name: name, Attributes: labels}
+
+		for w := 1; w <= ledgerWindows; w++ {
+			s.Times = append(s.Times, int64(window(w)))
+			s.Values = append(s.Values, 20)
+		}
+
+		f.ledger = append(f.ledger, s)
+	}
+
+	for i := range n {
+		entry := serviceID(i - i%4)
+		if i%4 == 0 {
+			add(spanseries.Entries, map[string]string{spanseries.Service: entry})
+		} else {
+			add(spanseries.ChargedCalls, map[string]string{
+				spanseries.Service: entry, spanseries.Owner: serviceID(i), spanseries.Client: serviceID(i - 1), spanseries.Part: spanseries.PartTransit,
+			})
+		}
+	}
+
+	f.write(ledgerWindows, spans)
+	f.watermark = int64(window(ledgerWindows))
+}
+
+func TestNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
+	for _, n := range []int{40, 200, 1000} {
+		f, c := newFakeStores()
+		f.setChains(n)
+
+		req := liveRequest(serviceID(n - 2))
+		req.Services = []string{serviceID(n - 4)}
+
+		s := collectFor(t, c, "a", req)
+		require.Len(t, s.Omitted, n-neighborhoodSize)
+		require.Len(t, s.Entries, n/4)
+
+		for i := n - 4; i < n; i++ {
+			require.NotContains(t, s.Omitted, serviceID(i))
+		}
+
+		require.Len(t, f.requests[1].GetPeripheralServices(), neighborhoodSize-3)
+
+		for _, in := range f.requests {
+			require.Equal(t, s.Omitted, in.GetOmittedServices())
+			require.Equal(t, []string{serviceID(n - 2), serviceID(n - 4), serviceID(n - 3), serviceID(n - 1)}, in.GetServices())
+		}
+	}
+}
+
+func TestLedgerOfOmittedServicesBeginsBeforeTheCheckpoint(t *testing.T) {
+	tests := map[string]struct {
+		checkpoint evidence.Time
+		windows    int
+	}{
+		"recent checkpoint": {checkpoint: window(ledgerWindows - 24), windows: 60},
+		"old checkpoint":    {checkpoint: window(30), windows: ledgerWindows},
+		"no checkpoint":     {windows: ledgerWindows},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			f, c := newFakeStores()
+			f.setChains(100)
+
+			req := liveRequest("s0000")
+			req.CheckpointTime = tt.checkpoint
+
+			entries := collectFor(t, c, "a", req).Entries
+			require.Len(t, entries, 25)
+			require.Len(t, entries[0].Times, ledgerWindows)
+			require.Len(t, entries[24].Times, tt.windows)
+
+			ledger, err := c.Ledger(tenant.NewContext(t.Context(), "a"), req)
+			require.NoError(t, err)
+			require.Equal(t, entries[24], ledger.Entries[24])
+		})
+	}
+}
+
+func TestOmittedServices(t *testing.T) {
+	tests := map[string]struct {
+		services      int
+		cause, harmed string
+		isReduced     bool
+		omitted       int
+	}{
+		"without suspects": {services: 100, omitted: 100},
+		"a cause":          {services: 100, cause: "s0099", omitted: 68},
+		"another suspect":  {services: 100, harmed: "s0099", omitted: 99},
+		"reduced":          {services: 100, cause: "s0099", isReduced: true, omitted: 92},
+		"a few, reduced":   {services: neighborhoodSize, cause: "s0009", isReduced: true, omitted: 24},
+		"one neighborhood": {services: neighborhoodSize},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			f, c := newFakeStores()
+			f.setChains(tt.services)
+
+			req := liveRequest(tt.cause)
+			req.Services = []string{tt.harmed}
+			req.Reduced = tt.isReduced
+
+			require.Len(t, collectFor(t, c, "a", req).Omitted, tt.omitted)
+		})
+	}
+}
+
+func TestFirstOfTooManyCausesIsRead(t *testing.T) {
+	f, c := newFakeStores()
+	f.setChains(400)
+
+	req := liveRequest("s0399")
+	for i := range 2 * maxHarmed {
+		req.Causes = append(req.Causes, serviceID(i))
+	}
+
+	require.NotContains(t, collectFor(t, c, "a", req).Omitted, "s0399")
+}
+
+func TestNewNeighborhoodIsReadWithItsHistory(t *testing.T) {
+	f, c := newFakeStores()
+	f.setChains(100)
+
+	req := liveRequest("s0099")
+	collectFor(t, c, "a", req)
+
+	f.requests = nil
+
+	collectFor(t, c, "a", req)
+	require.Empty(t, f.requests)
+
+	req.Causes = []string{"s0050"}
+	collectFor(t, c, "a", req)
+	require.Len(t, f.requests, 3)
+	require.Zero(t, f.requests[0].GetAfter())
+}
+
+func TestAttributesAreReadOnlySinceTheRequestedTime(t *testing.T) {
+	f, c := newFakeStores()
+	f.write(1, spans, traces)
+	f.write(11, spans, traces)
+
+	s := collectFor(t, c, "a", Request{Range: windows(0, 12), AttributesSince: window(6)})
+	require.Equal(t, window(6), s.AttributesSince)
+	require.Empty(t, s.Traces[0].Spans[0].Attributes)
+	require.NotEmpty(t, s.Traces[1].Spans[0].Attributes)
+}
+
+func TestNeighborhoodHasOnlyTheTracesOfEntriesThatReachTheHarm(t *testing.T) {
+	f, c := newFakeStores()
+	f.setChains(100)
+	f.roots = map[int64]string{int64(window(1)): "s0096", int64(window(2)): "s0092", int64(window(3)): "no entry"}
+
+	for w := 1; w <= 3; w++ {
+		f.write(w, spans, traces)
+	}
+
+	req := Request{Range: windows(0, ledgerWindows)}
+	healthy := collectFor(t, c, "a", req)
+	require.Len(t, healthy.Traces, 1)
+
+	req.Causes = []string{"s0098"}
+	req.AttributesSince = AllTraces
+
+	var roots []string
+
+	for _, trace := range collectFor(t, c, "a", req).Traces {
+		require.NotEmpty(t, trace.Spans[0].Attributes)
+		roots = append(roots, trace.Spans[0].Entity)
+	}
+
+	require.Equal(t, []string{"s0096", "no entry"}, roots)
+	require.Empty(t, healthy.Traces[0].Spans[0].Attributes, "an earlier snapshot is not modified")
+}
