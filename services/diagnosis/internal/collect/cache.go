@@ -58,25 +58,6 @@ func (c *cache) get(key cacheKey) cacheEntry {
 	return cacheEntry{key: key, created: c.now()}
 }
 
-// getAll returns the entries of one tenant and kind by their start.
-//
-// A caller that needs most of them must get them before it puts any. If they exceed the cache, each put would
-// otherwise evict the entry that is needed next.
-func (c *cache) getAll(tenant, kind string) map[evidence.Time]cacheEntry {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	all := map[evidence.Time]cacheEntry{}
-
-	for key, element := range c.byKey {
-		e := element.Value.(cacheEntry)
-		if key.tenant == tenant && key.kind == kind && c.now().Sub(e.created) < maxCacheAge {
-			all[key.start] = e
-		}
-	}
-	return all
-}
-
 // put stores a value that is current at the given revision.
 func (c *cache) put(e cacheEntry, value any, sizeBytes int, revision uint64) {
 	e.value = value

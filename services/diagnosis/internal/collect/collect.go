@@ -86,8 +86,6 @@ type collection struct {
 	tenant  string
 	updates *evidencev1.ListUpdatesResponse
 	input   snapshot.Input
-	// strata has the samples of traces that were cached at the start, until they are used.
-	strata map[evidence.Time]cacheEntry
 	// near has the sorted services in the ledger that are not omitted, if any is.
 	near []string
 	// preferred has the IDs of the entities that are read first if a limit is reached.
@@ -114,8 +112,6 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 			c.cache.forget(run.tenant)
 		}
 	}()
-
-	run.strata = run.cache.getAll(run.tenant, strataKind)
 
 	if run.input.Ledger, err = run.readRecentLedger(ctx); err != nil {
 		return nil, err

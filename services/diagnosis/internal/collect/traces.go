@@ -75,8 +75,17 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 	maps.Copy(active, withLogs)
 	starts, quota := planSample(active, c.limit(maxTraces))
 	s := sampler{collection: c, quota: quota}
-	for _, start := range starts {
-		for _, t := range s.cached(ctx, evidence.Range{Start: start, End: start.Add(stratumLength)}) {
+
+	// If the strata exceed the cache, each put would otherwise evict the one that is needed next.
+	entries := make([]cacheEntry, len(starts))
+	for i, start := range starts {
+		entries[i] = c.cache.get(cacheKey{c.tenant, strataKind, start})
+	}
+
+	for i, entry := range entries {
+		entries[i] = cacheEntry{} // a stratum that is read again must not be held twice
+
+		for _, t := range s.update(ctx, entry) {
 			if s.isRelevant(&t) {
 				c.input.Traces = append(c.input.Traces, t)
 			} else {
@@ -85,22 +94,13 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 		}
 	}
 
-	c.strata = nil
-
 	c.warn("Traces", s.traceErr)
 	c.warn("The logs of traces", s.logErr)
 }
 
-// cached returns the traces of a stratum.
-func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace {
-	entry, isCached := s.strata[r.Start]
-	if !isCached {
-		entry = s.cache.get(cacheKey{s.tenant, strataKind, r.Start})
-	}
-
-	// A stratum that is read again must not be held twice.
-	delete(s.strata, r.Start)
-
+// update returns the current traces of the stratum of a cache entry.
+func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace {
+	r := evidence.Range{Start: entry.key.start, End: entry.key.start.Add(stratumLength)}
 	st, _ := entry.value.(stratum)
 
 	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) || s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision)

@@ -2,8 +2,9 @@
 //
 // A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
 // which is analyzed in chunks once its writes pause. The live data of a large tenant without symptoms
-// waits longer, until Wake is called. Tenants take turns, as do the ranges of a tenant. A range that
-// lacked memory is postponed, so that it does not block later data.
+// waits longer, until Wake is called. Tenants take turns. The history of a tenant is analyzed in
+// order, and takes turns with its current data. A range that lacked memory is postponed, so that it does not
+// block later data.
 package schedule
 
 import (
@@ -30,6 +31,8 @@ const (
 	retryInterval, retryPeriod = 30 * time.Second, 15 * time.Minute
 	// The wait of a postponed job doubles with each attempt that lacks memory, within limits.
 	minPostponement, maxPostponement = 30 * time.Second, 4 * time.Minute
+	// historyAge is the age from which a range waits for the earlier ones, on whose profiles it depends.
+	historyAge = time.Hour
 	// maxJobs limits the jobs of a tenant. Beyond it, the closest ones are merged.
 	maxJobs = 256
 	// unmodified is later than any telemetry.
@@ -55,9 +58,15 @@ type job struct {
 
 func (j *job) isPostponed() bool { return j.postponement > 0 }
 
+func (j *job) isHistory(now time.Time) bool {
+	return now.Sub(j.End.UTC()) > historyAge && !j.isPostponed()
+}
+
 type queue struct {
 	jobs             []*job // sorted by start
 	served, nextLive time.Time
+	// historyServed is the time of the last task of any history job.
+	historyServed time.Time
 	// idleUntil delays provisional tasks.
 	idleUntil time.Time
 }
@@ -236,11 +245,22 @@ func (s *Schedule) Wake(tenant string, now time.Time) {
 }
 
 func (s *Schedule) next(q *queue, now time.Time) (next *job) {
+	hasHistory := false
+
 	for _, j := range q.jobs {
 		isIdle := q.idleUntil.After(now) && s.isProvisional(j, now)
 		if j.due.After(now) || isIdle {
 			continue
 		}
+		if j.isHistory(now) {
+			if hasHistory {
+				continue
+			}
+
+			hasHistory = true
+			j.served = q.historyServed
+		}
+
 		if next == nil || j.precedes(next) {
 			next = j
 		}
@@ -358,6 +378,11 @@ func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, Max
 func (s *Schedule) charge(t Task, now time.Time) *queue {
 	q, cost := s.tenants[t.Tenant], now.Sub(t.Started)
 	q.served, t.job.served = now, now
+
+	if t.job.isHistory(now) {
+		q.historyServed = now
+	}
+
 	if !t.job.replay {
 		q.nextLive = t.Started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
 	}

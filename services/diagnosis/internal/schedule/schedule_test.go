@@ -115,3 +115,26 @@ func TestPostponedRangeWaitsForLiveData(t *testing.T) {
 
 	require.Equal(t, []string{"1s false", "1s false", "5m0s true"}, tasks)
 }
+
+func TestHistoryIsAnalyzedInOrderAndTakesTurnsWithCurrentData(t *testing.T) {
+	const now = 1e6
+
+	s := New(settleTime)
+	s.Add("a", seconds(1e4, 1e4+3600), second(now), second(now))
+	s.Add("a", seconds(0, 3600), second(now), second(now))
+	s.Add("a", seconds(now-3600, now), second(now), second(now))
+
+	var starts []int64
+
+	for at := second(now + 60); ; at = at.Add(time.Second) {
+		task, ok := s.Next(at)
+		if !ok {
+			break
+		}
+
+		starts = append(starts, task.Range.Start.UTC().Unix())
+		s.Done(task, Outcome{}, at)
+	}
+
+	require.Equal(t, []int64{0, now - 3600, 1800, now - 1800, 1e4, 1e4 + 1800}, starts)
+}
