@@ -151,7 +151,6 @@ func (f *fakeCollector) snapshot(ctx context.Context, req collect.Request, withH
 		s.Warnings = []string{"needs more memory"}
 	}
 
-
 	return s, cmp.Or(f.err, f.collectErr)
 }
 

@@ -22,8 +22,8 @@ type track struct {
 	found []*diagnosisv1.IncidentRecord
 	// absorbed has the incidents whose successor it is.
 	absorbed []*diagnosisv1.IncidentRecord
-	// successor is the incident that has its harm now, if found is empty.
-	successor *diagnosisv1.IncidentRecord
+	// If found is empty, joined is the finding that has its harm now, and successor the incident of that finding.
+	joined, successor *diagnosisv1.IncidentRecord
 }
 
 // assign gives each finding to the stored incident that has some of its harm. If the harm itself was measured anew,
@@ -126,6 +126,7 @@ func (t *track) findSuccessor(tracks []*track) {
 	for _, other := range tracks {
 		for _, next := range other.found {
 			if t.hasHarmOf(next) || report.IsOpen(t.old.GetIncident()) && t.hasCauseOf(next) {
+				t.joined = next
 				t.successor = other.old
 				other.absorbed = append(other.absorbed, t.old)
 

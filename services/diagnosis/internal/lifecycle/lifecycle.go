@@ -3,7 +3,7 @@
 //
 //	(none)   → open      an analysis finds harm that no incident has
 //	open     → open      its harm continues; the explanation, the severity and the figures may change
-//	open     → resolved  later telemetry shows that all its harm has ended, or another incident has taken it over
+//	open     → resolved  later telemetry shows that all its harm has ended
 //	resolved → open      its harm has continued after its end
 //
 // An incident is identified by its harm; see identity.go. All decisions use event time. Only live.go reads the clock.
@@ -213,7 +213,8 @@ func (st *step) extend(record, next *diagnosisv1.IncidentRecord) {
 	report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
 }
 
-// handOver ends an incident whose harm is now a part of another one. If nobody has seen it, only its messages remain.
+// handOver updates an incident whose harm is now explained as a part of another one. If nobody has seen it, only its
+// messages remain. Otherwise it lasts as long as that harm, because resolving it would announce a recovery.
 func (st *step) handOver(t *track) {
 	if st.isRemovable(t.old) {
 		st.updates = append(st.updates, Update{Old: t.old})
@@ -225,8 +226,15 @@ func (st *step) handOver(t *track) {
 	}
 
 	next := proto.CloneOf(t.old)
-	if !st.hold(next) {
-		report.SetSuccessor(next.GetIncident(), t.successor.GetIncident().GetId())
+	i := next.GetIncident()
+
+	report.SetEnd(i, max(fault(t.joined).End, fault(next).End), report.IsOpen(t.joined.GetIncident()))
+	report.Warn(i, "The harm of this incident is now explained as a part of incident "+t.successor.GetIncident().GetId()+".")
+	next.DisputeTime = nil
+
+	// No remediation may act on a cause that has been replaced.
+	if !isPinned(next) {
+		i.Verdict = diagnosisv1.Verdict_VERDICT_INCONCLUSIVE
 	}
 
 	st.put(Update{Old: t.old, New: next})

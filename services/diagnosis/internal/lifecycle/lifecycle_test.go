@@ -198,7 +198,10 @@ func TestJoinedIncidentIsKeptOnlyIfItWasLive(t *testing.T) {
 	both := func(now int) Pass { return live(now, joined(ongoing("a", 100, now), ongoing("b", 110, now))) }
 	passes := []Pass{live(125, ongoing("a", 100, 125)), live(130, ongoing("a", 100, 130), ongoing("b", 110, 130)), both(140), both(150)}
 
-	require.Equal(t, []string{"125 opened: a", "130 opened, 150 resolved: b"}, apply(passes...))
+	require.Equal(t, []string{"125 opened: a", "130 opened: b"}, apply(passes...), "the harm of both continues")
+
+	recovered := append(slices.Clone(passes), live(180, joined(ended("a", 100, 160), ended("b", 110, 160))))
+	require.Equal(t, []string{"125 opened, 180 resolved: a", "130 opened, 180 resolved: b"}, apply(recovered...))
 
 	for i := range passes {
 		passes[i].Now = passes[i].Now.AddDate(0, 0, 1)

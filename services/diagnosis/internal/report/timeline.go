@@ -167,15 +167,6 @@ func SetAlerts(i *diagnosisv1.Incident, alerts []*diagnosisv1.Alert) {
 	setEvents(i, alerted, events...)
 }
 
-// SetSuccessor resolves i because the incident with another ID now has its harm.
-func SetSuccessor(i *diagnosisv1.Incident, id string) {
-	end := Fault(i).End
-
-	SetEnd(i, end, false)
-	setEvents(i, resolved, event(end, resolved, "Continued as a part of incident "+id))
-	Warn(i, "This incident did not end with a recovery. Its harm is a part of incident "+id+".")
-}
-
 // AddConcurrent adds the time and the services of another fault to i, and names its cause in a warning.
 func AddConcurrent(i, other *diagnosisv1.Incident) {
 	i.StartTime = timestamp(min(Fault(i).Start, Fault(other).Start))
