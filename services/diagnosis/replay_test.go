@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // message is an incident message without its details.
@@ -27,7 +28,7 @@ func (h *harness) messages() (all []message) {
 		}
 	}
 
-	slices.SortFunc(all, func(a, b message) int { return int(a.time - b.time) })
+	slices.SortStableFunc(all, func(a, b message) int { return int(a.time - b.time) })
 
 	return all
 }
@@ -123,5 +124,19 @@ func TestLateDataAtTheStartOfLongIncidentReplaysAllOfIt(t *testing.T) {
 
 	h.send(9, 11)
 	h.expect("cart 10-100 RESOLVED")
+	require.Equal(t, want, h.messages())
+}
+
+func TestManualResolutionIsTheLastMessage(t *testing.T) {
+	h := newLedgerHarness(t, faults{"cart": minutes(3, 5)})
+	h.send(0, 4)
+
+	_, err := h.server.ResolveIncident(t.Context(), &diagnosisv1.ResolveIncidentRequest{Id: h.latest().GetId()})
+	require.NoError(t, err)
+
+	want := h.messages()
+	require.Contains(t, want[len(want)-1].text, "RESOLVED")
+
+	h.send(4, 8)
 	require.Equal(t, want, h.messages())
 }

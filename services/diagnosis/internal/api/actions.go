@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -48,7 +49,8 @@ func (srv *server) ResolveIncident(ctx context.Context, in *diagnosisv1.ResolveI
 			return keepComment(r, a, r.GetIncident().GetManualResolution())
 		}
 
-		r.Incident.ManualResolution, r.ManualEnd = a, int64(report.Fault(r.GetIncident()).End)
+		lifecycle.Dismiss(r, a)
+
 		return nil
 	})
 	if err != nil {

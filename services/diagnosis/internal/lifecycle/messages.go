@@ -72,3 +72,18 @@ func addMessages(i *diagnosisv1.Incident, messages ...*diagnosisv1.IncidentMessa
 
 	i.Messages = all
 }
+
+// Dismiss resolves an open incident on behalf of a user, although its harm may continue.
+func Dismiss(record *diagnosisv1.IncidentRecord, a *diagnosisv1.UserAction) {
+	before, end := report.Public(record), fault(record).End
+
+	record.Incident.ManualResolution = a
+	record.ManualEnd = int64(end)
+
+	// The time of a message is that of the telemetry, and it follows the earlier messages.
+	for _, m := range before.GetMessages() {
+		end = max(end, evidence.TimeOf(m.GetTime().AsTime()))
+	}
+
+	addMessages(record.GetIncident(), messagesFor(before, report.Public(record), end)...)
+}
