@@ -140,3 +140,21 @@ func TestManualResolutionIsTheLastMessage(t *testing.T) {
 	h.send(4, 8)
 	require.Equal(t, want, h.messages())
 }
+
+func TestOrdinaryPauseSurvivesRestart(t *testing.T) {
+	h := newLedgerHarness(t, nil)
+	h.now = at(30).UTC()
+
+	for minute := 0.0; minute < 30; minute += 5 {
+		h.written = append(h.written, minutes(minute, minute+2))
+	}
+
+	h.run(time.Minute)
+	h.crash()
+
+	h.run(10 * time.Minute)
+	require.Zero(t, h.monitor.ShortestIdleTime())
+
+	h.run(30 * time.Minute)
+	require.Greater(t, h.monitor.ShortestIdleTime(), 5*time.Minute)
+}

@@ -17,13 +17,19 @@ type progress struct {
 	Pending map[string][]evidence.Range
 	// Services has the IDs of the services, whose state is unknown after a restart.
 	Services map[string][]string
+	// Pauses has tenantState.ordinaryPause, unless that is 0.
+	Pauses map[string]time.Duration
 }
 
 // save stores the progress and the state of detection if they have changed. A failure only causes repeated work.
 func (m *Monitor) save() {
 	m.mu.Lock()
-	c := progress{Cursor: m.cursor, Pending: m.schedule.Pending(), Services: map[string][]string{}}
+	c := progress{Cursor: m.cursor, Pending: m.schedule.Pending(), Services: map[string][]string{}, Pauses: map[string]time.Duration{}}
 	for name, state := range m.tenants {
+		if state.ordinaryPause > 0 {
+			c.Pauses[name] = state.ordinaryPause
+		}
+
 		for _, h := range state.health.Services {
 			c.Services[name] = append(c.Services[name], h.Entity)
 		}
@@ -61,6 +67,10 @@ func (m *Monitor) restore() error {
 		for _, r := range ranges {
 			m.schedule.Repeat(name, r, time.Time{}, m.deps.Now())
 		}
+	}
+
+	for name, pause := range c.Pauses {
+		m.state(name).ordinaryPause = pause
 	}
 
 	for name, services := range c.Services {

@@ -16,8 +16,14 @@ func (m *Monitor) ShortestIdleTime() time.Duration {
 
 	shortest := maxIdleTime
 	for _, state := range m.tenants {
-		if !state.written.IsZero() {
-			shortest = min(shortest, max(0, m.polled.Sub(state.written)-pauseFactor*state.ordinaryPause))
+		// The process may have started during an ordinary pause.
+		last := state.written
+		if last.IsZero() && state.ordinaryPause > 0 {
+			last = m.started
+		}
+
+		if !last.IsZero() {
+			shortest = min(shortest, max(0, m.polled.Sub(last)-pauseFactor*state.ordinaryPause))
 		}
 	}
 
