@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -187,8 +188,10 @@ type harness struct {
 	t   *testing.T
 	cfg Config
 	dir string
-	now time.Time
-	log bytes.Buffer
+	// shared, if set, holds the stored data.
+	shared *table.Shared
+	now    time.Time
+	log    bytes.Buffer
 	// memory has a limit of 1,000 bytes.
 	memory *membudget.Budget
 }
@@ -206,7 +209,7 @@ func (h *harness) open() {
 	var err error
 	h.Service, err = newService(h.cfg, Deps{
 		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir, Anomaly: h,
-		Memory: h.memory,
+		Memory: h.memory, Shared: h.shared,
 	}, func(*knowledge.Base) source.Collector { return h })
 	require.NoError(h.t, err)
 }

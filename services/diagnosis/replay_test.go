@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -9,7 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -87,6 +91,42 @@ func TestReplayAndRestartsSendTheLiveMessages(t *testing.T) {
 	prefix := newLedgerHarness(t, slow)
 	prefix.send(0, 6.5)
 	require.Equal(t, want[:4], prefix.messages())
+}
+
+// Each successor has an empty disk.
+func TestIntegrationFailoversSendTheLiveMessages(t *testing.T) {
+	t.Parallel()
+
+	db := clickhousetest.New(t).Open(t)
+	slow := faults{"cart": minutes(10, 12), "mail": minutes(13, 15)}
+
+	stream := func(h *harness, between func(window int)) []message {
+		h.now = at(9).UTC()
+		h.send(0, 9)
+		h.run(15 * time.Second)
+
+		h.streamWindows(9.5, 16, between)
+
+		return h.messages()
+	}
+
+	want := stream(newLedgerHarness(t, slow), func(int) {})
+	require.Len(t, want, 6)
+
+	h := newLedgerHarness(t, slow)
+	h.shared = &table.Shared{DB: db, Log: slog.New(slog.DiscardHandler), OnSuperseded: func(error) {}}
+	h.crash()
+
+	require.Equal(t, want, stream(h, func(window int) {
+		if window%8 == 0 {
+			h.dir = t.TempDir()
+			h.crash()
+		}
+	}))
+
+	stored, err := h.store.Detection(tenant.Default)
+	require.NoError(t, err)
+	require.NotEmpty(t, stored)
 }
 
 func TestProfilesSurviveRestartAndTheLossOfTheirTelemetry(t *testing.T) {
