@@ -86,6 +86,8 @@ type Alert struct {
 type Member struct {
 	profile.Operation
 	Since evidence.Time
+	// Before is the summary of its profile when it became a member, or zero. It is immutable.
+	Before profile.Profile
 }
 
 // Shape tells different faults of one owner apart.
@@ -169,7 +171,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 	}
 
 	if s.Kind != harm.Missing && (!s.isPooled() || len(a.Members) == 0) {
-		a.addMember(t.Operation, t.Range.Start)
+		st.addMember(a, t.Operation, t.Range.Start)
 	}
 }
 
@@ -396,16 +398,16 @@ func (st *step) addMembers(a *Alert) {
 		for s, t := range st.Tests {
 			isOwn := s.Owner == a.Owner && s.Kind == a.Kind && s.Level == level && !s.isPooled() && t.Alert == 0
 			if isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start && !st.isChronic(s) {
-				a.addMember(s.Operation, t.Range.Start)
+				st.addMember(a, s.Operation, t.Range.Start)
 			}
 		}
 	}
 }
 
-func (a *Alert) addMember(op profile.Operation, since evidence.Time) {
+func (s *State) addMember(a *Alert, op profile.Operation, since evidence.Time) {
 	i, found := slices.BinarySearchFunc(a.Members, op, func(m Member, op profile.Operation) int { return compareOperations(m.Operation, op) })
 	if !found {
-		a.Members = slices.Insert(a.Members, i, Member{Operation: op, Since: since})
+		a.Members = slices.Insert(a.Members, i, s.newMember(a, op, since))
 	}
 }
 

@@ -271,19 +271,6 @@ func (st *step) learn() {
 	}
 }
 
-// Normal returns the definition of normal for the harm of an alert to an entry, or nil if there is none.
-func (s *State) Normal(a *Alert, e *evidence.Entry) harm.Normal {
-	p := s.Profiles[profile.OperationOf(e)]
-
-	switch {
-	case a.Chronic:
-		return new(profile.Profile) // no failure is normal
-	case p == nil, a.Adopted:
-		return nil
-	}
-	return p
-}
-
 func compareOperations(a, b profile.Operation) int {
 	return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
 }

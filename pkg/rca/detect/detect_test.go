@@ -156,7 +156,9 @@ func TestFailuresOfAnotherOperationAreNews(t *testing.T) {
 	periods := ledger{routes: []route{beacon, checkout}}.periods(20 * minute)
 	require.Len(t, periods, 2)
 
-	assert.Equal(t, []detect.Member{{Operation: operation(checkout.name), Since: monday.Add(15 * minute)}}, periods[1].Members)
+	require.Len(t, periods[1].Members, 1)
+	assert.Equal(t, operation(checkout.name), periods[1].Members[0].Operation)
+	assert.Equal(t, monday.Add(15*minute), periods[1].Members[0].Since)
 	assert.Greater(t, periods[1].paged, 15*minute)
 }
 

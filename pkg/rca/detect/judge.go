@@ -3,7 +3,6 @@ package detect
 import (
 	"math"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -328,17 +327,8 @@ func (st *step) judgeOperation(s Subject, o *observation) (v verdict) {
 
 // isSettled reports whether later spans are unlikely to change what the window says about a subject.
 func (st *step) isSettled(s Subject) bool {
-	const durations = 4 // most requests take less than this multiple of their median
-
-	if s.Kind != harm.Unfinished && s.Kind != harm.Unanswered && s.Kind != harm.Missing {
-		return true
-	}
-
-	wait := harm.ExportDelay
-	if consumer := st.Services[s.Owner]; consumer != nil && s.Kind == harm.Unfinished {
-		wait += time.Duration(durations * consumer.Seconds * float64(time.Second))
-	}
-	return st.Age >= wait
+	wait := st.SettlingTime(s.Kind, s.Owner)
+	return wait == 0 || st.Age >= wait
 }
 
 func (o *observation) countHarmed(s Subject, charges []*evidence.Charge) (v verdict) {

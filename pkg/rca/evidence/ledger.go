@@ -125,6 +125,20 @@ func (e *Entry) Reached(owner string) []string {
 	return reached
 }
 
+// LedgerEnd returns the time up to which the request ledger of s is complete.
+func (s *Snapshot) LedgerEnd() (end Time) {
+	for i := range s.Entries {
+		if times := s.Entries[i].Times; len(times) > 0 {
+			end = max(end, times[len(times)-1])
+		}
+	}
+
+	if s.Complete != 0 {
+		return min(end, s.Complete)
+	}
+	return end
+}
+
 func (e *Entry) validate() error {
 	if err := (&Series{Times: e.Times, Values: e.Requests}).validate(); err != nil {
 		return err

@@ -1,13 +1,11 @@
 package harm
 
 import (
-	"math"
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // ExportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
@@ -26,15 +24,13 @@ type Finder struct {
 	end evidence.Time
 	// serves has the services that handle requests or messages.
 	serves map[string]bool
-	// delays has the longest usual duration of the entries of each service.
-	delays map[string]time.Duration
 }
 
 // NewFinder returns a finder for s. ratios has the error ratios of whole services with their request
 // counts, from spans and from metrics. known gives the times of the earlier incidents of an entity, which are no
 // baseline. Only Missing calls it.
 func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known func(entity string) []evidence.Range) *Finder {
-	f := &Finder{snapshot: s, ratios: ratios, known: known, serves: map[string]bool{}, delays: map[string]time.Duration{}}
+	f := &Finder{snapshot: s, ratios: ratios, known: known, end: s.LedgerEnd(), serves: map[string]bool{}}
 	f.senders = baseline.NewSenders(s)
 	f.clock = f.senders.Windows(baseline.Sender{}, evidence.Spans, evidence.Metrics)
 
@@ -44,8 +40,6 @@ func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known func(entit
 			continue
 		}
 
-		f.end = max(f.end, e.Times[len(e.Times)-1])
-		f.delays[e.Entity] = max(f.delays[e.Entity], usualDuration(e))
 		f.serves[e.Entity] = f.serves[e.Entity] || e.Kind == otlp.KindServer || e.Kind == otlp.KindConsumer
 
 		for _, c := range e.Charges {
@@ -53,17 +47,7 @@ func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known func(entit
 		}
 	}
 
-	if s.Complete != 0 {
-		f.end = min(f.end, s.Complete)
-	}
 	return f
-}
-
-// usualDuration returns the typical duration in the first half of the windows of e.
-func usualDuration(e *evidence.Entry) time.Duration {
-	first := symptom.Window{Baseline: []evidence.Range{{End: e.Times[len(e.Times)/2]}}}
-	seconds := Harm{Entry: e, Kind: Slow, Window: first}.Usual(AllCharges(e)...)
-	return time.Duration(seconds * float64(time.Second))
 }
 
 // Measure returns h with the size that some charges of its entry have in its window. ok is false if they have
@@ -73,38 +57,6 @@ func (f *Finder) Measure(h Harm, charges []*evidence.Charge) (measured Harm, ok 
 	h = f.withUnsampledCounts(h.measure(charges))
 
 	return h, h.Size() > 0 && f.matters(h)
-}
-
-// Series is like Harm.Series, without the windows that later spans may still revise.
-func (f *Finder) Series(h Harm, charges []*evidence.Charge) *evidence.Series {
-	s := h.Series(charges)
-	if s == nil {
-		return nil
-	}
-
-	_, n := s.Bounds(evidence.Range{End: f.settled(h.Kind, charges)})
-	s.Times = s.Times[:n]
-	s.Values = s.Values[:n]
-	s.Counts = s.Counts[:n]
-	return s
-}
-
-// settled returns the latest window that later spans will not revise in normal operation. Until then,
-// work appears to be unfinished because it is in progress or its spans are on their way.
-func (f *Finder) settled(kind Kind, charges []*evidence.Charge) evidence.Time {
-	const durations = 3 // most requests take less than this multiple of their mean
-
-	if kind != Unfinished && kind != Unanswered {
-		return math.MaxInt64 - 1
-	}
-
-	var longest time.Duration
-	for _, c := range charges {
-		if c.Part == evidence.PartQueue {
-			longest = max(longest, f.delays[c.Owner])
-		}
-	}
-	return f.end.Add(-ExportDelay - durations*longest)
 }
 
 // matters reports whether a measured harm is more than a change in its telemetry.
@@ -174,8 +126,8 @@ func (f *Finder) continuesInNewTraces(h Harm) bool {
 // lacksCalls reports whether an owner of the entry of h handled at least n fewer calls than usual.
 func (h Harm) lacksCalls(n float64) bool {
 	e, w := h.Entry, h.Window
-	for _, c := range e.Charges {
-		expected := ratio(e.Sum(c.Calls, w.Baseline...), e.Sum(e.Timed, w.Baseline...)) * e.Sum(e.Timed, w.Fault)
+	for _, c := range AllCharges(e) {
+		expected := h.Normal.Calls(c) * e.Sum(e.Timed, w.Fault)
 		if expected-e.Sum(c.Calls, w.Fault) >= n {
 			return true
 		}
@@ -195,11 +147,4 @@ func (h Harm) changesDuration() bool {
 
 	usual := calls * h.UsualSeconds
 	return seconds > 2*usual || 2*seconds < usual
-}
-
-func length(ranges []evidence.Range) (total time.Duration) {
-	for _, r := range ranges {
-		total += r.Duration()
-	}
-	return total
 }

@@ -1,6 +1,6 @@
 // Package harm answers the first question of a diagnosis: who is harmed?
 //
-// Harm is the failed, slow, unfinished or missing requests of an entry operation beyond its baseline, or a
+// Harm is the failed, slow, unfinished or missing requests of an entry operation beyond its profile, or a
 // bad state. It alone opens, grades, closes and verifies an incident. It is read from the request ledger,
 // so an error that no entry waits for is not harm. Without traces it is read from request metrics. All
 // functions are deterministic and safe for concurrent use.
@@ -46,6 +46,10 @@ var CountedKinds = [...]Kind{Failed, Degraded, Unanswered, Rejected, Unfinished}
 type Normal interface {
 	// Amount returns the usual amount of a kind of harm that a charge has per request, in the unit of Harm.Size.
 	Amount(Kind, *evidence.Charge) float64
+	// Calls returns the usual number of calls in a charge per timed request.
+	Calls(*evidence.Charge) float64
+	// RequestsPerSecond returns the rate of the latest normal requests, or 0 if it is unknown.
+	RequestsPerSecond() float64
 	// Spread returns the standard deviation of the natural logarithm of the durations.
 	Spread() float64
 }
@@ -65,21 +69,23 @@ func (k Kind) Symptom() symptom.Kind {
 type Harm struct {
 	Entry *evidence.Entry
 	Kind  Kind
-	// Normal is set if the entry has a profile. Otherwise the baseline of Window defines what is normal.
+	// Normal is the profile of an entry of the ledger. It is nil for Missing, and for a Metric, which is compared
+	// with the baseline of Window.
 	Normal Normal
 	// Stopped is the service with which Missing requests stopped. It is empty if all services are running.
 	Stopped string
 	// Metric is set if the entry is read from a request metric instead of the ledger.
 	Metric *Metric
-	// Window has the period, and as its baseline the earlier time in which the entry was unharmed.
+	// Window has the period. Its baseline is the earlier time in which the entry was unharmed, with which metrics
+	// and sampled traces are compared.
 	Window symptom.Window
 	// Ongoing is true if no later data shows a recovery.
 	Ongoing bool
 
 	// Requests is the number of requests in the period, or for Missing the expected number. Harmed is
-	// the part that was harmed beyond the baseline.
+	// the part that was harmed beyond the usual share.
 	Requests, Harmed float64
-	// UsualSeconds is the mean duration of a successful request in the baseline. AddedSeconds is the
+	// UsualSeconds is the usual mean duration of a successful request. AddedSeconds is the
 	// total time that the requests took beyond it. It is set for Slow.
 	UsualSeconds, AddedSeconds float64
 	// Background is true for the calls that a server makes outside its requests. No user waits for them.

@@ -112,7 +112,7 @@ func (h Harm) WindowOf(period evidence.Range, abnormal []evidence.Range) symptom
 }
 
 // Excess returns the part of h that some charges of its entry have, in the unit of Size. It is negative
-// if they are lower than in the baseline.
+// if they are lower than usual.
 func (h Harm) Excess(charges ...*evidence.Charge) float64 {
 	e := h.Entry
 	return e.Sum(Column(e, h.Kind, charges), h.Window.Fault) - h.Usual(charges...)*e.Sum(h.counts(), h.Window.Fault)
@@ -130,24 +130,9 @@ func (h Harm) Usual(charges ...*evidence.Charge) (amount float64) {
 	return amount
 }
 
-// inBaseline returns the amount per request in the baseline. For seconds it is the median of the windows,
-// because a few timeouts dominate the mean.
-func (h Harm) inBaseline(column, counts []float64) float64 {
-	e := h.Entry
-	if h.Kind != Slow {
-		return ratio(e.Sum(column, h.Window.Baseline...), e.Sum(counts, h.Window.Baseline...))
-	}
-
-	var means []float64
-	for i, t := range e.Times {
-		if counts[i] > 0 && h.Window.InBaseline(t) {
-			means = append(means, column[i]/counts[i])
-		}
-	}
-	if len(means) == 0 {
-		return 0
-	}
-	return baseline.Median(means)
+// UsualCallSeconds returns the time that one call in a charge normally takes, or 0 if it has no usual calls.
+func (h Harm) UsualCallSeconds(c *evidence.Charge) float64 {
+	return ratio(h.Normal.Amount(Slow, c), h.Normal.Calls(c))
 }
 
 // measure returns h with the size that some charges of its entry have in its window.

@@ -117,6 +117,26 @@ func (h Harm) In(w symptom.Window) Harm {
 	return h
 }
 
+// inBaseline returns the amount per request in the baseline of a metric. For seconds it is the median of the
+// windows, because a few timeouts dominate the mean.
+func (h Harm) inBaseline(column, counts []float64) float64 {
+	e := h.Entry
+	if h.Kind != Slow {
+		return ratio(e.Sum(column, h.Window.Baseline...), e.Sum(counts, h.Window.Baseline...))
+	}
+
+	var means []float64
+	for i, t := range e.Times {
+		if counts[i] > 0 && h.Window.InBaseline(t) {
+			means = append(means, column[i]/counts[i])
+		}
+	}
+	if len(means) == 0 {
+		return 0
+	}
+	return baseline.Median(means)
+}
+
 // minTail is the share of requests that the maximum of a latency stands for.
 const minTail = 0.01
 

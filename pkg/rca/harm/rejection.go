@@ -22,8 +22,8 @@ func (f *Finder) rejectsValidRequests(h Harm) bool {
 	e, w := h.Entry, h.Window
 
 	// A scan or a broken client adds requests, and leaves the others as they were.
-	expected := e.Sum(e.Requests, w.Baseline...) * w.Fault.Duration().Seconds() / length(w.Baseline).Seconds()
-	if expected-e.Sum(e.Requests, w.Fault) < h.Harmed/2 {
+	expected := h.Normal.RequestsPerSecond() * w.Fault.Duration().Seconds()
+	if expected > 0 && expected-e.Sum(e.Requests, w.Fault) < h.Harmed/2 {
 		return false
 	}
 

@@ -22,9 +22,15 @@ const (
 type totals struct{ requests, calls, seconds float64 }
 
 func (t totals) callsPerRequest() float64 { return t.calls / max(t.requests, 1) }
-func (t totals) secondsPerCall() float64  { return t.seconds / max(t.calls, 1) }
 
-// usage compares a charge in the baseline and in the fault.
+func (t totals) secondsPerCall() float64 {
+	if t.calls == 0 {
+		return t.seconds
+	}
+	return t.seconds / t.calls
+}
+
+// usage compares a charge in one usual request and in the requests of the fault.
 type usage struct{ before, during totals }
 
 // hasMoreCalls reports whether requests make several times their usual calls, and at least half a call more.
@@ -47,17 +53,20 @@ func (u usage) isGrosslyDelayed() bool {
 	return during >= baseline.GrossFactor*before && (during-before)*u.during.callsPerRequest() >= baseline.LatencyIncrease
 }
 
-// usageOf adds up the charges of the main entry that have the owner, part and client of c.
+// usageOf returns the usage of a charge of the main entry.
 func (a *analysis) usageOf(c *evidence.Charge) usage {
-	e, w := a.main.Entry, a.main.Window
-	sum := func(ranges ...evidence.Range) totals {
-		return totals{
-			requests: e.Sum(e.Requests, ranges...),
-			calls:    e.Sum(c.Calls, ranges...) + e.Sum(c.FailedCalls, ranges...),
-			seconds:  e.Sum(c.Seconds, ranges...) + e.Sum(c.FailedSeconds, ranges...),
-		}
+	e, fault, normal := a.main.Entry, a.main.Window.Fault, a.main.Normal
+	during := totals{
+		requests: e.Sum(e.Requests, fault),
+		calls:    e.Sum(c.Calls, fault) + e.Sum(c.FailedCalls, fault),
+		seconds:  e.Sum(c.Seconds, fault) + e.Sum(c.FailedSeconds, fault),
 	}
-	return usage{before: sum(w.Baseline...), during: sum(w.Fault)}
+
+	// The calls of an operation that has always failed have not changed.
+	if a.Fault.Chronic {
+		return usage{before: during, during: during}
+	}
+	return usage{before: totals{requests: 1, calls: normal.Calls(c), seconds: normal.Amount(harm.Slow, c)}, during: during}
 }
 
 // isFailure reports whether the harm consists of failed calls or requests.

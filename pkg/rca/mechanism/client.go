@@ -26,10 +26,20 @@ func (a *analysis) client() string {
 	return ""
 }
 
-// repeatsCalls reports whether successful requests became slow while they make more calls to the owner.
+// repeatsCalls reports whether successful requests became slow because they make more calls to the owner.
 func (a *analysis) repeatsCalls() bool {
 	isCall := a.charge.Part != evidence.PartQueue && !a.lacksSpans()
-	return a.main.Kind == harm.Slow && isCall && a.usage.hasMoreCalls() && a.client() != "" && !a.has(a.client(), symptom.Retries)
+	return a.main.Kind == harm.Slow && isCall && a.hasCostlyCalls() && a.client() != "" && !a.has(a.client(), symptom.Retries)
+}
+
+// hasCostlyCalls reports whether requests make more calls, and that accounts for their delay. A profile takes days to
+// learn calls that a new version has added, so they count only if they are no slower or would delay requests anyway.
+func (a *analysis) hasCostlyCalls() bool {
+	u := a.usage
+	addedSeconds := (u.during.callsPerRequest() - u.before.callsPerRequest()) * u.before.secondsPerCall()
+	isRelevant := addedSeconds >= (baseline.LatencyFactor-1)*a.main.UsualSeconds
+
+	return u.hasMoreCalls() && (isRelevant || !u.hasSlowerCalls())
 }
 
 // firstRepeater returns the service nearest to the owner that makes more calls without receiving more.

@@ -200,13 +200,11 @@ func joinStalls(together []Fault) []Fault {
 // grossDelay returns the seconds that each call of a charge took longer during h, whether it failed or not.
 // It returns 0 unless the calls took several times as long.
 func grossDelay(h harm.Harm, c *evidence.Charge) float64 {
-	e := h.Entry
-	perCall := func(ranges ...evidence.Range) float64 {
-		seconds := e.Sum(c.Seconds, ranges...) + e.Sum(c.FailedSeconds, ranges...)
-		return seconds / max(1, e.Sum(c.Calls, ranges...)+e.Sum(c.FailedCalls, ranges...))
-	}
+	e, fault := h.Entry, h.Window.Fault
+	seconds := e.Sum(c.Seconds, fault) + e.Sum(c.FailedSeconds, fault)
+	calls := e.Sum(c.Calls, fault) + e.Sum(c.FailedCalls, fault)
 
-	before, during := perCall(h.Window.Baseline...), perCall(h.Window.Fault)
+	before, during := h.UsualCallSeconds(c), seconds/max(1, calls)
 	if during < max(baseline.GrossFactor*before, before+baseline.LatencyIncrease) {
 		return 0
 	}

@@ -101,7 +101,7 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 			}
 		}
 
-		h := harm.Harm{Entry: e, Kind: a.Kind, Normal: state.Normal(a, e), Ongoing: isOpen}
+		h := harm.Harm{Entry: e, Kind: a.Kind, Normal: state.NormalBefore(a, e), Ongoing: isOpen}
 		h.Window = h.WindowOf(a.Range, abnormal)
 
 		charges := slices.DeleteFunc(harm.AllCharges(e), func(c *evidence.Charge) bool { return c.Owner != a.Owner })

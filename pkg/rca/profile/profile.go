@@ -61,6 +61,8 @@ type Profile struct {
 	Unmarked float64
 	// Group has the latest requests, which are too few for a level.
 	Group Group
+	// Rate is the recent rate of the usual requests.
+	Rate Rate
 }
 
 // Group is a number of consecutive requests, and the sum of the logarithms of their seconds.
@@ -181,6 +183,7 @@ func commonDivisor(a, b float64) float64 {
 // Discard forgets the held requests.
 func (p *Profile) Discard() {
 	p.Group = Group{}
+	p.Rate.Time = p.Seen
 	p.clearHeld()
 }
 
@@ -194,6 +197,7 @@ func (p *Profile) Learn() {
 	usual.Requests += held.Requests
 	usual.Timed += held.Timed
 	usual.Levels.add(held.Levels)
+	p.Rate.add(p.Seen, held.Requests)
 
 	for i, count := range held.Durations.Counts {
 		usual.Durations.add(held.Durations.First+int32(i), count)
@@ -267,7 +271,7 @@ func (p *Profile) Seconds(owner string) (seconds float64) {
 	return seconds / max(p.Usual.Timed, 1)
 }
 
-// Calls returns the usual number of calls in a charge per timed request.
+// Calls implements harm.Normal.
 func (p *Profile) Calls(c *evidence.Charge) float64 {
 	if i := p.Usual.find(c.Owner, c.Client, c.Part, 0); i >= 0 {
 		return p.Usual.Charges[i].Calls / max(p.Usual.Timed, 1)

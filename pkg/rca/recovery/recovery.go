@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/series"
@@ -152,17 +153,20 @@ func newChecker(in Input) *checker {
 		c.prepared[s] = append(c.prepared[s], p)
 	}
 
+	state := detect.Resume(in.Snapshot)
+	state.Advance(in.Snapshot, in.Snapshot.Range.End, nil)
+
 	c.harms = harm.NewFinder(in.Snapshot, series.ErrorRatios(prepared), nil)
 	for _, s := range in.Subjects {
 		if s.Harm != "" {
-			c.prepared[s] = sharesOf(in.Snapshot, c.harms, s)
+			c.prepared[s] = sharesOf(in.Snapshot, state, s)
 		}
 	}
 	return c
 }
 
 // sharesOf returns the series of the harm that the owner of s is charged for.
-func sharesOf(snapshot *evidence.Snapshot, f *harm.Finder, s Subject) (shares []*series.Prepared) {
+func sharesOf(snapshot *evidence.Snapshot, state *detect.State, s Subject) (shares []*series.Prepared) {
 	var all []evidence.Series
 	for i := range snapshot.Entries {
 		e := &snapshot.Entries[i]
@@ -172,7 +176,7 @@ func sharesOf(snapshot *evidence.Snapshot, f *harm.Finder, s Subject) (shares []
 
 		for _, charges := range harm.ByOwner(e) {
 			if charges[0].Owner == s.Peer {
-				all = append(all, *f.Series(harm.Harm{Entry: e, Kind: s.Harm}, charges))
+				all = append(all, settled(snapshot, harm.Harm{Entry: e, Kind: s.Harm}.Series(charges), state.SettlingTime(s.Harm, s.Peer)))
 			}
 		}
 	}
@@ -182,6 +186,19 @@ func sharesOf(snapshot *evidence.Snapshot, f *harm.Finder, s Subject) (shares []
 		shares = append(shares, &prepared[i])
 	}
 	return shares
+}
+
+// settled returns a series of the ledger without the windows that are younger than wait.
+func settled(snapshot *evidence.Snapshot, s *evidence.Series, wait time.Duration) evidence.Series {
+	if wait == 0 {
+		return *s
+	}
+
+	_, n := s.Bounds(evidence.Range{End: snapshot.LedgerEnd().Add(-wait)})
+	s.Times = s.Times[:n]
+	s.Values = s.Values[:n]
+	s.Counts = s.Counts[:n]
+	return *s
 }
 
 func isImpact(k symptom.Kind) bool {

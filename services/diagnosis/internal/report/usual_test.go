@@ -15,7 +15,11 @@ import (
 )
 
 // fixedProfile implements harm.Normal.
-type fixedProfile struct{ amount, spread float64 }
+type fixedProfile struct {
+	harm.Normal
+
+	amount, spread float64
+}
 
 func (p fixedProfile) Amount(harm.Kind, *evidence.Charge) float64 { return p.amount }
 func (p fixedProfile) Spread() float64                            { return p.spread }
