@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/recovery"
 )
 
 // simulatedTime is the length of one simulated snapshot.
@@ -91,4 +92,56 @@ func TestSlowCallsThatWereAddedRecentlyAreNoFaultOfTheirClient(t *testing.T) {
 	incidents := rca.Analyze(s, rca.Model{})
 	require.Len(t, incidents, 1)
 	assert.Equal(t, database, incidents[0].Diagnosis.Causes[0].Entity)
+}
+
+func TestRecoveryAfterALongIncidentIsVerifiedByTheProfile(t *testing.T) {
+	const fixed = 180
+
+	slow := ledgerFault{account: query, to: ledgerWindows, addedSeconds: 0.5}
+	untilFixed := ledgerFault{account: query, to: fixed, addedSeconds: 0.5}
+
+	for name, c := range map[string]struct {
+		after ledgerFault
+		want  recovery.State
+	}{
+		"usual speed":         {want: recovery.Recovered},
+		"half of the delay":   {after: ledgerFault{account: query, addedSeconds: 0.25}, want: recovery.NotRecovered},
+		"another owner fails": {after: ledgerFault{account: selfOf("pay"), failed: 0.8}, want: recovery.NotRecovered},
+		"another route fails": {after: ledgerFault{account: selfOf("ads"), failed: 0.8}, want: recovery.NotRecovered},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHistory(t)
+			h.skip(1)
+
+			found := incidentIn(t, rca.Analyze(h.next(slow), rca.Model{}), database)
+			h.skip(3, slow)
+
+			c.after.from = fixed
+			c.after.to = ledgerWindows
+
+			s := h.next(untilFixed, c.after)
+			found.Window.Fault.End = s.Range.End
+			assert.Equal(t, c.want, checkRecovery(s, found, fixed))
+		})
+	}
+}
+
+func TestFewRemainingRequestsAreNoRecovery(t *testing.T) {
+	const fixed, remainingShare = 180, 0.05
+
+	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: fixed, failed: 1})
+	found := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")
+
+	checkout := &s.Entries[1]
+	for w := fixed; w < ledgerWindows; w++ {
+		checkout.Requests[w] *= remainingShare
+		checkout.Timed[w] *= remainingShare
+
+		for _, c := range checkout.Charges {
+			c.Calls[w] *= remainingShare
+			c.Seconds[w] *= remainingShare
+		}
+	}
+
+	assert.Equal(t, recovery.NoData, checkRecovery(s, found, fixed))
 }

@@ -189,7 +189,9 @@ func addStep(s *evidence.Snapshot, series evidence.Series, before, after float64
 
 // checkRecovery verifies an action that ended in a window.
 func checkRecovery(s *evidence.Snapshot, found rca.Incident, window int) recovery.State {
-	in := recovery.Input{Snapshot: s, Window: found.Window, Cause: found.Diagnosis.Causes[0].Entity, Since: windowTime(window), StableFor: time.Minute}
+	since := s.Range.Start.Add(windowTime(window).Sub(ledgerStart))
+
+	in := recovery.Input{Snapshot: s, Window: found.Window, Cause: found.Diagnosis.Causes[0].Entity, Since: since, StableFor: time.Minute}
 	for _, e := range found.Episodes {
 		in.Subjects = append(in.Subjects, recovery.Subject{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer, Harm: harm.Kind(e.Harm), Operation: e.Operation})
 	}

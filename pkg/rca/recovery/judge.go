@@ -41,22 +41,30 @@ type reference struct {
 	showsFault       bool
 	// intermittent is true if the fault had many normal points.
 	intermittent bool
+	// expectedRate is the number of requests per second that an entry of the ledger should have, or 0.
+	expectedRate float64
 }
 
-// references returns the measures of s that have a baseline.
+// references returns the measures of s that have a profile or a baseline.
 func (c *checker) references(s Subject) (all []reference) {
+	if s.isCharged() {
+		return c.ownerReferences(s)
+	}
+
 	for _, m := range c.measures(s) {
-		if s, ok := m.compare(c.Window); ok {
-			all = append(all, newReference(m, s, m.sample(c.Window.Fault)))
+		if shift, ok := m.compare(c.Window); ok {
+			r := newReference(m, shift.Before, shift.Upper, m.sample(c.Window.Fault))
+			r.showsFault = shift.Strength >= 0.5 && r.during > r.baseline
+			all = append(all, r)
 		}
 	}
 	return all
 }
 
-func newReference(m *measure, s baseline.Shift, during points) reference {
-	r := reference{measure: m, baseline: s.Before, during: during.mean(), events: during.weight()}
-	r.showsFault = s.Strength >= 0.5 && r.during > r.baseline
-	r.noise = s.Upper - s.Before
+// newReference returns the reference of a measure whose usual level is raised by noise up to upper.
+func newReference(m *measure, usual, upper float64, during points) reference {
+	r := reference{measure: m, baseline: usual, during: during.mean(), events: during.weight()}
+	r.noise = upper - usual
 	r.effect = m.Effect.Limit(r.baseline) - r.baseline
 	shift := r.during - r.baseline
 	tolerance := min(r.effect, normalShare*shift)
@@ -124,7 +132,7 @@ func (c *checker) judge(s Subject, r reference) Signal {
 	case r.isAbnormal(period):
 		signal.State = NotRecovered
 		signal.Worsened = r.hasWorsened(before, recent, c.after.Start)
-	case !c.hasTraffic(s.Entity, r.Source, covered):
+	case !c.hasTraffic(s.Entity, r, covered):
 		signal.State = NoData
 	case covered.Duration() < c.StableFor && r.Source == evidence.Spans, !r.isNormal(period):
 		signal.State = Unstable

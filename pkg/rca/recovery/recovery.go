@@ -7,6 +7,7 @@ package recovery
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/detect"
@@ -98,14 +99,17 @@ type checker struct {
 	Input
 	prepared map[Subject][]*series.Prepared
 	harms    *harm.Finder
+	// detection returns the profiles and the alerts at the end of the snapshot.
+	detection func() *detect.State
 	// after is the time from Since to the end of the data.
 	after evidence.Range
 	// lastSymptom is the end of the fault, even if that is after Since.
 	lastSymptom evidence.Time
 }
 
-// Check compares the latest values of an incident's signals with their baseline. It is deterministic,
-// does not modify its argument and is safe for concurrent use.
+// Check compares the latest values of an incident's signals with their baseline, which for harm in the
+// request ledger is the profile. It is deterministic, does not modify its argument and is safe
+// for concurrent use.
 func Check(in Input) Result {
 	if len(in.Window.Baseline) == 0 {
 		return Result{} // the incident consists of bad states
@@ -153,52 +157,13 @@ func newChecker(in Input) *checker {
 		c.prepared[s] = append(c.prepared[s], p)
 	}
 
-	state := detect.Resume(in.Snapshot)
-	state.Advance(in.Snapshot, in.Snapshot.Range.End, nil)
-
 	c.harms = harm.NewFinder(in.Snapshot, series.ErrorRatios(prepared), nil)
-	for _, s := range in.Subjects {
-		if s.Harm != "" {
-			c.prepared[s] = sharesOf(in.Snapshot, state, s)
-		}
-	}
+	c.detection = sync.OnceValue(func() *detect.State {
+		state := detect.Resume(in.Snapshot)
+		state.Advance(in.Snapshot, in.Snapshot.Range.End, nil)
+		return state
+	})
 	return c
-}
-
-// sharesOf returns the series of the harm that the owner of s is charged for.
-func sharesOf(snapshot *evidence.Snapshot, state *detect.State, s Subject) (shares []*series.Prepared) {
-	var all []evidence.Series
-	for i := range snapshot.Entries {
-		e := &snapshot.Entries[i]
-		if e.Entity != s.Entity || e.Operation != s.Operation || s.Harm == harm.Missing {
-			continue
-		}
-
-		for _, charges := range harm.ByOwner(e) {
-			if charges[0].Owner == s.Peer {
-				all = append(all, settled(snapshot, harm.Harm{Entry: e, Kind: s.Harm}.Series(charges), state.SettlingTime(s.Harm, s.Peer)))
-			}
-		}
-	}
-
-	prepared := series.Prepare(&evidence.Snapshot{Series: all})
-	for i := range prepared {
-		shares = append(shares, &prepared[i])
-	}
-	return shares
-}
-
-// settled returns a series of the ledger without the windows that are younger than wait.
-func settled(snapshot *evidence.Snapshot, s *evidence.Series, wait time.Duration) evidence.Series {
-	if wait == 0 {
-		return *s
-	}
-
-	_, n := s.Bounds(evidence.Range{End: snapshot.LedgerEnd().Add(-wait)})
-	s.Times = s.Times[:n]
-	s.Values = s.Values[:n]
-	s.Counts = s.Counts[:n]
-	return *s
 }
 
 func isImpact(k symptom.Kind) bool {
@@ -244,12 +209,21 @@ func (c *checker) regressions(signals []Signal) (found []Signal) {
 	}
 
 	for _, s := range c.Subjects {
+		if slices.Contains(c.Shared, s.Entity) {
+			continue
+		}
+
 		if s.Harm != "" {
-			s = Subject{Entity: s.Entity}
+			if service := (Subject{Entity: s.Entity}); !checked[service] {
+				checked[service] = true
+				found = append(found, c.entryRegressions(s.Entity)...)
+			}
+
+			continue
 		}
 
 		for _, s.Kind = range []symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.Latency} {
-			if checked[s] || slices.Contains(c.Shared, s.Entity) {
+			if checked[s] {
 				continue
 			}
 
@@ -272,14 +246,19 @@ func (c *checker) isStale(last evidence.Time, step time.Duration) bool {
 }
 
 // hasTraffic reports whether an entity had enough of its usual requests in r, if they are measured.
-func (c *checker) hasTraffic(entity string, source evidence.Source, r evidence.Range) bool {
+func (c *checker) hasTraffic(entity string, ref reference, r evidence.Range) bool {
 	const minShare = 0.2
+
+	if ref.expectedRate > 0 {
+		return ref.rate(r) >= minShare*ref.expectedRate
+	}
+
 	var usual, faulty, current float64
 	baseline := c.Window.Baseline[len(c.Window.Baseline)-1]
 
 	for _, p := range c.prepared[Subject{Kind: symptom.TrafficUp, Entity: entity}] {
 		// Sources have different export intervals, so another one may have no point in r.
-		if !p.Client && (p.Source == source || p.Source == evidence.Spans) {
+		if !p.Client && (p.Source == ref.Source || p.Source == evidence.Spans) {
 			usual += meanRate(p, baseline)
 			faulty += meanRate(p, c.Window.Fault)
 			current += meanRate(p, r)
