@@ -74,22 +74,17 @@ func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity st
 	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.inTraces())
 }
 
-// inTraces returns the episodes in the sampled traces.
+// inTraces returns the episodes in the sampled traces. No request is known to be harmed in them.
 func (f *finder) inTraces() (episodes []Episode) {
 	// Traces are a sample, so their times are less precise than those of series.
 	const step = 3 * Resolution
 
-	isCharged := map[string]bool{}
-	for id := range f.charged {
-		isCharged[id] = true
-	}
-
-	for _, e := range flow.Episodes(f.snapshot, isCharged) {
+	for _, e := range flow.Episodes(f.snapshot) {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
 
 		traced := Episode{Episode: e, Step: step, Sampled: true}
-		episodes = append(episodes, f.withHarm(traced, f.unmeasured(harmInTraces(e.Kind), e.Entity), nil))
+		episodes = append(episodes, f.withHarm(traced, f.unmeasured(harm.BadState, e.Entity), nil))
 	}
 	return episodes
 }

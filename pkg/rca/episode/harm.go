@@ -91,17 +91,6 @@ func (f *finder) harmIn(p *series.Prepared, q quantity, e Episode) harm.Harm {
 	return harm.Harm{}
 }
 
-// harmInTraces returns the kind of harm that a symptom in sampled traces shows.
-func harmInTraces(kind symptom.Kind) harm.Kind {
-	switch kind {
-	case symptom.CodePath, symptom.LostContext: // no request is known to be harmed
-		return harm.BadState
-	case symptom.ErrorOrigin:
-		return harm.Failed
-	}
-	return harm.Slow
-}
-
 func (f *finder) unmeasured(kind harm.Kind, entity string) harm.Harm {
 	return harm.Unmeasured(kind, entity, f.since[entity])
 }

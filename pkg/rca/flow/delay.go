@@ -26,7 +26,7 @@ const (
 	// maxTraceFactor limits the duration of one trace in that share, relative to its slow sample,
 	// so that one timeout does not hide a delay.
 	maxTraceFactor = 64
-	// initialSamples is the number of samples from which Episodes estimates the usual duration. It is
+	// initialSamples is the number of samples from which the first usual duration is estimated. It is
 	// small because a fault may start early.
 	initialSamples = 8
 	// onsetError is the time by which the start of a fault may be late: one default metric interval.
@@ -256,23 +256,4 @@ func (d *delay) observe() symptom.Observation {
 		o.Statement += fmt.Sprintf(" A comparison with other calls locates the delay at %s.", nameOf(d.owner))
 	}
 	return o
-}
-
-// delayEpisodes returns the periods in which nearly all samples of a component are very slow.
-func (x *index) delayEpisodes() (episodes []symptom.Episode) {
-	for c, group := range x.timings().all() {
-		ss := samples(group)
-		usual, prior := ss.initial(), tally{}
-		if first := ss[0].mean(); c.kind == symptom.Transit && verySlow(first) == first+noticeableDelay {
-			// Transit time hardly depends on the input, so one fast call shows that the link is fast.
-			usual, prior = min(usual, first), tally{n: minTrials, weight: minTrials}
-		}
-
-		for _, r := range ss.above(verySlow(usual)).runsAfter(prior) {
-			if r.lasting() && r.during.ratio() >= switchRatio {
-				episodes = append(episodes, r.episode(c.kind, c.entity, c.peer))
-			}
-		}
-	}
-	return episodes
 }

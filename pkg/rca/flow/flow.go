@@ -35,28 +35,11 @@ func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
 	)
 }
 
-// Episodes returns the periods in which requests changed their code path, lost their trace context,
-// failed with a new error or were much slower. It needs only a few earlier requests as a baseline.
-//
-// For the entities in charged, it returns only changes of structure. The ledger has their delays and errors.
-func Episodes(s *evidence.Snapshot, charged map[string]bool) []symptom.Episode {
+// Episodes returns the periods in which requests changed their code path or lost their trace context. It
+// needs only a few earlier requests as a baseline. Delays and errors are detected in the request ledger.
+func Episodes(s *evidence.Snapshot) []symptom.Episode {
 	x := newIndex(s, func(evidence.Time) bool { return true })
-
-	var harms []symptom.Episode
-	if hasUnchargedSpans(s, charged) {
-		harms = slices.Concat(x.delayEpisodes(), x.errorEpisodes())
-		harms = slices.DeleteFunc(harms, func(e symptom.Episode) bool { return charged[e.Entity] })
-	}
-	return slices.Concat(harms, x.lostContextEpisodes(), x.pathEpisodes())
-}
-
-func hasUnchargedSpans(s *evidence.Snapshot, charged map[string]bool) bool {
-	for _, t := range s.Traces {
-		if slices.ContainsFunc(t.Spans, func(span evidence.Span) bool { return !charged[span.Entity] }) {
-			return true
-		}
-	}
-	return false
+	return slices.Concat(x.lostContextEpisodes(), x.pathEpisodes())
 }
 
 // selectTraces returns a filter for the start times of the traces to compare.

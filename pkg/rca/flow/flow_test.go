@@ -140,7 +140,7 @@ func TestRequestCutShortIsLocatedWithoutErrorStatus(t *testing.T) {
 				}
 			}
 			checkSymptoms(t, s, tt.window(), "code_path "+tt.want)
-			if got := Episodes(s, nil); len(got) != 1 || got[0].Entity != tt.want {
+			if got := Episodes(s); len(got) != 1 || got[0].Entity != tt.want {
 				t.Errorf("episodes = %+v, want one of %s", got, tt.want)
 			}
 		})
@@ -219,9 +219,6 @@ func TestRejectionsAreFaultsOnlyIfTheyReplaceSuccesses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := recording{before: 100, during: 100, fault: tt.fault}
 			checkSymptoms(t, r.snapshot(), r.window(), tt.want)
-			if got := Episodes(r.snapshot(), nil); (len(got) > 0) != (tt.want != "") {
-				t.Errorf("episodes = %+v", got)
-			}
 		})
 	}
 }
@@ -290,10 +287,10 @@ func TestErrorLogsMustOutgrowTraffic(t *testing.T) {
 
 func TestEpisodesWithShortBaseline(t *testing.T) {
 	for kind, fault := range map[symptom.Kind]func(*shop){
-		symptom.CodePath: earlyReturn, symptom.Transit: slowLink, symptom.LostContext: loseContext, symptom.ErrorOrigin: (*shop).fail,
+		symptom.CodePath: earlyReturn, symptom.LostContext: loseContext,
 	} {
 		for _, r := range []recording{{before: 5, during: 6, fault: fault}, {before: 5, during: 20, after: 5, fault: fault}} {
-			got := Episodes(r.snapshot(), nil)
+			got := Episodes(r.snapshot())
 			if len(got) != 1 || got[0].Kind != kind || got[0].Entity != "orders" || got[0].Range != r.window().Fault ||
 				got[0].Ongoing != (r.after == 0) || got[0].Significance < Threshold {
 				t.Errorf("episodes = %+v, want %s of orders in %v", got, kind, r.window().Fault)
@@ -325,7 +322,7 @@ func TestHarmlessChangesHaveNoEpisodes(t *testing.T) {
 		}},
 	} {
 		r.before, r.during = 40, 60
-		if got := Episodes(r.snapshot(), nil); len(got) > 0 {
+		if got := Episodes(r.snapshot()); len(got) > 0 {
 			t.Errorf("%s: episodes = %+v, want none", name, got)
 		}
 	}
@@ -343,7 +340,7 @@ func TestRandomBranchesRarelyHaveEpisodes(t *testing.T) {
 				}
 			}
 		}}
-		alarms += min(1, len(Episodes(r.snapshot(), nil)))
+		alarms += min(1, len(Episodes(r.snapshot())))
 	}
 	if alarms > allowed {
 		t.Errorf("%d of %d healthy recordings have episodes, want at most %d", alarms, recordings, allowed)
@@ -377,7 +374,7 @@ func TestArbitraryTracesGiveRepeatableResults(t *testing.T) {
 			s.Traces = append(s.Traces, trace)
 		}
 		// A NaN also makes the results differ.
-		if !reflect.DeepEqual(Observe(s, w), Observe(s, w)) || !slices.Equal(Episodes(s, nil), Episodes(s, nil)) {
+		if !reflect.DeepEqual(Observe(s, w), Observe(s, w)) || !slices.Equal(Episodes(s), Episodes(s)) {
 			t.Fatalf("seed %d: results differ between calls", seed)
 		}
 	}
@@ -409,7 +406,7 @@ func BenchmarkAnalysis(b *testing.B) {
 	})
 	b.Run("Episodes", func(b *testing.B) {
 		for b.Loop() {
-			Episodes(s, nil)
+			Episodes(s)
 		}
 	})
 }

@@ -93,9 +93,9 @@ type index struct {
 	spanSteps map[operation]*step
 	// traced has the entities that record spans.
 	traced map[string]bool
-	// rejects has the entities that rejected a request, and denies those whose rejections are failures.
-	// unrouted has those that reject a whole route, which may change the span name of its requests.
-	rejects, denies, unrouted map[string]bool
+	// rejects has the entities that rejected a request. unrouted has those that reject a whole route,
+	// which may change the span name of its requests.
+	rejects, unrouted map[string]bool
 	// callSites has the spans that a callee answered in some trace, with the callee if it is unique.
 	callSites map[operation]string
 	// lastLog has the start of the last trace in which an entity logged.
@@ -106,7 +106,7 @@ type index struct {
 func newIndex(s *evidence.Snapshot, include func(evidence.Time) bool) *index {
 	x := &index{
 		spanSteps: map[operation]*step{}, traced: map[string]bool{},
-		rejects: map[string]bool{}, denies: map[string]bool{}, unrouted: map[string]bool{},
+		rejects: map[string]bool{}, unrouted: map[string]bool{},
 		callSites: map[operation]string{}, lastLog: map[string]evidence.Time{}, usualDurations: map[edge]time.Duration{},
 	}
 	for i := range s.Templates {

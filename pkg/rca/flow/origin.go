@@ -187,16 +187,3 @@ func (x *index) withAbsent(observations []symptom.Observation, w symptom.Window,
 	}
 	return observations
 }
-
-// errorEpisodes returns switches to a new error, and denials. Error ratio series show all other
-// increases.
-func (x *index) errorEpisodes() (episodes []symptom.Episode) {
-	for _, t := range x.errorTests() {
-		for _, r := range t.trials.runs() {
-			if (r.switched() || x.denies[t.entity]) && r.lasting() {
-				episodes = append(episodes, r.episode(symptom.ErrorOrigin, t.entity, ""))
-			}
-		}
-	}
-	return episodes
-}

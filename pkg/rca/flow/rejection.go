@@ -72,7 +72,6 @@ func (x *index) include(op operation, ts trials, r comparison) {
 			hasFailure := slices.ContainsFunc(t.trace.Spans, func(s evidence.Span) bool { return s.Failed })
 			t.Marks &^= spanclass.Excluded
 			t.Failed = !hasFailure && deniedPattern.MatchString(t.Error)
-			x.denies[op.entity] = x.denies[op.entity] || t.Failed
 		}
 	}
 }

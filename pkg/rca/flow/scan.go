@@ -45,10 +45,9 @@ func (c comparison) switched() bool {
 
 // runs returns the significant periods with many hits, each compared with the earlier trials outside
 // runs. Their ends are the maxima of a cumulative sum (Page, Biometrika 41, 1954).
-func (ts trials) runs() []comparison { return ts.runsAfter(tally{}) }
+func (ts trials) runs() (runs []comparison) {
+	var before tally
 
-// runsAfter is like runs, with additional trials in the baseline.
-func (ts trials) runsAfter(before tally) (runs []comparison) {
 	for len(ts) > 0 {
 		skip := 1
 		if ts[0].hit && before.n >= minTrials {

@@ -116,10 +116,7 @@ func Check(in Input) Result {
 	}
 
 	c := newChecker(in)
-	signals := slices.Concat(c.inSeries(isImpact), c.inActivity(), c.inTraces(isStructural))
-	if len(signals) == 0 {
-		signals = c.inTraces(isImpact)
-	}
+	signals := slices.Concat(c.inSeries(isImpact), c.inActivity(), c.inTraces())
 	if len(signals) == 0 {
 		// Resource usage counts only here, because a successful restart or scaling also changes it.
 		signals = c.inSeries(func(k symptom.Kind) bool { return !isImpact(k) })
@@ -169,9 +166,6 @@ func newChecker(in Input) *checker {
 func isImpact(k symptom.Kind) bool {
 	return !slices.Contains([]symptom.Kind{symptom.CPU, symptom.Memory, symptom.Disk, symptom.Network, symptom.Metric}, k)
 }
-
-// isStructural reports whether only traces can show a symptom.
-func isStructural(k symptom.Kind) bool { return k == symptom.CodePath || k == symptom.LostContext }
 
 // distance is lowest for the subjects that show the fault most directly.
 func (c *checker) distance(s Subject) int {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -98,13 +99,18 @@ func silent(own, others curve) Input {
 	return input(symptom.Silence, spans(evidence.Items, own), other)
 }
 
-// traced returns an incident that only traces show. A request fails where c is 1.
+// traced returns an incident that only traces show. A request skips its query where c is 1.
 func traced(c curve) Input {
-	in := input(symptom.ErrorOrigin)
+	in := input(symptom.CodePath)
+
 	for t := 2; t <= end; t += 2 {
-		span := evidence.Span{Parent: -1, Entity: "pay", Name: "charge", Duration: time.Millisecond, Failed: c(t) == 1}
+		all := []evidence.Span{{Parent: -1, Entity: "pay", Name: "charge", Kind: int(otlp.KindServer), Duration: 2 * time.Millisecond}}
+		if c(t) != 1 {
+			all = append(all, evidence.Span{Entity: "pay", Name: "INSERT", Kind: int(otlp.KindClient), Peer: "db", Duration: time.Millisecond})
+		}
+
 		if c(t) != absent {
-			in.Snapshot.Traces = append(in.Snapshot.Traces, evidence.Trace{Start: at(t), Weight: 1, Spans: []evidence.Span{span}})
+			in.Snapshot.Traces = append(in.Snapshot.Traces, evidence.Trace{Start: at(t), Weight: 1, Spans: all})
 		}
 	}
 	return in

@@ -11,11 +11,11 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// inTraces checks the selected subjects that have episodes in the sampled traces.
-func (c *checker) inTraces(selected func(symptom.Kind) bool) (signals []Signal) {
-	episodes := sync.OnceValue(func() []symptom.Episode { return flow.Episodes(c.Snapshot, nil) })
+// inTraces checks the subjects that only the sampled traces can show.
+func (c *checker) inTraces() (signals []Signal) {
+	episodes := sync.OnceValue(func() []symptom.Episode { return flow.Episodes(c.Snapshot) })
 	for _, s := range c.Subjects {
-		if !selected(s.Kind) {
+		if s.Kind != symptom.CodePath && s.Kind != symptom.LostContext {
 			continue
 		}
 		var last symptom.Episode
