@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -171,4 +173,63 @@ func TestEntryThatWasDeletedIsNoOutage(t *testing.T) {
 	s.Edits = []evidence.Edit{{Entity: "web", Edit: kube.Edit{Time: windowTime(outageStart - 1).UTC(), Object: objectOf("Deployment", "web"), Operation: kube.Deleted}}}
 
 	assert.Empty(t, causesOf(rca.Analyze(s, rca.Model{})))
+}
+
+// earlierDays returns a checkpoint in which web had requests on each of some days, except in a pause. The pause is
+// relative to the time of an outage.
+func earlierDays(t *testing.T, days int, pauseStart, pauseEnd time.Duration) []byte {
+	const day = 24 * time.Hour
+
+	web := new(detect.Service)
+	for lag := time.Duration(days) * day; lag > 0; lag -= day {
+		for offset := -day / 2; offset < day/2; offset += time.Minute {
+			if offset < pauseStart || offset >= pauseEnd {
+				web.Traffic.Add(windowTime(outageStart).Add(offset-lag), time.Minute, 10)
+			}
+		}
+	}
+
+	state := detect.NewState()
+	state.Time = ledgerStart
+	state.Services["web"] = web
+
+	checkpoint, err := state.Encode()
+	require.NoError(t, err)
+	return checkpoint
+}
+
+func TestAbsentRequestsAreComparedWithTheUsualPauses(t *testing.T) {
+	for name, c := range map[string]struct {
+		days                 int
+		pauseStart, pauseEnd time.Duration
+		// These tell whether a service that is running, and one that has stopped, have an incident.
+		isAbsence, isOutage bool
+	}{
+		"new tenant":        {isAbsence: true, isOutage: true},
+		"steady traffic":    {days: 3, isAbsence: true, isOutage: true},
+		"closing time":      {days: 2, pauseEnd: 8 * time.Hour},
+		"closes later":      {days: 2, pauseStart: 5 * time.Minute, pauseEnd: 8 * time.Hour},
+		"second night":      {days: 1, pauseEnd: 8 * time.Hour, isAbsence: true, isOutage: true},
+		"an hour too early": {days: 3, pauseStart: time.Hour, pauseEnd: 8 * time.Hour, isAbsence: true, isOutage: true},
+		"usually brief":     {days: 3, pauseEnd: 2 * time.Minute, isAbsence: true, isOutage: true},
+		"visit at night":    {days: 3, pauseStart: -4 * time.Hour, pauseEnd: 4 * time.Hour, isOutage: true},
+		"after the night":   {days: 3, pauseStart: -8 * time.Hour, pauseEnd: -time.Hour, isAbsence: true, isOutage: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			isMissing := func(o outage) bool {
+				s := o.simulate()
+				s.Checkpoint = earlierDays(t, c.days, c.pauseStart, c.pauseEnd)
+
+				e := s.Entries[0]
+				s.Series = append(s.Series, evidence.Series{
+					Entity: "web", Source: evidence.Spans, Signal: evidence.Requests, Times: e.Times, Values: e.Requests, Counts: e.Requests,
+				})
+
+				return slices.ContainsFunc(rca.Analyze(s, rca.Model{}), func(i rca.Incident) bool { return i.Episodes[0].Harm == "missing" })
+			}
+
+			assert.Equal(t, c.isAbsence, isMissing(outage{entries: allOperations, spans: allServices}), "running")
+			assert.Equal(t, c.isOutage, isMissing(deadEntry), "stopped")
+		})
+	}
 }

@@ -43,6 +43,12 @@ func (s *State) NormalBefore(a *Alert, e *evidence.Entry) harm.Normal {
 	return s.Normal(e)
 }
 
+// IsUsualPause implements harm.Traffic.
+func (s *State) IsUsualPause(service string, gap evidence.Range, lead time.Duration) bool {
+	known := s.Services[service]
+	return known != nil && known.Traffic.IsUsualPause(gap, lead)
+}
+
 // SettlingTime returns how long later spans may change what a window says about one kind of harm in an owner. Until
 // then, work appears to be unfinished or missing because it is in progress or its spans are on their way.
 func (s *State) SettlingTime(kind harm.Kind, owner string) time.Duration {

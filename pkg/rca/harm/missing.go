@@ -16,21 +16,30 @@ const (
 	minAbsence = 2 * time.Minute
 	// steadyTime is the time before an absence from which the number of requests is expected.
 	steadyTime = 5 * time.Minute
+	// maxNight is the longest time for which a running service may usually have been idle when a visit ends.
+	maxNight = 12 * time.Hour
 )
 
-// Missing returns the periods in which the requests of users were absent.
-func (f *Finder) Missing() (harms []Harm) {
+// Traffic remembers when the services had requests. It is implemented by detect.State.
+type Traffic interface {
+	// IsUsualPause reports whether a service usually has no requests at the time of a gap. The usual pause may
+	// begin earlier by up to lead.
+	IsUsualPause(service string, gap evidence.Range, lead time.Duration) bool
+}
+
+// Missing returns the periods in which the requests of users were absent, unless that is usual at their time.
+func (f *Finder) Missing(usual Traffic) (harms []Harm) {
 	isCalledDirectly := map[string]bool{}
 	for i := range f.snapshot.Entries {
 		if e := &f.snapshot.Entries[i]; e.Kind == otlp.KindServer && e.Sum(e.Requests, evidence.Range{End: f.end}) > 0 {
 			isCalledDirectly[e.Entity] = true
-			harms = append(harms, f.outages(e)...)
+			harms = append(harms, f.outages(e, usual)...)
 		}
 	}
 
 	for i := range f.snapshot.Series {
 		if s := &f.snapshot.Series[i]; countsAllRequests(s) && isCalledDirectly[s.Entity] {
-			harms = append(harms, f.absences(s, harms)...)
+			harms = append(harms, f.absences(s, harms, usual)...)
 		}
 	}
 	return harms
@@ -106,7 +115,7 @@ func (f *Finder) isSignificant(h Harm, further float64) bool {
 
 // absences returns the gaps in all requests of a service during which it was running, unless an outage
 // explains them.
-func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Harm) {
+func (f *Finder) absences(requests *evidence.Series, outages []Harm, usual Traffic) (harms []Harm) {
 	e := entryOf(requests)
 	running := f.senders.Windows(baseline.Sender{Entity: e.Entity})
 
@@ -114,7 +123,7 @@ func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Ha
 		steadySince := g.Start.Add(-steadyTime)
 		isSteady := e.Sum(e.Requests, evidence.Range{Start: steadySince.Add(-steadyTime), End: steadySince}) > 0
 		wasObserved := g.Length >= minAbsence && 4*g.Length >= 3*g.Duration()
-		return !wasObserved || !isSteady || f.isDailyAbsence(e.Entity, g.Range)
+		return !wasObserved || !isSteady || usual.IsUsualPause(e.Entity, g.Range, maxNight)
 	}
 
 	for _, g := range requestsOf(e, running, f.snapshot.Complete).Scan(f.known(e.Entity), isHarmless) {
@@ -132,7 +141,7 @@ func (f *Finder) absences(requests *evidence.Series, outages []Harm) (harms []Ha
 
 // outages returns the gaps in the requests to e that began when a service stopped that they need. Such requests
 // have no spans, because they do not reach that service or never end.
-func (f *Finder) outages(e *evidence.Entry) (harms []Harm) {
+func (f *Finder) outages(e *evidence.Entry, usual Traffic) (harms []Harm) {
 	isHarmless := func(g baseline.Gap) bool {
 		stopped, _ := f.stoppedService(e, g.Range)
 		return stopped == ""
@@ -144,7 +153,9 @@ func (f *Finder) outages(e *evidence.Entry) (harms []Harm) {
 		h := absent(e, g)
 		h.Stopped = stopped
 
-		if h.Matters(f.known(e.Entity)) && f.isSignificant(h, outage.Significance()) && !f.isDailyAbsence(e.Entity, g.Range) {
+		// A service that stops is down even at a quiet time, unless it stops on a schedule.
+		isScheduled := usual.IsUsualPause(e.Entity, g.Range, baseline.Jitter)
+		if h.Matters(f.known(e.Entity)) && f.isSignificant(h, outage.Significance()) && !isScheduled {
 			harms = append(harms, h)
 		}
 	}
@@ -210,17 +221,4 @@ func neededServices(e *evidence.Entry, before evidence.Time) (ids []string) {
 		}
 	}
 	return ids
-}
-
-// isDailyAbsence reports whether the requests of a service also stopped at the same time on earlier days.
-func (f *Finder) isDailyAbsence(service string, gap evidence.Range) bool {
-	days := 0
-	for _, day := range f.snapshot.Earlier {
-		for i := range day.Series {
-			if s := &day.Series[i]; s.Entity == service && countsAllRequests(s) && baseline.StopsNear(s.Times, gap, day.Lag) {
-				days++
-			}
-		}
-	}
-	return days >= baseline.MinRepetitions
 }

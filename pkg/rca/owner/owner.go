@@ -58,7 +58,7 @@ func Find(s *evidence.Snapshot, f *harm.Finder, state *detect.State) []Fault {
 		}
 	}
 
-	for _, h := range f.Missing() {
+	for _, h := range f.Missing(state) {
 		share := Share{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), Grade: h.Severity()}
 		faults = append(faults, Fault{Owner: share.Owner, Shares: []Share{share}, Range: h.Window.Fault, Ongoing: h.Ongoing})
 	}

@@ -28,6 +28,8 @@ type Hour struct {
 	// Number counts from the Unix epoch.
 	Number            int64
 	Requests, Seconds float64
+	// Minutes has a bit for each minute with requests.
+	Minutes uint64
 }
 
 func hourOf(t evidence.Time) int64 { return max(0, int64(t-1)/time.Hour.Milliseconds()) }
@@ -47,6 +49,10 @@ func (t *Traffic) Add(end evidence.Time, period time.Duration, requests float64)
 
 	h.Requests += requests
 	h.Seconds += period.Seconds()
+
+	if requests > 0 {
+		h.Minutes |= minuteOf(end)
+	}
 }
 
 // Expected returns a low estimate of the requests per second at a time, or 0 if there is none. It is the second

@@ -8,7 +8,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -111,5 +110,5 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 
 // isAlert reports whether the profiles of its operations have shown the harm of an incident.
 func isAlert(i rca.Incident) bool {
-	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Harm != "" && e.Harm != string(harm.Missing) })
+	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Harm != "" })
 }
