@@ -116,9 +116,9 @@ func (c *Case) Examples() (examples []Example) {
 // Incidents returns the incidents of a snapshot as the REST API would, if it had the given weights.
 func Incidents(s *evidence.Snapshot, w rank.Weights) []grade.Incident { return convert(analyze(s, w)) }
 
-// analyze omits the notices of lost telemetry, which have no cause.
+// analyze omits the notices of lost telemetry, which have no cause, and chronic incidents, which labels do not cover.
 func analyze(s *evidence.Snapshot, w rank.Weights) []rca.Incident {
-	return slices.DeleteFunc(rca.Analyze(s, rca.Model{Weights: w}), func(i rca.Incident) bool { return i.TelemetryLost })
+	return slices.DeleteFunc(rca.Analyze(s, rca.Model{Weights: w}), func(i rca.Incident) bool { return i.TelemetryLost || i.Chronic })
 }
 
 func convert(incidents []rca.Incident) (converted []grade.Incident) {
