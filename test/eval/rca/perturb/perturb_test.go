@@ -9,6 +9,7 @@ import (
 	"gonum.org/v1/gonum/floats"
 	"gonum.org/v1/gonum/stat"
 
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -27,6 +28,8 @@ func example() *evidence.Snapshot {
 		Edges:     []evidence.Edge{{Caller: api, Callee: db}},
 		Templates: []evidence.Template{{Entity: api, Text: "API on api-1 lost orders:5432 rapidly"}, {Entity: api, Text: "done"}},
 		Changes:   []evidence.Change{{Time: start + 1, Entity: api, Instance: "api-1"}},
+		Edits:     []evidence.Edit{{Entity: api, Edit: kube.Edit{Fields: []kube.FieldChange{{Path: "data.DB", After: "orders:5432"}}}}},
+		Problems:  []evidence.Problem{{Entity: api, Range: r}},
 		Series: []evidence.Series{
 			{Entity: api, Source: evidence.Metrics, Name: "http.server.request.duration", Unit: "s", Counts: []float64{}},
 			{Entity: api, Source: evidence.Metrics, Name: "api_latency"},
@@ -80,6 +83,9 @@ func TestRenameIsConsistentAndReversible(t *testing.T) {
 	require.Equal(t, fmt.Sprintf("%s on %s lost %s:5432 rapidly", newName("api"), newName("api-1"), newName("orders")), s.Templates[0].Text)
 	require.Equal(t, newName("api")+"_latency", s.Series[len(s.Series)-2].Name)
 	require.Equal(t, "node", originalID(s.Entities[2].Instances[0].Host))
+	require.Equal(t, s.Entities[2].ID, s.Edits[0].Entity)
+	require.Equal(t, newName("orders")+":5432", s.Edits[0].Fields[0].After)
+	require.Equal(t, s.Entities[2].ID, s.Problems[0].Entity)
 }
 
 func TestChangeUnitsScalesOnlyMetrics(t *testing.T) {

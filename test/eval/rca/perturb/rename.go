@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -83,6 +84,9 @@ func rename(s *evidence.Snapshot) *evidence.Snapshot {
 	out.Entries = r.entries(s.Entries)
 	out.Templates = mapSlice(s.Templates, r.template)
 	out.Changes = mapSlice(s.Changes, r.change)
+	out.Edits = mapSlice(s.Edits, r.edit)
+	out.Problems = mapSlice(s.Problems, r.problem)
+	out.Omitted = slices.Sorted(slices.Values(mapSlice(s.Omitted, r.id)))
 	for i := range out.Earlier {
 		e := &out.Earlier[i]
 		e.Entities = r.entities(e.Entities)
@@ -208,4 +212,28 @@ func (r *renamer) change(c evidence.Change) evidence.Change {
 	c.Instance = r.id(c.Instance)
 	c.Description = r.text(c.Description)
 	return c
+}
+
+func (r *renamer) edit(e evidence.Edit) evidence.Edit {
+	e.Entity = r.id(e.Entity)
+	e.Object = r.object(e.Object)
+	e.Fields = mapSlice(e.Fields, func(f kube.FieldChange) kube.FieldChange {
+		f.Before = r.text(f.Before)
+		f.After = r.text(f.After)
+		return f
+	})
+	return e
+}
+
+func (r *renamer) problem(p evidence.Problem) evidence.Problem {
+	p.Entity = r.id(p.Entity)
+	p.Object = r.object(p.Object)
+	p.Related = mapSlice(p.Related, r.object)
+	p.Message = r.text(p.Message)
+	return p
+}
+
+func (r *renamer) object(o kube.Object) kube.Object {
+	o.Name = r.text(o.Name)
+	return o
 }

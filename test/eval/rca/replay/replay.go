@@ -123,13 +123,21 @@ func (t Tenant) Bundle(ctx context.Context, incidentID string) ([]byte, error) {
 	return t.fetch(ctx, "/api/v1/evidence", url.Values{"incident_id": {incidentID}})
 }
 
-// Evidence returns the snapshot of a time range.
+// Evidence returns the snapshot of a time range. It has no checkpoint, so that an analysis detects the harm in its
+// ledger again after a perturbation.
 func (t Tenant) Evidence(ctx context.Context, start, end time.Time) (*evidence.Snapshot, error) {
 	bundle, err := t.fetch(ctx, "/api/v1/evidence", timeRange(start, end))
 	if err != nil {
 		return nil, err
 	}
-	return evidence.Read(bytes.NewReader(bundle))
+
+	s, err := evidence.Read(bytes.NewReader(bundle))
+	if err != nil {
+		return nil, err
+	}
+
+	s.Checkpoint = nil
+	return s, nil
 }
 
 func timeRange(start, end time.Time) url.Values {
