@@ -58,7 +58,7 @@ func Find(s *evidence.Snapshot, f *harm.Finder, state *detect.State) []Fault {
 		}
 	}
 
-	for _, h := range f.Missing() {
+	for _, h := range f.Missing(state) {
 		share := Share{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), Grade: h.Severity()}
 		faults = append(faults, Fault{Owner: share.Owner, Shares: []Share{share}, Range: h.Window.Fault, Ongoing: h.Ongoing})
 	}
@@ -101,7 +101,7 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 			}
 		}
 
-		h := harm.Harm{Entry: e, Kind: a.Kind, Normal: state.Normal(a, e), Ongoing: isOpen}
+		h := harm.Harm{Entry: e, Kind: a.Kind, Normal: state.NormalBefore(a, e), Ongoing: isOpen}
 		h.Window = h.WindowOf(a.Range, abnormal)
 
 		charges := slices.DeleteFunc(harm.AllCharges(e), func(c *evidence.Charge) bool { return c.Owner != a.Owner })
