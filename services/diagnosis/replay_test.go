@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -9,7 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // message is an incident message without its details.
@@ -27,7 +32,7 @@ func (h *harness) messages() (all []message) {
 		}
 	}
 
-	slices.SortFunc(all, func(a, b message) int { return int(a.time - b.time) })
+	slices.SortStableFunc(all, func(a, b message) int { return int(a.time - b.time) })
 
 	return all
 }
@@ -88,6 +93,42 @@ func TestReplayAndRestartsSendTheLiveMessages(t *testing.T) {
 	require.Equal(t, want[:4], prefix.messages())
 }
 
+// Each successor has an empty disk.
+func TestIntegrationFailoversSendTheLiveMessages(t *testing.T) {
+	t.Parallel()
+
+	db := clickhousetest.New(t).Open(t)
+	slow := faults{"cart": minutes(10, 12), "mail": minutes(13, 15)}
+
+	stream := func(h *harness, between func(window int)) []message {
+		h.now = at(9).UTC()
+		h.send(0, 9)
+		h.run(15 * time.Second)
+
+		h.streamWindows(9.5, 16, between)
+
+		return h.messages()
+	}
+
+	want := stream(newLedgerHarness(t, slow), func(int) {})
+	require.Len(t, want, 6)
+
+	h := newLedgerHarness(t, slow)
+	h.shared = &table.Shared{DB: db, Log: slog.New(slog.DiscardHandler), OnSuperseded: func(error) {}}
+	h.crash()
+
+	require.Equal(t, want, stream(h, func(window int) {
+		if window%8 == 0 {
+			h.dir = t.TempDir()
+			h.crash()
+		}
+	}))
+
+	stored, err := h.store.Detection(tenant.Default)
+	require.NoError(t, err)
+	require.NotEmpty(t, stored)
+}
+
 func TestProfilesSurviveRestartAndTheLossOfTheirTelemetry(t *testing.T) {
 	h := newLedgerHarness(t, faults{"cart": minutes(120, 999)})
 	h.send(0, 20)
@@ -124,4 +165,36 @@ func TestLateDataAtTheStartOfLongIncidentReplaysAllOfIt(t *testing.T) {
 	h.send(9, 11)
 	h.expect("cart 10-100 RESOLVED")
 	require.Equal(t, want, h.messages())
+}
+
+func TestManualResolutionIsTheLastMessage(t *testing.T) {
+	h := newLedgerHarness(t, faults{"cart": minutes(3, 5)})
+	h.send(0, 4)
+
+	_, err := h.server.ResolveIncident(t.Context(), &diagnosisv1.ResolveIncidentRequest{Id: h.latest().GetId()})
+	require.NoError(t, err)
+
+	want := h.messages()
+	require.Contains(t, want[len(want)-1].text, "RESOLVED")
+
+	h.send(4, 8)
+	require.Equal(t, want, h.messages())
+}
+
+func TestOrdinaryPauseSurvivesRestart(t *testing.T) {
+	h := newLedgerHarness(t, nil)
+	h.now = at(30).UTC()
+
+	for minute := 0.0; minute < 30; minute += 5 {
+		h.written = append(h.written, minutes(minute, minute+2))
+	}
+
+	h.run(time.Minute)
+	h.crash()
+
+	h.run(10 * time.Minute)
+	require.Zero(t, h.monitor.ShortestIdleTime())
+
+	h.run(30 * time.Minute)
+	require.Greater(t, h.monitor.ShortestIdleTime(), 5*time.Minute)
 }

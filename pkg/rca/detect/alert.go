@@ -97,6 +97,8 @@ func (a *Alert) concerns(s Subject) bool {
 type Member struct {
 	profile.Operation
 	Since evidence.Time
+	// Before is the summary of its profile when it became a member, or zero. It is immutable.
+	Before profile.Profile
 }
 
 // Shape tells different faults of one owner apart.
@@ -180,7 +182,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 	}
 
 	if s.Kind != harm.Missing && (!s.isPooled() || len(a.Members) == 0) {
-		a.addMember(t.Operation, t.Range.Start)
+		st.addMember(a, t.Operation, t.Range.Start)
 	}
 }
 
@@ -412,16 +414,16 @@ func (st *step) addMembers(a *Alert) {
 		for s, t := range st.Tests {
 			isOwn := a.concerns(s) && s.Level == level && !s.isPooled() && t.Alert == 0
 			if isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start && !st.isChronic(s) {
-				a.addMember(s.Operation, t.Range.Start)
+				st.addMember(a, s.Operation, t.Range.Start)
 			}
 		}
 	}
 }
 
-func (a *Alert) addMember(op profile.Operation, since evidence.Time) {
+func (s *State) addMember(a *Alert, op profile.Operation, since evidence.Time) {
 	i, found := slices.BinarySearchFunc(a.Members, op, func(m Member, op profile.Operation) int { return compareOperations(m.Operation, op) })
 	if !found {
-		a.Members = slices.Insert(a.Members, i, Member{Operation: op, Since: since})
+		a.Members = slices.Insert(a.Members, i, s.newMember(a, op, since))
 	}
 }
 

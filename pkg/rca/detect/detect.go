@@ -83,8 +83,6 @@ type Window struct {
 	// Age is the time since End up to which the ledger is complete. Until the window is old enough, work may seem
 	// unfinished or missing because its spans are on their way.
 	Age time.Duration
-	// IsPartial is true if the entries of some services were not read.
-	IsPartial bool
 	// Dismissed has the incidents that a user resolved.
 	Dismissed []incident.Known
 }
@@ -292,7 +290,7 @@ func (st *step) learn() {
 		}
 	}
 
-	if st.IsPartial || st.period == 0 {
+	if st.period == 0 {
 		return
 	}
 
@@ -301,19 +299,6 @@ func (st *step) learn() {
 			service.Traffic.Add(st.End, st.period, st.requestsTo(id))
 		}
 	}
-}
-
-// Normal returns the definition of normal for the harm of an alert to an entry, or nil if there is none.
-func (s *State) Normal(a *Alert, e *evidence.Entry) harm.Normal {
-	p := s.Profiles[profile.OperationOf(e)]
-
-	switch {
-	case a.Chronic:
-		return new(profile.Profile) // no failure is normal
-	case p == nil, a.Adopted:
-		return nil
-	}
-	return p
 }
 
 func compareOperations(a, b profile.Operation) int {

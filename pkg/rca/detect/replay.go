@@ -49,7 +49,7 @@ func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismis
 	times = evidence.Union(times, slices.Sorted(maps.Keys(metered)))
 
 	changes := snapshot.Changes
-	w := Window{IsPartial: snapshot.OmittedAccounts > 0, Dismissed: dismissed}
+	w := Window{Dismissed: dismissed}
 
 	for _, end := range times {
 		w.End = end

@@ -77,7 +77,7 @@ func (a metricAlert) measure(state *detect.State, entries []meter.Entry) (harms 
 			continue
 		}
 
-		h := harm.Harm{Entry: e, Kind: a.Kind, Metric: metric, Normal: state.Normal(a.Alert, e), Ongoing: a.Status != detect.Resolved}
+		h := harm.Harm{Entry: e, Kind: a.Kind, Metric: metric, Normal: state.NormalBefore(a.Alert, e), Ongoing: a.Status != detect.Resolved}
 		if h = h.In(h.WindowOf(a.Range, nil)); h.Size() > 0 {
 			harms = append(harms, h)
 		}

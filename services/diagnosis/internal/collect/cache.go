@@ -8,13 +8,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
-// MaxReadInterval is the longest time between two calls of Collect in which cached telemetry does not expire.
-const MaxReadInterval = 2 * time.Minute
-
 const (
-	// maxCacheIdle frees the entries that the analysis of live data has moved past. It allows for a read that
-	// starts late.
-	maxCacheIdle = MaxReadInterval + 30*time.Second
+	// maxCacheIdle frees the entries that the analysis of live data has moved past.
+	maxCacheIdle = 150 * time.Second
 	// maxCacheAge limits the effect of changes that have no update, such as deletions.
 	maxCacheAge = 15 * time.Minute
 	// entryBytes is the overhead of an entry.
@@ -60,25 +56,6 @@ func (c *cache) get(key cacheKey) cacheEntry {
 		}
 	}
 	return cacheEntry{key: key, created: c.now()}
-}
-
-// getAll returns the entries of one tenant and kind by their start.
-//
-// A caller that needs most of them must get them before it puts any. If they exceed the cache, each put would
-// otherwise evict the entry that is needed next.
-func (c *cache) getAll(tenant, kind string) map[evidence.Time]cacheEntry {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	all := map[evidence.Time]cacheEntry{}
-
-	for key, element := range c.byKey {
-		e := element.Value.(cacheEntry)
-		if key.tenant == tenant && key.kind == kind && c.now().Sub(e.created) < maxCacheAge {
-			all[key.start] = e
-		}
-	}
-	return all
 }
 
 // put stores a value that is current at the given revision.

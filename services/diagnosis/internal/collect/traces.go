@@ -67,30 +67,40 @@ type sampler struct {
 }
 
 func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]bool) {
+	if len(c.Omitted) > 0 {
+		c.reachesHarm = entriesReaching(c.input.Ledger, c.traced)
+	}
+
 	active := c.activeStrata(evidence.Spans)
 	maps.Copy(active, withLogs)
 	starts, quota := planSample(active, c.limit(maxTraces))
 	s := sampler{collection: c, quota: quota}
-	for _, start := range starts {
-		c.input.Traces = append(c.input.Traces, s.cached(ctx, evidence.Range{Start: start, End: start.Add(stratumLength)})...)
+
+	// If the strata exceed the cache, each put would otherwise evict the one that is needed next.
+	entries := make([]cacheEntry, len(starts))
+	for i, start := range starts {
+		entries[i] = c.cache.get(cacheKey{c.tenant, strataKind, start})
 	}
 
-	c.strata = nil
+	for i, entry := range entries {
+		entries[i] = cacheEntry{} // a stratum that is read again must not be held twice
+
+		for _, t := range s.update(ctx, entry) {
+			if s.isRelevant(&t) {
+				c.input.Traces = append(c.input.Traces, t)
+			} else {
+				c.input.OtherTraces = append(c.input.OtherTraces, t)
+			}
+		}
+	}
 
 	c.warn("Traces", s.traceErr)
 	c.warn("The logs of traces", s.logErr)
 }
 
-// cached returns the relevant traces of a stratum.
-func (s *sampler) cached(ctx context.Context, r evidence.Range) (relevant []snapshot.Trace) {
-	entry, isCached := s.strata[r.Start]
-	if !isCached {
-		entry = s.cache.get(cacheKey{s.tenant, strataKind, r.Start})
-	}
-
-	// A stratum that is read again must not be held twice.
-	delete(s.strata, r.Start)
-
+// update returns the current traces of the stratum of a cache entry.
+func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace {
+	r := evidence.Range{Start: entry.key.start, End: entry.key.start.Add(stratumLength)}
 	st, _ := entry.value.(stratum)
 
 	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) || s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision)
@@ -108,16 +118,13 @@ func (s *sampler) cached(ctx context.Context, r evidence.Range) (relevant []snap
 
 	for i := range st.traces {
 		sizeBytes += st.traces[i].SizeBytes()
-
-		if s.isRelevant(&st.traces[i]) {
-			relevant = append(relevant, st.traces[i])
-		}
 	}
 
 	if isIncomplete := isRead && (s.traceErr != nil || s.logErr != nil); !isIncomplete {
 		s.cache.put(entry, st, sizeBytes, s.updates.GetRevision())
 	}
-	return relevant
+
+	return st.traces
 }
 
 // withAttributes returns traces, or a copy in which the relevant ones have their attributes.
@@ -163,8 +170,7 @@ func (s *sampler) isRelevant(t *snapshot.Trace) bool {
 			return true
 		}
 
-		// The ledger of an entry service is not read if none of its entries reaches the harm.
-		hasEntry = hasEntry || isEntry || s.isLedgerOmitted(span.Entity)
+		hasEntry = hasEntry || isEntry || s.isOmitted(span.Entity)
 	}
 	return !hasEntry
 }

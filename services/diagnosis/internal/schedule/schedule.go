@@ -2,8 +2,9 @@
 //
 // A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
 // which is analyzed in chunks once its writes pause. The live data of a large tenant without symptoms
-// waits longer, until Wake is called. Tenants take turns, as do the ranges of a tenant. A range that
-// lacked memory is postponed, so that it does not block later data.
+// waits longer, until Wake is called. Tenants take turns. The history of a tenant is analyzed in
+// order, and takes turns with its current data. A range that lacked memory is postponed, so that it does not
+// block later data.
 package schedule
 
 import (
@@ -30,6 +31,8 @@ const (
 	retryInterval, retryPeriod = 30 * time.Second, 15 * time.Minute
 	// The wait of a postponed job doubles with each attempt that lacks memory, within limits.
 	minPostponement, maxPostponement = 30 * time.Second, 4 * time.Minute
+	// historyAge is the age from which a range waits for the earlier ones, on whose profiles it depends.
+	historyAge = time.Hour
 	// maxJobs limits the jobs of a tenant. Beyond it, the closest ones are merged.
 	maxJobs = 256
 	// unmodified is later than any telemetry.
@@ -55,9 +58,15 @@ type job struct {
 
 func (j *job) isPostponed() bool { return j.postponement > 0 }
 
+func (j *job) isHistory(now time.Time) bool {
+	return now.Sub(j.End.UTC()) > historyAge && !j.isPostponed()
+}
+
 type queue struct {
 	jobs             []*job // sorted by start
 	served, nextLive time.Time
+	// historyServed is the time of the last task of any history job.
+	historyServed time.Time
 	// idleUntil delays provisional tasks.
 	idleUntil time.Time
 }
@@ -160,9 +169,10 @@ type Task struct {
 	Postponed bool
 	// Failures counts the preceding attempts.
 	Failures int
+	// Started is the wall-clock time of the call to Next.
+	Started time.Time
 
-	job     *job
-	started time.Time
+	job *job
 }
 
 // Next returns the task to run now, if there is one.
@@ -171,7 +181,7 @@ func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
 		if j := s.next(q, now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
 			t, ok = Task{
 				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))},
-				Provisional: s.isProvisional(j, now), Postponed: j.isPostponed(), Failures: j.failures, WriteTime: j.written, job: j, started: now,
+				Provisional: s.isProvisional(j, now), Postponed: j.isPostponed(), Failures: j.failures, WriteTime: j.written, job: j, Started: now,
 			}, true
 			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
 		}
@@ -235,11 +245,22 @@ func (s *Schedule) Wake(tenant string, now time.Time) {
 }
 
 func (s *Schedule) next(q *queue, now time.Time) (next *job) {
+	hasHistory := false
+
 	for _, j := range q.jobs {
 		isIdle := q.idleUntil.After(now) && s.isProvisional(j, now)
 		if j.due.After(now) || isIdle {
 			continue
 		}
+		if j.isHistory(now) {
+			if hasHistory {
+				continue
+			}
+
+			hasHistory = true
+			j.served = q.historyServed
+		}
+
 		if next == nil || j.precedes(next) {
 			next = j
 		}
@@ -286,11 +307,11 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	}
 
 	if t.Provisional {
-		q.idleUntil = t.started.Add(o.Idle)
+		q.idleUntil = t.Started.Add(o.Idle)
 		if o.Urgent || q.idleUntil.After(q.nextLive) {
 			// An incident may be about to open, so the next analysis must not wait for the regular
 			// interval. For an idle tenant, that is the analysis that follows Wake.
-			q.nextLive = t.started.Add(minInterval)
+			q.nextLive = t.Started.Add(minInterval)
 		}
 	}
 
@@ -309,8 +330,8 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 	j := t.job
 	// Advancing since lets AnalyzedTime follow live data, whose end is never settled.
-	again := &job{Range: t.Range, modified: j.modified, since: later(j.since, t.started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
-	switch age := t.started.Sub(j.written); {
+	again := &job{Range: t.Range, modified: j.modified, since: later(j.since, t.Started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
+	switch age := t.Started.Sub(j.written); {
 	case age < s.settleTime && (o.Unsettled > 0 || o.Partial):
 		again.due = j.written.Add(s.settleTime)
 		if !j.replay {
@@ -339,13 +360,9 @@ func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 }
 
 // Postpone records that a task lacked memory. All that remains of its job is set aside, and is later analyzed
-// in the smallest chunks. If the task is provisional, the next live one can wait for idle.
-func (s *Schedule) Postpone(t Task, idle time.Duration, now time.Time) {
+// in the smallest chunks.
+func (s *Schedule) Postpone(t Task, now time.Time) {
 	q, j := s.charge(t, now), t.job
-	if t.Provisional {
-		q.idleUntil = now.Add(idle)
-	}
-
 	j.postponement = min(max(2*j.postponement, minPostponement), maxPostponement)
 	q.absorbNear(j)
 
@@ -359,10 +376,15 @@ func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, Max
 
 // charge accounts for the time that a task took and returns the queue of its tenant.
 func (s *Schedule) charge(t Task, now time.Time) *queue {
-	q, cost := s.tenants[t.Tenant], now.Sub(t.started)
+	q, cost := s.tenants[t.Tenant], now.Sub(t.Started)
 	q.served, t.job.served = now, now
+
+	if t.job.isHistory(now) {
+		q.historyServed = now
+	}
+
 	if !t.job.replay {
-		q.nextLive = t.started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
+		q.nextLive = t.Started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
 	}
 	return q
 }

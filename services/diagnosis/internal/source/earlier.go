@@ -8,7 +8,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -49,12 +48,12 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 
 	var days []evidence.Earlier
 	for _, lag := range lags {
-		req := collect.Request{Range: shift(today.Range, lag), Scope: collect.OnlySeries, Services: today.Services, Omitted: omitted}
+		req := collect.Request{Range: shift(today.Range, lag), Services: today.Services, Omitted: omitted}
 		for _, onset := range today.Baselines {
 			req.Baselines = append(req.Baselines, shift(onset, lag))
 		}
 
-		e, err := s.Collect(ctx, req)
+		e, err := s.Series(ctx, req)
 		if err != nil {
 			return nil, err
 		}
@@ -111,5 +110,5 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 
 // isAlert reports whether the profiles of its operations have shown the harm of an incident.
 func isAlert(i rca.Incident) bool {
-	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Harm != "" && e.Harm != string(harm.Missing) })
+	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Harm != "" })
 }
