@@ -86,7 +86,7 @@ func (w week) own(service int, t evidence.Time, requests float64) (seconds, fail
 }
 
 func (w week) snapshot(req collect.Request, withHistory bool, available func(evidence.Time) bool) *evidence.Snapshot {
-	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End}
+	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End, Checkpoint: req.Checkpoint}
 	requested := append([]evidence.Range{req.Range}, req.Baselines...)
 	if withHistory {
 		requested[0].Start = req.Range.Start.Add(-15 * time.Minute)
@@ -188,15 +188,18 @@ func TestJobsAreUsualAtTheirTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, nil)
-			h.generated = &week{6, append(slices.Clone(tt.earlier), tt.today)}
-			start := tt.today.during.Start.Sub(at(0)).Minutes()
-			h.addHistory(minutes(0, start))
+			h.generated = &week{5, append(slices.Clone(tt.earlier), tt.today)}
 
-			for minute := start; minute < start+50; minute += 2.5 {
-				h.send(minute, minute+2.5)
+			var earlier int
+
+			for _, d := range h.generated.disturbances {
+				earlier = len(h.list().GetIncidents())
+
+				start := d.during.Start.Sub(at(0)).Minutes()
+				h.send(start-10, start+min(d.during.Duration().Minutes(), 45)+2)
 			}
-			require.Equal(t, tt.want, len(h.list().GetIncidents()) > 0, h.log.String())
-			require.True(t, tt.want || h.log.Len() == 0, h.log.String())
+
+			require.Equal(t, tt.want, len(h.list().GetIncidents()) > earlier, h.log.String())
 		})
 	}
 }

@@ -135,7 +135,7 @@ func (s *Store) Rewind(tenant string, r evidence.Range, now time.Time) error {
 // Add records that a state has seen all windows up to a time, and returns that checkpoint. It ignores a state that
 // has seen none.
 func (s *Store) Add(tenant string, state *detect.State, until evidence.Time) (added Checkpoint, err error) {
-	if state.Windows == 0 {
+	if state.Since == 0 {
 		return added, nil
 	}
 
