@@ -210,9 +210,28 @@ func TestOrdinaryPauseIgnoresTheTwoLongest(t *testing.T) {
 	for _, pause := range []time.Duration{hour, 5 * minute, 30 * minute} {
 		require.Zero(t, s.OrdinaryPause())
 		s.Step(l.window(s.Time.Sub(monday) + pause))
+
+		for range 60 {
+			s.Step(l.window(s.Time.Sub(monday) + baseline.Resolution))
+		}
 	}
 
 	assert.Equal(t, 5*minute, s.OrdinaryPause())
+}
+
+func TestLongestPauseOfSparseTrafficIsOrdinaryOnItsFirstDay(t *testing.T) {
+	l := ledger{routes: []route{{name: "GET /", perSecond: 10}}}
+	s := detect.NewState()
+	s.Step(l.window(minute))
+
+	for _, pause := range []time.Duration{minute, hour, 5 * minute, 30 * minute} {
+		s.Step(l.window(s.Time.Sub(monday) + pause))
+	}
+
+	assert.Equal(t, hour, s.OrdinaryPause())
+
+	s.Step(l.window(26 * hour))
+	assert.Equal(t, 30*minute, s.OrdinaryPause())
 }
 
 func TestLimitOfProfilesKeepsThoseInUse(t *testing.T) {

@@ -3,6 +3,7 @@ package detect
 import (
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -17,11 +18,26 @@ func (s *State) addPause(r evidence.Range) {
 
 // OrdinaryPause returns how long the tenant has repeatedly been without any request: the third longest recent
 // pause, because the longest may have been outages. It is 0 for steady traffic.
+//
+// Sparse traffic has not shown its night before it is a day old. Its longest pause counts until then.
 func (s *State) OrdinaryPause() time.Duration {
-	const rank = 3
+	const outages = 2
 
-	if len(s.Pauses) < rank {
-		return 0
+	age := s.Time.Sub(s.Since)
+	observed := age
+
+	for _, p := range s.Pauses[:min(len(s.Pauses), outages)] {
+		observed -= p.Range.Duration()
 	}
-	return s.Pauses[rank-1].Range.Duration()
+
+	isSparse := observed > 2*time.Duration(s.Windows)*baseline.Resolution
+
+	switch {
+	case isSparse && age < day && len(s.Pauses) > 0:
+		return s.Pauses[0].Range.Duration()
+	case len(s.Pauses) > outages:
+		return s.Pauses[outages].Range.Duration()
+	}
+
+	return 0
 }
