@@ -233,3 +233,13 @@ func TestAbsentRequestsAreComparedWithTheUsualPauses(t *testing.T) {
 		})
 	}
 }
+
+func TestOutageThatBeginsWithAnotherFault(t *testing.T) {
+	s := frozenCallee.simulate()
+
+	search := &s.Entries[0]
+	ads := search.Charges[slices.IndexFunc(search.Charges, func(c evidence.Charge) bool { return c.Owner == "ads" })]
+	copy(ads.Failed[outageStart:], search.Requests[outageStart:])
+
+	assert.Len(t, rca.Analyze(s, rca.Model{}), 2)
+}

@@ -200,6 +200,10 @@ func joinStalls(together []Fault) []Fault {
 // grossDelay returns the seconds that each call of a charge took longer during h, whether it failed or not.
 // It returns 0 unless the calls took several times as long.
 func grossDelay(h harm.Harm, c *evidence.Charge) float64 {
+	if h.Kind == harm.Missing {
+		return 0
+	}
+
 	e, fault := h.Entry, h.Window.Fault
 	seconds := e.Sum(c.Seconds, fault) + e.Sum(c.FailedSeconds, fault)
 	calls := e.Sum(c.Calls, fault) + e.Sum(c.FailedCalls, fault)
