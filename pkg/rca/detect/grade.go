@@ -213,17 +213,32 @@ func (s *State) ordinary(subject Subject, length time.Duration) (size float64) {
 
 // isDaily reports whether earlier days had an excursion like a run at the same time, as a scheduled job has.
 func (s *State) isDaily(subject Subject, run Excursion) bool {
+	earlier := s.Excursions[subject]
+
+	// A slowdown near the threshold of a gross test has several runs there, but one in the mild test.
+	if subject.Kind == harm.Slow && subject.Level == Gross {
+		earlier = slices.Concat(earlier, s.Excursions[subject.of(subject.Operation, Mild)])
+	}
+
 	days := map[time.Duration]bool{}
 
-	for _, e := range s.Excursions[subject] {
-		lag := run.Range.Start.Sub(e.Range.Start)
-		isSameTime := lag.Round(day) > 0 && (lag-lag.Round(day)).Abs() <= baseline.Jitter
-
-		if isSameTime && run.Size <= 2*e.Size && run.Range.Duration() <= e.Range.Duration()+baseline.Jitter {
-			days[lag.Round(day)] = true
+	for _, e := range earlier {
+		if lag := run.Range.Start.Sub(e.Range.Start).Round(day); lag > 0 && run.repeats(e, lag) {
+			days[lag] = true
 		}
 	}
 	return len(days) >= baseline.MinRepetitions
+}
+
+// repeats reports whether e is like an excursion that was lag earlier, or like a later part of a short one.
+func (e Excursion) repeats(earlier Excursion, lag time.Duration) bool {
+	delay := e.Range.Start.Sub(earlier.Range.Start) - lag
+	length, usualLength := e.Range.Duration(), earlier.Range.Duration()
+
+	isWhole := delay.Abs() <= baseline.Jitter && length <= usualLength+baseline.Jitter
+	isPart := usualLength <= maxOrdinary && 0 < delay && delay < usualLength && delay+length <= usualLength+baseline.Jitter
+
+	return (isWhole || isPart) && e.Size <= 2*earlier.Size
 }
 
 // DailyRun is harm that raised no alert, because earlier days had it at the same time.

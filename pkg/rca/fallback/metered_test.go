@@ -102,3 +102,14 @@ func TestHealthyInstancesDoNotHideOneThatExportsAtAnotherTime(t *testing.T) {
 
 	require.NotEqual(t, incident.Info, s.onlyIncident(t).Severity)
 }
+
+func TestNightlyJobStaysUsualAfterAPause(t *testing.T) {
+	const day = 24 * hour
+
+	job := func(t int) float64 { return constant(0.1).with(1, hour, hour+1800)(t % day) }
+
+	s := newSystem(2*day + 2*hour)
+	s.Range.Start = at(2 * day)
+	s.route("/", 0, curve(job).with(0.1, 2*day+hour+900, 2*day+hour+1200), constant(0))
+	check(t, s.analyze())
+}
