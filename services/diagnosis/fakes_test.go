@@ -91,24 +91,27 @@ func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evid
 
 	f.collected++
 
-	s, err := f.snapshot(ctx, req, true)
+	s, err := f.snapshot(req, true)
 	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
 
 	return s, err
 }
 
-func (f *fakeCollector) Ledger(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {
-	return f.snapshot(ctx, req, true)
+func (f *fakeCollector) Ledger(_ context.Context, req collect.Request) (*evidence.Snapshot, error) {
+	return f.snapshot(req, true)
 }
 
-func (f *fakeCollector) Series(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {
-	return f.snapshot(ctx, req, false)
+func (f *fakeCollector) Series(_ context.Context, req collect.Request) (*evidence.Snapshot, error) {
+	return f.snapshot(req, false)
 }
 
-func (f *fakeCollector) snapshot(ctx context.Context, req collect.Request, withHistory bool) (*evidence.Snapshot, error) {
+func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*evidence.Snapshot, error) {
 	if f.generated != nil {
-		extent, err := f.Extent(ctx)
-		return f.generated.snapshot(req, withHistory, extent.Contains), err
+		isWritten := func(t evidence.Time) bool {
+			return slices.ContainsFunc(f.written, func(r evidence.Range) bool { return r.Contains(t) })
+		}
+
+		return f.generated.snapshot(req, withHistory, isWritten), f.err
 	}
 
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
