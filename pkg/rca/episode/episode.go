@@ -1,9 +1,8 @@
 // Package episode finds the periods during which series were abnormal, without a given fault time.
 //
-// Requests that metrics count are judged by package detect, whose alerts become episodes. Each other
-// series is scanned from its first point with package baseline. Its episodes must be statistically
-// significant, large enough to matter, sustained, and not a recurring behavior of the series. All
-// functions are safe for concurrent use.
+// Package detect judges the requests that metrics count, and its alerts become episodes. Each other series is scanned
+// from its first point with package baseline. Such an episode must be statistically significant, large enough to
+// matter, sustained, and not a recurring behavior of its series. All functions are safe for concurrent use.
 package episode
 
 import (
@@ -58,10 +57,10 @@ type finder struct {
 	coverage
 }
 
-// Find returns the episodes in the prepared series that are not counted, error logs and traces of s, including those
-// below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
-// incidents of an entity. While the ledger has the charges of an entity, only its memory usage, its lag and its
-// code paths are examined.
+// Find returns the episodes in the prepared series that are not counted, and in the error logs and traces of s. That
+// includes those below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
+// incidents of an entity. While the ledger has the charges of an entity, only its memory usage, its lag and its code
+// paths are examined.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) []Episode {
 	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)

@@ -1,8 +1,9 @@
 // Package fallback finds the incidents for whose harm the request ledger does not account, such as those
 // of systems without traces.
 //
-// It groups the episodes of series by time, and ranks the causes of each group once. The ranking does not
-// change the groups, and confirms no cause. All functions are deterministic and safe for concurrent use.
+// It groups the alerts of request metrics and the episodes of other series by time, and ranks the causes of each
+// group once. The ranking does not change the groups, and confirms no cause.
+// All functions are deterministic and safe for concurrent use.
 package fallback
 
 import (

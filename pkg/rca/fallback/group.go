@@ -74,14 +74,7 @@ func isChronic(e episode.Episode) bool { return e.Alert != nil && e.Alert.Chroni
 
 // isFailure reports whether a symptom shows failed, as opposed to slow, requests.
 func isFailure(e episode.Episode) bool {
-	return slices.Contains([]symptom.Kind{
-		symptom.Errors, symptom.OwnErrors, symptom.CallErrors, symptom.ErrorOrigin, symptom.ErrorLogs, symptom.Silence,
-	}, e.Kind)
-}
-
-// countsFailures reports whether e is based on the number of failed requests or calls.
-func countsFailures(e episode.Episode) bool {
-	return !e.Gauge && slices.Contains([]symptom.Kind{symptom.Errors, symptom.OwnErrors, symptom.CallErrors}, e.Kind)
+	return slices.Contains([]symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.ErrorLogs, symptom.Silence}, e.Kind)
 }
 
 func bySignificance(a, b episode.Episode) int { return cmp.Compare(b.Significance, a.Significance) }
@@ -144,12 +137,6 @@ func (f *finder) newGroup(es episodes) *group {
 	fine := significant.finest()
 	// Noise just before a fault moves the start of a few episodes, so the earliest is too early.
 	g := &group{episodes: es, step: fine.step(), fault: evidence.Range{Start: fine.quantile(0.25, startOf)}}
-	// Series count a request when it ends, which is late if it timed out. Traces show when it began.
-	for _, e := range es {
-		if e.Kind == symptom.ErrorOrigin && f.isDecisive(e) && g.fault.Start.Sub(e.Range.Start) > 2*baseline.Resolution {
-			g.fault.Start = e.Range.Start
-		}
-	}
 
 	if alerts := es.filter(isAlert); len(alerts) > 0 {
 		// Minor harm does not prolong a page. Stopped work has no requests, so no alert shows its end.
@@ -247,9 +234,6 @@ func (f *finder) significance(es episodes) float64 {
 func (f *finder) corroborated(first episode.Episode, es episodes) float64 {
 	var second float64
 	for _, e := range es {
-		if countsFailures(first) && countsFailures(e) {
-			continue // the callee, the call and the caller count the same failures
-		}
 		if e.Entity == first.Entity && e.Kind != first.Kind || f.calls[call{e.Entity, first.Entity}] || f.calls[call{first.Entity, e.Entity}] {
 			second = max(second, e.Significance)
 		} else if len(f.calls) == 0 && e.Entity != first.Entity && e.Gauge {
