@@ -241,7 +241,7 @@ func (a *Alert) resume(pause time.Duration, start evidence.Time) {
 }
 
 // isBurst reports whether the latest period of harm was brief.
-func (a *Alert) isBurst() bool { return a.Range.End.Sub(a.Burst) <= maxBurst+imprecision(a.Step) }
+func (a *Alert) isBurst() bool { return a.Range.End.Sub(a.Burst) <= maxBurst+2*imprecision(a.Step) }
 
 // onset returns the start of the alert that a test raises. A gross test knows it best. It includes the harm to
 // other operations that has not fired yet.

@@ -98,6 +98,8 @@ type Test struct {
 
 	// Total covers the run, and Recent its last part.
 	Total, Recent Tally
+	// Peak is the part of Recent in the long window of a metric that has added the most time.
+	Peak Tally
 	// History has the requests with which the run is compared. It is the mean over the harmed requests.
 	History Tally
 	// Background is the part of Total.Harmed for which no user waits.
@@ -266,8 +268,15 @@ func (st *step) threshold(s Subject, t *Test) float64 {
 func (t *Test) add(s Subject, v verdict, end evidence.Time) {
 	isSpared := t.Seen > t.Range.End
 
+	kept := max(math.Pow(minKept, windowsIn(v.step)), math.Exp(-max(0, v.Harmed)/recentHarmed))
+
 	recent := v.Tally
-	recent.add(t.Recent, max(math.Pow(minKept, windowsIn(v.step)), math.Exp(-max(0, v.Harmed)/recentHarmed)))
+	recent.add(t.Recent, kept)
+
+	t.Peak.add(t.Peak, kept-1)
+	if v.step > baseline.Resolution && v.AddedSeconds > t.Peak.AddedSeconds {
+		t.Peak = v.Tally
+	}
 
 	t.Recent = recent
 	t.Total.add(v.Tally, 1)

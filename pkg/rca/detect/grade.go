@@ -155,14 +155,17 @@ func minPage(isGross bool) (harmed float64) {
 
 func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bool) {
 	recent, length := &t.Recent, t.Range.Duration()
-	factor := recent.slowdown(s.Level)
+	factor := t.confirmedSlowdown(s.Level)
 	drift := recent.Drift / recent.Requests
 	t.Size = t.Total.slowdown(s.Level)
 
 	isGross := factor >= baseline.GrossFactor
 	isWarmUp := !isGross && st.isWarmUp(s, t)
 
-	if factor < baseline.LatencyFactor || isWarmUp || st.isDaily(s, t.excursion()) {
+	// The durations of a metric are estimates, so its exact sum must confirm the delay.
+	isNegligible := s.Metric != "" && recent.AddedSeconds < baseline.LatencyIncrease*recent.Requests
+
+	if factor < baseline.LatencyFactor || isNegligible || isWarmUp || st.isDaily(s, t.excursion()) {
 		return harm.Info, false
 	}
 
@@ -183,6 +186,18 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 		return harm.Critical, true
 	}
 	return harm.Warning, true
+}
+
+// confirmedSlowdown returns the recent slowdown that remains without the peak. One outlier can raise the mean of a
+// point of a metric, and then all its requests seem slow.
+func (t *Test) confirmedSlowdown(level Level) float64 {
+	rest := t.Recent
+	rest.add(t.Peak, -1)
+
+	if rest.Requests <= 0 || rest.Variance < 0 {
+		return 1
+	}
+	return min(t.Recent.slowdown(level), rest.slowdown(level))
 }
 
 // slowdown returns a low estimate of the factor by which the requests are slower. The geometric mean shows
