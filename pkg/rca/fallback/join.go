@@ -113,7 +113,39 @@ func (f *finder) continues(g, earlier *group) bool {
 	if !earlier.lastsInto(g) {
 		return age <= max(g.tolerance(), earlier.tolerance()) || decisive.all(earlier.hasSymptom)
 	}
-	return age <= max(maxSpread, 4*g.step) || decisive.all(earlier.affects)
+
+	return age <= max(maxSpread, 4*g.step) || decisive.all(func(e episode.Episode) bool { return f.belongsTo(earlier, e) })
+}
+
+// belongsTo reports whether an episode that began long after g is a part of its fault.
+func (f *finder) belongsTo(g *group, e episode.Episode) bool {
+	if !isAlert(e) || !g.hasAlert() {
+		return g.affects(e)
+	}
+
+	var isSameHarm bool
+
+	for _, own := range g.episodes.filter(isAlert) {
+		if own.Alert.Kind != e.Alert.Kind {
+			continue
+		}
+
+		if own.Alert.Metric == e.Alert.Metric {
+			return false // detection has kept them apart
+		}
+
+		mayBeConnected := len(f.calls) == 0 || f.areConnected(own, e)
+		isSameHarm = isSameHarm || mayBeConnected && (hasUncertainOnset(own.Alert) || hasUncertainOnset(e.Alert))
+	}
+
+	// Minor harm does not explain a later fault.
+	return isSameHarm || g.affects(e) && slices.ContainsFunc(g.episodes, pages)
+}
+
+// hasUncertainOnset reports whether the harm of an alert is gradual or comes in bursts. Each metric then begins to show
+// it at another time.
+func hasUncertainOnset(a *detect.Alert) bool {
+	return a.Opened.Sub(a.Range.Start) > maxSpread || a.Pause > 0
 }
 
 // affects reports whether g has an episode in the same place as e.

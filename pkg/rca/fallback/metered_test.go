@@ -113,3 +113,14 @@ func TestNightlyJobStaysUsualAfterAPause(t *testing.T) {
 	s.route("/", 0, curve(job).with(0.1, 2*day+hour+900, 2*day+hour+1200), constant(0))
 	check(t, s.analyze())
 }
+
+func TestLaterFailuresOfAnotherRouteAreAnotherIncident(t *testing.T) {
+	s := newSystem(1800)
+	s.route("/beacon", 0, constant(0.1), constant(0).with(1, 600, ongoing))
+	s.route("/pay", 0, constant(0.1), constant(0).with(1, 1500, ongoing))
+
+	found := s.analyze()
+	require.Len(t, found, 2)
+	require.Equal(t, at(1500), found[1].Window.Fault.Start)
+	require.Equal(t, "600 of 600 requests to web (/pay) failed.", found[1].Impact.String())
+}
