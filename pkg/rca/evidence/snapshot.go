@@ -49,6 +49,9 @@ func (r Range) Select(times []Time) []Time {
 // Duration returns the length of r.
 func (r Range) Duration() time.Duration { return r.End.Sub(r.Start) }
 
+// History is the time with data before its range that every snapshot covers.
+const History = 15 * time.Minute
+
 // Snapshot is the telemetry of one tenant over a time range, with earlier data as a baseline.
 type Snapshot struct {
 	// Range is the time to analyze. Series, traces and changes may precede it, with gaps.

@@ -2,22 +2,21 @@ package evidenceapi
 
 import (
 	"context"
-	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
 const (
-	// historyLength is the history of derived series, not counting windows without any data.
-	historyLength  = 15 * time.Minute
-	historyWindows = int(historyLength / eventtime.Step)
-	// maxHistoryReads limits the periods of historyLength that are searched for those windows.
+	// historyWindows is the history of derived series, not counting windows without any data.
+	historyWindows = int(evidence.History / eventtime.Step)
+	// maxHistoryReads limits the periods of evidence.History that are searched for those windows.
 	maxHistoryReads = 8
 )
 
@@ -61,7 +60,7 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 	err := r.store.ViewDerived(ctx, itemsSelector(signal), func(items []metricstore.DerivedSeries) error {
 		for end, reads := r.start, 0; end > 0 && reads < maxHistoryReads && len(windows) < historyWindows; reads++ {
 			end = r.lastWindow(ctx, items, end)
-			start := end - historyLength.Milliseconds()
+			start := end - evidence.History.Milliseconds()
 			full := len(windows) + historyWindows
 
 			for i := 0; i < len(items) && len(windows) < full; i++ {

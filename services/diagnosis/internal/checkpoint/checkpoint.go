@@ -23,8 +23,6 @@ const (
 	Lag = 2 * time.Minute
 	// Interval is the shortest event time between two checkpoints.
 	Interval = 30 * time.Second
-	// History is the time before its range that every snapshot covers.
-	History = 15 * time.Minute
 	// maxLateness is the age up to which late data corrects the state of a live tenant. Repeating more would delay
 	// its notifications.
 	maxLateness = 10 * time.Minute
@@ -95,7 +93,7 @@ func (s *Store) For(tenant string, r evidence.Range) (best Checkpoint, err error
 // canBeRebuilt reports whether an analysis that resumes from an earlier checkpoint, which may be zero, and starts at a
 // time sees all that c has seen.
 func (c Checkpoint) canBeRebuilt(earlier Checkpoint, start evidence.Time) bool {
-	return earlier.Since == c.Since || c.Since >= start.Add(-History)
+	return earlier.Since == c.Since || c.Since >= start.Add(-evidence.History)
 }
 
 // Rewind removes the checkpoints that do not reflect a write to r, if they can be computed again.

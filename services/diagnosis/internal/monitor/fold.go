@@ -40,7 +40,7 @@ func (t *taskRun) catchUp(ctx context.Context) error {
 		limit = maxLiveCatchUp
 	}
 
-	covered := t.snapshotRange.Start.Add(-checkpoint.History)
+	covered := t.snapshotRange.Start.Add(-evidence.History)
 
 	for at := max(t.resumed.Time, covered.Add(-limit)); ; {
 		next, ok := t.state.coverage.Following(at)
