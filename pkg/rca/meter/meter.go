@@ -228,7 +228,9 @@ func (s *State) uncharged(snapshot *evidence.Snapshot, r evidence.Range) map[str
 	}
 
 	for id := range windows {
-		s.Charged[id] = min(s.Charged[id], r.Start)
+		if _, ok := s.Charged[id]; !ok {
+			s.Charged[id] = 0
+		}
 	}
 
 	uncharged := make(map[string][]evidence.Range, len(s.Charged))

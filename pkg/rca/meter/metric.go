@@ -81,6 +81,7 @@ func (m *Metric) read(id string, points []point, until evidence.Time) (entries [
 	})
 
 	m.allocate()
+
 	byOperation := map[string]*Entry{}
 
 	for i, p := range points {
