@@ -83,7 +83,7 @@ var serviceImports = map[string]map[string][]string{
 		"checkpoint": nil,
 		"anomalies":  nil,
 		"store":      nil,
-		"source":     {"checkpoint", "collect", "store"},
+		"source":     {"anomalies", "checkpoint", "collect", "store"},
 		"monitor":    {"anomalies", "checkpoint", "collect", "source", "store"},
 		"alerts":     {"source", "store"},
 		"api":        {"alerts", "anomalies", "monitor", "source", "store"},

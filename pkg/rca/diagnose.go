@@ -4,8 +4,9 @@
 // Its packages form layers, each of which imports only those above it:
 //
 //	evidence                                  the snapshot
-//	baseline, symptom                         what is normal, and what a deviation is
+//	baseline, symptom                         what is normal for a series, and what a deviation is
 //	harm, series, flow, knowledge             who is harmed; what series and traces show
+//	profile, meter, detect                    the usual requests; requests in metrics; alerts
 //	owner, incident, rank, episode, silence,  where; severity and impact; the fault type; the harm in metrics;
 //	state                                     why telemetry stopped; bad states
 //	mechanism, cohort, change, fallback,      how; which requests; what changed; incidents without a ledger;
