@@ -293,3 +293,20 @@ func BenchmarkStep(b *testing.B) {
 		step()
 	}
 }
+
+func TestCalmEndsTwoWindowsBeforeAnAlert(t *testing.T) {
+	l := ledger{routes: []route{busy(fault{from: hour, to: 2 * hour, failing: 1})}}
+	s := detect.NewState()
+
+	var lastCalm time.Duration
+
+	at := baseline.Resolution
+	for ; len(s.Step(l.window(at))) == 0; at += baseline.Resolution {
+		if s.IsCalm() {
+			lastCalm = at
+		}
+	}
+
+	assert.GreaterOrEqual(t, lastCalm, hour)
+	assert.Greater(t, at-lastCalm, 2*baseline.Resolution)
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -17,6 +18,8 @@ import (
 const (
 	// The request ledger of a tenant is watched for at most one part in watchCostFactor of the time.
 	watchCostFactor = 4
+	// While detection is calm, that is one part in calmCostFactor, unless the looks would be more than maxCalm apart.
+	calmCostFactor, maxCalm = 25, 2 * eventtime.Step
 	// An anomaly divides the idle time between analyses by anomalySpeedup.
 	anomalySpeedup = 3
 	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
@@ -31,6 +34,7 @@ type watchState struct {
 	// seen describes the ledger at the last look, and alerts has its open alerts.
 	seen   requestCount
 	alerts []*detect.Alert
+	isCalm bool
 	// wakeTime is the earliest time at which an anomaly causes an analysis.
 	wakeTime time.Time
 }
@@ -71,8 +75,15 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 	err := m.updateAlerts(ctx, state, written)
 
 	now := m.deps.Now()
+	cost := now.Sub(started)
+
+	pause := watchCostFactor * cost
+	if state.isCalm {
+		pause = max(pause, min(calmCostFactor*cost, maxCalm))
+	}
+
 	state.watched = state.written
-	state.nextWatch = started.Add(watchCostFactor * now.Sub(started))
+	state.nextWatch = started.Add(pause)
 
 	if err != nil {
 		state.nextWatch = now.Add(retryDelay)
@@ -94,7 +105,7 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 	}
 
 	m.deps.Log.Debug("found a new fault in the request ledger", "tenant", tenant.FromContext(ctx), "owner", news.Owner,
-		"start", news.Range.Start.UTC(), "data_end", written.End.UTC(), "duration", now.Sub(started))
+		"start", news.Range.Start.UTC(), "data_end", written.End.UTC(), "duration", cost)
 
 	if state.attributesSince == 0 {
 		state.attributesSince = news.Range.Start.Add(-firstCohortBaseline)
@@ -148,6 +159,7 @@ func (m *Monitor) updateAlerts(ctx context.Context, state *tenantState, written 
 	detection.Advance(ledger, r.End, incident.Dismissals(m.deps.Store.View(name).Known()))
 
 	state.seen = seen
+	state.isCalm = detection.IsCalm()
 	state.alerts = slices.DeleteFunc(detection.Alerts, func(a *detect.Alert) bool { return a.Status == detect.Resolved })
 
 	return nil
