@@ -20,6 +20,8 @@ const (
 	strataKind    = "traces"
 	// maxTraces is divided equally among the strata that have data.
 	maxTraces = 6144
+	// A range of at least longRange has only longTraces, unless it has harmed requests to explain.
+	longRange, longTraces = 35 * time.Minute, maxTraces / 4
 	// The quota of a stratum is a power of two, so that it rarely changes. If minQuota would exceed
 	// maxTraces, strata are skipped.
 	minQuota, maxQuota = 8, 256
@@ -73,7 +75,13 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 
 	active := c.activeStrata(evidence.Spans)
 	maps.Copy(active, withLogs)
-	starts, quota := planSample(active, c.limit(maxTraces))
+
+	limit := maxTraces
+	if c.Range.Duration() >= longRange && c.AttributesSince == 0 {
+		limit = longTraces
+	}
+
+	starts, quota := planSample(active, c.limit(limit))
 	s := sampler{collection: c, quota: quota}
 
 	// If the strata exceed the cache, each put would otherwise evict the one that is needed next.
