@@ -86,7 +86,7 @@ type collection struct {
 	tenant  string
 	updates *evidencev1.ListUpdatesResponse
 	input   snapshot.Input
-	// near has the sorted services in the ledger that are not omitted, if any is.
+	// near has the sorted entities whose earlier ledger is read if services are omitted.
 	near []string
 	// preferred has the IDs of the entities that are read first if a limit is reached.
 	preferred []string

@@ -129,13 +129,15 @@ func (c *collection) selectServices() {
 	if len(g.services) > size {
 		isNear := g.neighborhood(harmed, origins, size)
 
+		// A service that has been down for long is absent from the recent ledger.
+		c.near = appendNew(slices.Sorted(maps.Keys(isNear)), harmed...)
+		slices.Sort(c.near)
+
 		for _, id := range slices.Sorted(maps.Keys(g.services)) {
 			if !isNear[id] {
 				c.Omitted = append(c.Omitted, id)
 				continue
 			}
-
-			c.near = append(c.near, id)
 
 			if !slices.Contains(c.traced, id) && !slices.Contains(adjacent, id) {
 				c.peripheral = append(c.peripheral, id)

@@ -104,6 +104,19 @@ func TestLedgerOfOmittedServicesBeginsBeforeTheCheckpoint(t *testing.T) {
 	}
 }
 
+func TestEntryThatHasLongBeenDownHasItsEarlierLedger(t *testing.T) {
+	f, c := newFakeStores()
+	f.setChains(100)
+
+	for _, s := range f.ledger[96:] {
+		s.Times = s.GetTimes()[:30]
+	}
+
+	entries := collectFor(t, c, "a", liveRequest("s0096")).Entries
+	require.Len(t, entries, 25)
+	require.Len(t, entries[24].Times, 30)
+}
+
 func TestOmittedServices(t *testing.T) {
 	tests := map[string]struct {
 		services      int
