@@ -67,6 +67,7 @@ func (x *index) includeRejections(traces []evidence.Trace) []evidence.Trace {
 // include updates the rejected spans of r, and those after it if it is ongoing.
 func (x *index) include(op operation, ts trials, r comparison) {
 	x.unrouted[op.entity] = x.unrouted[op.entity] || op.name == ""
+
 	for _, t := range ts.hits() {
 		if r.extent().Contains(t.time()) || r.ongoing() && t.time() > r.extent().End {
 			hasFailure := slices.ContainsFunc(t.trace.Spans, func(s evidence.Span) bool { return s.Failed })
