@@ -230,6 +230,7 @@ func (st *step) handOver(t *track) {
 
 	report.SetEnd(i, max(fault(t.joined).End, fault(next).End), report.IsOpen(t.joined.GetIncident()))
 	report.Warn(i, "The harm of this incident is now explained as a part of incident "+t.successor.GetIncident().GetId()+".")
+
 	next.DisputeTime = nil
 
 	// No remediation may act on a cause that has been replaced.

@@ -245,7 +245,6 @@ func (m *Monitor) poll(ctx context.Context) error {
 			if r, ok := state.coverage.Affected(t, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
 				m.schedule.Repeat(name, r, m.polled, now)
 				m.schedule.Wake(name, now)
-
 			}
 		}
 
