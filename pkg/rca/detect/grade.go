@@ -103,9 +103,11 @@ func (st *step) failsCaller(caller string, calls *Test) bool {
 	return false
 }
 
+// isChronic reports whether a test compares an operation that has always failed with a working one. The mild test
+// compares it with its profile, and so finds that its remaining successes stop.
 func (st *step) isChronic(s Subject) bool {
 	p := st.Profiles[s.Operation]
-	return s.Kind == harm.Failed && p != nil && isChronic(p)
+	return s.Kind == harm.Failed && s.Level == Gross && p != nil && isChronic(p)
 }
 
 func (st *step) gradeCount(s Subject, t *Test) (severity harm.Severity, ok bool) {

@@ -373,7 +373,13 @@ func (o *observation) countHarmed(s Subject, charges []*evidence.Charge) (v verd
 	}
 
 	usual := usualShare(v.history, o.profile.Weight)
-	if s.Kind == harm.Failed && isChronic(o.profile) {
+	isChronicFailure := s.Kind == harm.Failed && isChronic(o.profile)
+
+	if isChronicFailure && s.Level == Mild && usual >= nearlyAll {
+		return verdict{} // it cannot become worse
+	}
+
+	if isChronicFailure && s.Level == Gross {
 		usual = workingShare
 		v.history = Tally{Requests: priorRequests}
 	}
