@@ -23,8 +23,8 @@ const (
 	// windowEvidence is the most that one window adds or removes. The requests of a window are not independent: a
 	// pause of 10 s harms all requests in three windows.
 	windowEvidence = harmEvidence / 4.0
-	// The longer window of a metric counts as several, but only up to these limits. One point alone then neither fires
-	// a test nor ends it.
+	// The longer window of a metric counts as several, but only up to these limits. One point alone then ends no
+	// test, and fires one only if it is an outage.
 	maxPointEvidence, minPointEvidence = 3 * windowEvidence, -2 * windowEvidence
 	// healthEvidence ends a test that is firing. It takes at least three windows.
 	healthEvidence = 10
@@ -137,6 +137,12 @@ func (v *verdict) isBurst(s Subject) bool {
 	return isLong && s.Kind == harm.Failed && s.Level == Gross && logRatio(v.Tally, v.Alternative/v.Requests) >= harmEvidence
 }
 
+// isOutage reports whether most requests of one window were harmed, and too many for a brief pause.
+func (v *verdict) isOutage() bool {
+	share := v.excess() / v.Requests
+	return share >= 0.5 && share*windowsIn(v.step)*windowEvidence >= harmEvidence
+}
+
 func (v *verdict) evidence() float64 {
 	if v.Requests <= 0 {
 		return 0
@@ -222,7 +228,7 @@ func (st *step) updateTests() (firing []Subject) {
 		t.Evidence = min(t.Evidence, threshold)
 
 		if v.Requests > 0 && v.isBurst(s) {
-			if isRepeated := st.Bursts[s] >= st.End.Add(-maxPause); isRepeated {
+			if isRepeated := st.Bursts[s] >= st.End.Add(-maxPause); isRepeated || v.isOutage() {
 				t.Evidence = threshold
 			}
 

@@ -43,16 +43,22 @@ func (s *system) route(name string, phase int, latency, errors curve) {
 	}
 }
 
-func TestOnePointOpensNoIncident(t *testing.T) {
+func TestOnePointOfABriefPauseOpensNoIncident(t *testing.T) {
 	s := newSystem(1200)
-	s.route("/", 0, constant(0.1).with(5, 300, 360), constant(0).with(1, 600, 660))
+	s.route("/", 0, constant(0.1).with(5, 300, 360), constant(0).with(1, 600, 615))
 	s.Changes = []evidence.Change{{Time: at(600), Kind: evidence.Deploy, Entity: "web", Version: "2"}}
 	check(t, s.analyze())
 }
 
+func TestOnePointOfAnOutagePages(t *testing.T) {
+	s := newSystem(1200)
+	s.route("/", 0, constant(0.1), constant(0).with(1, 600, 660))
+	require.Equal(t, incident.Critical, s.onlyIncident(t).Severity)
+}
+
 func TestSecondPointPages(t *testing.T) {
 	s := newSystem(720)
-	s.route("/", 0, constant(0.1), constant(0).with(0.5, 600, ongoing))
+	s.route("/", 0, constant(0.1), constant(0).with(0.4, 600, ongoing))
 	require.Equal(t, incident.Critical, s.onlyIncident(t).Severity)
 }
 
