@@ -79,9 +79,11 @@ func Find(in Input) []Diagnosed {
 	}
 
 	var incidents []Diagnosed
-	for _, g := range f.join(slices.DeleteFunc(groups, f.isHarmless)) {
+
+	groups = f.join(slices.DeleteFunc(groups, f.isHarmless))
+	for i, g := range groups {
 		if g.overlaps(in.Snapshot.Range) {
-			incidents = append(incidents, f.diagnose(g)...)
+			incidents = append(incidents, f.diagnose(g, groups[i+1:])...)
 		}
 	}
 
@@ -173,13 +175,13 @@ func (f *finder) withoutPauses(all episodes) episodes {
 
 // diagnose ranks the causes of g. It returns one incident for each independent cause that has decisive
 // symptoms of its own, and otherwise one for the first cause.
-func (f *finder) diagnose(g *group) []Diagnosed {
+func (f *finder) diagnose(g *group, later []*group) []Diagnosed {
 	w := f.window(g)
 	if g.background.Duration() > 0 {
 		w.Baseline = []evidence.Range{g.background}
 	}
 
-	affected, ignored := g.episodes.entities(), f.usualEntities(g)
+	affected, ignored := g.episodes.entities(), slices.Concat(f.usualEntities(g), entitiesOfLaterFaults(g, later))
 	for _, e := range f.Snapshot.Entities {
 		if f.separates(affected, e.ID) {
 			ignored = append(ignored, e.ID)
@@ -222,6 +224,19 @@ func (f *finder) focus(g *group) []string {
 		return []string{e.Entity} // the pool belongs to the caller
 	}
 	return []string{location(significant[0])}
+}
+
+// entitiesOfLaterFaults returns the entities that have alerts only in other groups, which began well after g.
+func entitiesOfLaterFaults(g *group, later []*group) (entities []string) {
+	for _, other := range later {
+		for _, e := range other.episodes.filter(isAlert) {
+			if other.fault.Start.Sub(g.fault.Start) > g.tolerance() && !g.affects(e) {
+				entities = append(entities, location(e))
+			}
+		}
+	}
+
+	return entities
 }
 
 // usualEntities returns the entities that deviate during g only as they did on earlier days.

@@ -210,7 +210,17 @@ func (f *finder) groupByOnset(all episodes, belongTogether func(a, b episode.Epi
 func byStart(a, b *group) int { return cmp.Compare(a.fault.Start, b.fault.Start) }
 
 func (f *finder) mayBeOneFault(a, b episode.Episode) bool {
-	return beganTogether(a, b) && !f.graph.Separates(a.Entity, b.Entity)
+	return beganTogether(a, b) && !f.areApart(a, b)
+}
+
+// areApart reports whether two episodes cannot be one fault. The alerts of two namespaces need a known call, because
+// either may page another team.
+func (f *finder) areApart(a, b episode.Episode) bool {
+	if isAlert(a) && isAlert(b) {
+		return f.graph.MaySeparate(a.Entity, b.Entity)
+	}
+
+	return f.graph.Separates(a.Entity, b.Entity)
 }
 
 // areConnected reports whether two episodes are in one entity, or in a caller and its callee.

@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 )
 
 const (
@@ -109,12 +110,31 @@ func (f *finder) continues(g, earlier *group) bool {
 		return decisive.all(earlier.hasSymptom)
 	}
 
+	if f.cannotSpread(earlier, g) {
+		return false
+	}
+
 	age := g.fault.Start.Sub(earlier.fault.Start)
 	if !earlier.lastsInto(g) {
 		return age <= max(g.tolerance(), earlier.tolerance()) || decisive.all(earlier.hasSymptom)
 	}
 
 	return age <= max(maxSpread, 4*g.step) || decisive.all(func(e episode.Episode) bool { return f.belongsTo(earlier, e) })
+}
+
+// cannotSpread reports whether both groups have alerts, and none of the earlier ones can have caused a later one.
+// Without a known call, failures do not explain the slowdown of another entity.
+func (f *finder) cannotSpread(earlier, later *group) bool {
+	for _, cause := range earlier.episodes.filter(isAlert) {
+		for _, effect := range later.episodes.filter(isAlert) {
+			isPlausible := cause.Alert.Kind == harm.Slow || effect.Alert.Kind != harm.Slow
+			if f.areConnected(cause, effect) || isPlausible && !f.areApart(cause, effect) {
+				return false
+			}
+		}
+	}
+
+	return earlier.hasAlert() && later.hasAlert()
 }
 
 // belongsTo reports whether an episode that began long after g is a part of its fault.
@@ -134,8 +154,11 @@ func (f *finder) belongsTo(g *group, e episode.Episode) bool {
 			return false // detection has kept them apart
 		}
 
-		mayBeConnected := len(f.calls) == 0 || f.areConnected(own, e)
-		isSameHarm = isSameHarm || mayBeConnected && (hasUncertainOnset(own.Alert) || hasUncertainOnset(e.Alert))
+		if f.areConnected(own, e) {
+			isSameHarm = isSameHarm || hasUncertainOnset(own.Alert) || hasUncertainOnset(e.Alert)
+		} else if len(f.calls) == 0 {
+			isSameHarm = isSameHarm || haveSameCourse(own.Alert, e.Alert)
+		}
 	}
 
 	// Minor harm does not explain a later fault.
@@ -145,7 +168,16 @@ func (f *finder) belongsTo(g *group, e episode.Episode) bool {
 // hasUncertainOnset reports whether the harm of an alert is gradual or comes in bursts. Each metric then begins to show
 // it at another time.
 func hasUncertainOnset(a *detect.Alert) bool {
-	return a.Opened.Sub(a.Range.Start) > maxSpread || a.Pause > 0
+	return isGradual(a) || a.Pause > 0
+}
+
+func isGradual(a *detect.Alert) bool { return a.Opened.Sub(a.Range.Start) > maxSpread }
+
+// haveSameCourse reports whether the harm of two alerts is gradual, or the later one has a burst of the earlier one.
+func haveSameCourse(earlier, later *detect.Alert) bool {
+	sharesBurst := earlier.Pause > 0 && later.Burst.Sub(earlier.Burst).Abs() <= max(propagation, earlier.Step, later.Step)
+
+	return isGradual(earlier) && isGradual(later) || sharesBurst
 }
 
 // affects reports whether g has an episode in the same place as e.

@@ -130,3 +130,33 @@ func TestLaterFailuresOfAnotherRouteAreAnotherIncident(t *testing.T) {
 	require.Equal(t, at(1500), found[1].Window.Fault.Start)
 	require.Equal(t, "600 of 600 requests to web (/pay) failed.", found[1].Impact.String())
 }
+
+// A service that calls no other is as likely to have a fault of its own.
+func TestAlertOfAnotherServiceIsNotAbsorbed(t *testing.T) {
+	bursts := constant(0).with(1, 600, 660).with(1, 840, 900).with(1, 1080, 1140)
+
+	for name, c := range map[string]struct {
+		entity          string
+		latency, errors curve
+	}{
+		"failures after a burst": {"search,namespace=shop", constant(0.1), constant(0).with(1, 1260, ongoing)},
+		"slowdown":               {"search,namespace=shop", constant(0.1).with(2, 720, ongoing), constant(0)},
+		"another namespace":      {"search,namespace=eu", constant(0.1), constant(0).with(1, 600, ongoing)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(1440)
+			s.route("/", 0, constant(0.1), bursts)
+			s.route("/search", 0, c.latency, c.errors)
+
+			for i := range s.Series {
+				s.Series[i].Entity = "catalog,namespace=shop"
+				if s.Series[i].Attributes["http.route"] == "/search" {
+					s.Series[i].Entity = c.entity
+				}
+			}
+
+			s.Entities = []evidence.Entity{{ID: "catalog,namespace=shop", Kind: evidence.Service}, {ID: c.entity, Kind: evidence.Service}}
+			require.Len(t, s.analyze(), 2)
+		})
+	}
+}

@@ -68,6 +68,13 @@ func (g Graph) Separates(a, b string) bool {
 	return first != 0 && second != 0 && first != second && namespaceOf(a) != namespaceOf(b)
 }
 
+// MaySeparate is like Separates, but unknown calls do not connect two namespaces.
+func (g Graph) MaySeparate(a, b string) bool {
+	hasUnknownCalls := g.components[a] == 0 || g.components[b] == 0
+
+	return g.Separates(a, b) || hasUnknownCalls && !mayShareNamespace(a, b)
+}
+
 // Times returns a function that gives the times of the known incidents that affect an entity. An ongoing
 // incident lasts at least until t. The function is not safe for concurrent use.
 func (g Graph) Times(known []Known, t evidence.Time) func(entity string) []evidence.Range {
