@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -165,7 +166,8 @@ func harming(open []*diagnosisv1.IncidentRecord, service string) *diagnosisv1.In
 		}
 
 		for _, s := range record.GetSignals() {
-			if s.GetEntity() == service && s.GetHarm() != "" {
+			isRequestHarm := s.GetHarm() != "" || s.GetKind() == string(symptom.Latency) || s.GetKind() == string(symptom.Errors)
+			if s.GetEntity() == service && isRequestHarm {
 				return record
 			}
 		}
