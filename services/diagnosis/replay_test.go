@@ -198,3 +198,14 @@ func TestOrdinaryPauseSurvivesRestart(t *testing.T) {
 	h.run(30 * time.Minute)
 	require.Greater(t, h.monitor.ShortestIdleTime(), 5*time.Minute)
 }
+
+func TestFaultDuringLongIncidentKeepsItsMessagesWhenItIsReplayedAgain(t *testing.T) {
+	h := newLedgerHarness(t, faults{"cart": minutes(10, 70), "mail": minutes(40, 43)})
+	h.send(0, 80)
+
+	want := h.messages()
+	require.Len(t, want, 6)
+
+	h.send(38, 50)
+	require.Equal(t, want, h.messages())
+}

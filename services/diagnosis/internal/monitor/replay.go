@@ -41,7 +41,7 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 	}
 
 	detection := detect.Resume(found.Whole)
-	at := t.firstUnrecorded()
+	at := t.task.Range.Start
 	isDeferred := false
 
 	for stops := 0; ; stops++ {
@@ -115,23 +115,6 @@ func (t *taskRun) setAsideRewritten(s *evidence.Snapshot) error {
 	return nil
 }
 
-// firstUnrecorded returns the time up to which the remaining incidents already reflect the range of the task.
-func (t *taskRun) firstUnrecorded() evidence.Time {
-	at := t.task.Range.Start
-
-	for _, e := range t.view.Entries {
-		switch fault := e.Window.Fault; {
-		case !fault.Overlaps(t.task.Range):
-		case e.Ongoing:
-			at = max(at, fault.End)
-		default:
-			at = max(at, fault.End.Add(firstLook))
-		}
-	}
-
-	return at
-}
-
 // stopAt updates the draft with the telemetry up to a time. It reports whether a decision was deferred.
 func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, detection *detect.State) (isDeferred bool, err error) {
 	stop := *t
@@ -162,6 +145,10 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 	var times []evidence.Time
 
 	for _, e := range events {
+		if e.Time <= recordedUntil(recorded, e.Alert.Range.Start) {
+			continue
+		}
+
 		times = append(times, e.Time)
 
 		// Live data shows that work is unfinished only after its spans are overdue.
@@ -171,8 +158,9 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 	}
 
 	for _, e := range recorded {
-		if age := previous.Sub(e.Window.Fault.Start); e.Ongoing && age > 0 && age < maxExplained {
-			times = append(times, previous.Add(max(age, firstLook)))
+		last := max(previous, e.Window.Fault.End)
+		if age := last.Sub(e.Window.Fault.Start); e.Ongoing && age > 0 && age < maxExplained {
+			times = append(times, last.Add(max(age, firstLook)))
 		}
 	}
 
@@ -197,8 +185,8 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (times []evidence.Time) {
 	fault := f.Window.Fault
 
-	if !f.Ongoing {
-		times = append(times, fault.End.Add(firstLook))
+	if end := fault.End.Add(firstLook); !f.Ongoing && end > recordedUntil(recorded, fault.Start) {
+		times = append(times, end)
 	}
 
 	if previous < fault.End && !isRecorded(recorded, fault, f.Episodes[0].Entity) {
@@ -212,6 +200,21 @@ func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (ti
 // hasEvent reports whether an incident began with the alert of an event.
 func hasEvent(events []detect.Event, f rca.Incident) bool {
 	return slices.ContainsFunc(events, func(e detect.Event) bool { return e.Alert.Range.Start == f.Window.Fault.Start })
+}
+
+// recordedUntil returns the time up to which the incident with a start already reflects the telemetry, or 0.
+func recordedUntil(recorded []store.Entry, start evidence.Time) (until evidence.Time) {
+	for _, e := range recorded {
+		switch fault := e.Window.Fault; {
+		case fault.Start != start:
+		case e.Ongoing:
+			until = max(until, fault.End)
+		default:
+			until = max(until, fault.End.Add(firstLook))
+		}
+	}
+
+	return until
 }
 
 // isRecorded reports whether an incident affects an entity in r.
