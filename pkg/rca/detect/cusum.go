@@ -363,6 +363,7 @@ func (t *Test) differsFromHistory(s Subject) bool {
 	if s.Kind == harm.Missing {
 		return true
 	}
+
 	hasUsuallyFailed := history.Harmed > 0 && history.Harmed >= chronicShare*history.Requests
 	if s.Kind != harm.Slow && run.Harmed >= chronicShare*run.Requests && !hasUsuallyFailed {
 		history.Requests += siblingRequests
