@@ -81,9 +81,9 @@ func Find(in Input) []Diagnosed {
 	var incidents []Diagnosed
 
 	groups = f.join(slices.DeleteFunc(groups, f.isHarmless))
-	for i, g := range groups {
+	for _, g := range groups {
 		if g.overlaps(in.Snapshot.Range) {
-			incidents = append(incidents, f.diagnose(g, groups[i+1:])...)
+			incidents = append(incidents, f.diagnose(g, groups)...)
 		}
 	}
 
@@ -175,13 +175,13 @@ func (f *finder) withoutPauses(all episodes) episodes {
 
 // diagnose ranks the causes of g. It returns one incident for each independent cause that has decisive
 // symptoms of its own, and otherwise one for the first cause.
-func (f *finder) diagnose(g *group, later []*group) []Diagnosed {
+func (f *finder) diagnose(g *group, all []*group) []Diagnosed {
 	w := f.window(g)
 	if g.background.Duration() > 0 {
 		w.Baseline = []evidence.Range{g.background}
 	}
 
-	affected, ignored := g.episodes.entities(), slices.Concat(f.usualEntities(g), entitiesOfLaterFaults(g, later))
+	affected, ignored := g.episodes.entities(), slices.Concat(f.usualEntities(g), f.entitiesOfOtherFaults(g, all))
 	for _, e := range f.Snapshot.Entities {
 		if f.separates(affected, e.ID) {
 			ignored = append(ignored, e.ID)
@@ -226,11 +226,16 @@ func (f *finder) focus(g *group) []string {
 	return []string{location(significant[0])}
 }
 
-// entitiesOfLaterFaults returns the entities that have alerts only in other groups, which began well after g.
-func entitiesOfLaterFaults(g *group, later []*group) (entities []string) {
-	for _, other := range later {
+// entitiesOfOtherFaults returns the entities that have alerts only in groups that cannot have caused g.
+func (f *finder) entitiesOfOtherFaults(g *group, all []*group) (entities []string) {
+	for _, other := range all {
+		beganLater := other.fault.Start.Sub(g.fault.Start) > g.tolerance()
+		if !beganLater && !f.cannotSpread(other, g) {
+			continue
+		}
+
 		for _, e := range other.episodes.filter(isAlert) {
-			if other.fault.Start.Sub(g.fault.Start) > g.tolerance() && !g.affects(e) {
+			if !g.affects(e) {
 				entities = append(entities, location(e))
 			}
 		}

@@ -50,7 +50,7 @@ func (f *finder) join(groups []*group) []*group {
 			continue
 		}
 
-		if earlier != nil && earlier.lastsInto(g) {
+		if earlier != nil && earlier.lastsInto(g) && !f.cannotSpread(earlier, g) {
 			g.background = evidence.Range{Start: earlier.fault.Start, End: g.fault.Start}
 		}
 

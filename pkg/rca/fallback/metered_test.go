@@ -156,7 +156,14 @@ func TestAlertOfAnotherServiceIsNotAbsorbed(t *testing.T) {
 			}
 
 			s.Entities = []evidence.Entity{{ID: "catalog,namespace=shop", Kind: evidence.Service}, {ID: c.entity, Kind: evidence.Service}}
-			require.Len(t, s.analyze(), 2)
+
+			found := s.analyze()
+			require.Len(t, found, 2)
+
+			for _, i := range found {
+				require.NotEmpty(t, i.Diagnosis.Causes)
+				require.Equal(t, i.Episodes[0].Entity, i.Diagnosis.Causes[0].Entity)
+			}
 		})
 	}
 }
