@@ -114,7 +114,9 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	t.Run("only metrics", func(t *testing.T) {
 		out, _ := diagnose(t, metricsRecording(t))
 		require.NotContains(t, out, "No incidents")
-		require.Regexp(t, `payment +all requests +1\d{3} of 1\d{3}`, out)
+		require.Regexp(t, `opened +info +payment has failed since it was first seen\n`, out)
+		require.Regexp(t, `1\d{3} of 1\d{3} requests to payment failed`, out)
+		require.NotContains(t, out, "(page)")
 	})
 	t.Run("few points", func(t *testing.T) {
 		out, _ := diagnose(t, sparseRecording(t))
