@@ -161,7 +161,7 @@ func (t *track) combined() *diagnosisv1.IncidentRecord {
 func hasSignal(record *diagnosisv1.IncidentRecord, s *diagnosisv1.IncidentRecord_Signal) bool {
 	for _, own := range record.GetSignals() {
 		isSamePlace := own.GetEntity() == s.GetEntity() && own.GetPeer() == s.GetPeer() && own.GetOperation() == s.GetOperation()
-		isSameKind := own.GetKind() == s.GetKind() && own.GetHarm() == s.GetHarm()
+		isSameKind := own.GetKind() == s.GetKind() && own.GetHarm() == s.GetHarm() && own.GetChronic() == s.GetChronic()
 		isSameOnset := s.GetHarm() == "" || evidence.Time(s.GetStart()).Sub(evidence.Time(own.GetStart())).Abs() <= onsetTolerance
 
 		if isSamePlace && isSameKind && isSameOnset {

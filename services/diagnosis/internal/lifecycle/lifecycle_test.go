@@ -255,3 +255,22 @@ func TestIncidentKeepsItsFirstAndLatestMessages(t *testing.T) {
 	require.Equal(t, "0", i.GetMessages()[0].GetTitle())
 	require.Equal(t, "99", i.GetMessages()[maxMessages-1].GetTitle())
 }
+
+func TestRiseOfChronicFailuresInAMetricIsAnotherIncident(t *testing.T) {
+	inMetric := func(f rca.Incident) rca.Incident {
+		f.Episodes = []symptom.Episode{{Kind: symptom.Errors, Entity: "web", Range: f.Window.Fault}}
+		return f
+	}
+	chronic := func(now int) rca.Incident {
+		f := withSeverity(incident.Info, inMetric(ongoing("a", 10, now)))
+		f.Chronic = true
+
+		return f
+	}
+
+	got := apply(
+		live(150, chronic(150)), live(320, chronic(320), inMetric(ongoing("b", 300, 320))),
+		live(420, chronic(420), inMetric(ended("b", 300, 400))),
+	)
+	require.Equal(t, []string{"150 opened: a", "320 opened, 420 resolved: b"}, got)
+}

@@ -30,7 +30,7 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 
 		record.Signals = append(record.Signals, &diagnosisv1.IncidentRecord_Signal{
 			Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer, Harm: e.Harm, Operation: e.Operation, Minor: e.Minor,
-			Start: int64(e.Range.Start),
+			Start: int64(e.Range.Start), Chronic: f.Chronic && e.Harm == "",
 		})
 	}
 

@@ -328,7 +328,9 @@ type IncidentRecord_Signal struct {
 	// Whether the harm has the lowest severity.
 	Minor bool `protobuf:"varint,6,opt,name=minor,proto3" json:"minor,omitempty"`
 	// Onset in Unix milliseconds. It is 0 in the records of earlier versions.
-	Start         int64 `protobuf:"varint,7,opt,name=start,proto3" json:"start,omitempty"`
+	Start int64 `protobuf:"varint,7,opt,name=start,proto3" json:"start,omitempty"`
+	// Whether a metric has shown the symptom since it was first seen. A later rise is another symptom.
+	Chronic       bool `protobuf:"varint,8,opt,name=chronic,proto3" json:"chronic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -412,6 +414,13 @@ func (x *IncidentRecord_Signal) GetStart() int64 {
 	return 0
 }
 
+func (x *IncidentRecord_Signal) GetChronic() bool {
+	if x != nil {
+		return x.Chronic
+	}
+	return false
+}
+
 // Remediation is an action that was taken on the incident.
 type IncidentRecord_Remediation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -470,7 +479,7 @@ var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\x93\v\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xad\v\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -497,7 +506,7 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\x05range\x18\x01 \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.RangeR\x05range\x12\x16\n" +
 	"\x06points\x18\x02 \x01(\x03R\x06points\x12\x14\n" +
 	"\x05spans\x18\x03 \x01(\bR\x05spans\x12\x12\n" +
-	"\x04logs\x18\x04 \x01(\bR\x04logs\x1a\xa6\x01\n" +
+	"\x04logs\x18\x04 \x01(\bR\x04logs\x1a\xc0\x01\n" +
 	"\x06Signal\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x12\n" +
@@ -505,7 +514,8 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\x04harm\x18\x04 \x01(\tR\x04harm\x12\x1c\n" +
 	"\toperation\x18\x05 \x01(\tR\toperation\x12\x14\n" +
 	"\x05minor\x18\x06 \x01(\bR\x05minor\x12\x14\n" +
-	"\x05start\x18\a \x01(\x03R\x05start\x1ac\n" +
+	"\x05start\x18\a \x01(\x03R\x05start\x12\x18\n" +
+	"\achronic\x18\b \x01(\bR\achronic\x1ac\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aj\n" +
