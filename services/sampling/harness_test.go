@@ -29,7 +29,10 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, voteUntilKilled(dir))
 		os.Exit(1)
 	}
-	goleak.VerifyTestMain(m)
+	// hashicorp/raft 1.7.3 abandons some futures at shutdown, and nothing can release their waiters. See waitFuture.
+	const waiter = "github.com/triflow/triflow/services/sampling/internal/raftgroup.waitFuture.func1"
+
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction(waiter))
 }
 
 const (
