@@ -19,8 +19,8 @@ import (
 const (
 	// lifetime is how long a metric or an entity without points is remembered. It covers a long weekend.
 	lifetime = 4 * 24 * time.Hour
-	// maxMetrics limits the metrics of a tenant. Further ones are ignored until others expire.
-	maxMetrics = 10_000
+	// MaxMetrics limits the metrics of a tenant. Further ones are ignored until others expire.
+	MaxMetrics = 10_000
 )
 
 // State is what the conversion remembers of one tenant. The zero value is empty. Its fields are exported so that it
@@ -135,6 +135,9 @@ func indexesIn(points *evidence.Series, ranges []evidence.Range) (indexes []int)
 	return indexes
 }
 
+// IsFull reports whether s has MaxMetrics metrics.
+func (s *State) IsFull() bool { return len(s.Metrics) >= MaxMetrics }
+
 // register returns the ID of the metric of a stream, which it adds if necessary.
 func (s *State) register(stream *series.Stream) string {
 	id := stream.Entity + " " + stream.Metric
@@ -147,7 +150,7 @@ func (s *State) register(stream *series.Stream) string {
 		s.Senders = map[string]*Sender{}
 	}
 
-	if s.Metrics[id] == nil && len(s.Metrics) < maxMetrics {
+	if s.Metrics[id] == nil && !s.IsFull() {
 		s.Metrics[id] = &Metric{Entity: stream.Entity, Peer: stream.Peer, Client: stream.Client}
 	}
 	return id

@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/meter"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 )
@@ -83,6 +84,11 @@ func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
 
 		if _, err := t.deps.Checkpoints.Add(t.task.Tenant, detection, settled); err != nil {
 			return nil, err
+		}
+
+		if detection.Meter.IsFull() {
+			t.deps.Log.Warn("the limit of request metrics is reached; harm in further ones opens no incident",
+				"tenant", t.task.Tenant, "limit", meter.MaxMetrics)
 		}
 	}
 
