@@ -28,8 +28,7 @@ const (
 )
 
 const (
-	// Harm that lasted at most maxBurst continues its alert after a pause of up to maxPause. Other harm does so
-	// after baseline.Recurrence.
+	// The same harm continues its alert after a pause of up to maxPause. A burst lasts at most maxBurst.
 	maxBurst, maxPause = time.Minute, 15 * time.Minute
 	// Harm that has returned keeps its alert open for heldPauses times its longest pause, because a burst can go
 	// unnoticed, and at least for minHold.
@@ -38,7 +37,8 @@ const (
 	// stays open twice as long while there is new evidence of it.
 	regressionHold = 2 * time.Hour
 	// A first burst that has paged stays open for maxPause. Neither applies in the trialTime of a new tenant, in
-	// which users inject brief faults and wait for them to resolve.
+	// which users inject one fault after another and wait for each to resolve. In that time, harm that lasted longer
+	// than a burst continues its alert only after baseline.Recurrence.
 	trialTime = time.Hour
 	// maxIdle is the time after which a test ends whose requests have stopped while others continue.
 	maxIdle = 30 * time.Minute
@@ -286,7 +286,12 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 		return true
 	}
 
-	isSoon := a.Status == Holding || pause <= baseline.Recurrence || a.isBurst() && pause <= maxPause
+	longestPause := maxPause
+	if st.isTrial(t.Range.Start) && !a.isBurst() {
+		longestPause = baseline.Recurrence
+	}
+
+	isSoon := a.Status == Holding || pause <= longestPause
 
 	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
 	followsEdit := st.isEdited(s, aroundOnset(t.Range.Start, min(pause, baseline.Propagation), t.Step))
@@ -294,6 +299,9 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 
 	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !followsEdit && !st.isDismissed(a)
 }
+
+// isTrial reports whether a time is in the trialTime of the tenant.
+func (s *State) isTrial(t evidence.Time) bool { return t.Sub(s.Since) < trialTime }
 
 // harmsMember reports whether an operation of an alert has evidence of the same harm again.
 func (st *step) harmsMember(a *Alert, level Level) bool {
@@ -341,7 +349,7 @@ func (st *step) mayReturn(a *Alert) bool {
 	var hold time.Duration
 
 	fixedSince := a.Range.End.Add(-minHold)
-	isTrial := a.Range.Start.Sub(st.Since) < trialTime
+	isTrial := st.isTrial(a.Range.Start)
 
 	switch {
 	case a.IsRegression && a.Severity == harm.Info && !isTrial:

@@ -86,6 +86,22 @@ func TestSmallBurstsKeepTheirAlertOpen(t *testing.T) {
 	assert.Zero(t, periods[0].resolved)
 }
 
+func TestLongBurstsAreOneAlert(t *testing.T) {
+	for _, c := range []struct{ burst, pause time.Duration }{{2 * minute, 4 * minute}, {3 * minute, 7 * minute}, {10 * minute, 14 * minute}} {
+		var faults []fault
+		for from := 2 * hour; from < 4*hour; from += c.burst + c.pause {
+			faults = append(faults, fault{from: from, to: from + c.burst, failing: 1})
+		}
+
+		// The first burst resolves, because nothing shows that it will return.
+		periods := ledger{routes: []route{busy(faults...)}}.periods(6 * hour)
+		require.Len(t, periods, 2, "%v", c)
+
+		assert.Equal(t, periods[0].ID, periods[1].ID, "%v", c)
+		assert.Greater(t, periods[1].resolved, faults[len(faults)-1].to, "%v", c)
+	}
+}
+
 func TestLackOfRequestsIsNoPauseOfTheHarm(t *testing.T) {
 	r := busy(fault{from: 2 * hour, to: 3 * hour, failing: 1}, fault{from: 2*hour + 20*minute, to: 2*hour + 40*minute, traffic: 1e-9})
 
