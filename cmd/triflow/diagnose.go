@@ -88,12 +88,15 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 	}
 	// Print after the cleanup, because a write to a closed pipe terminates the process.
 	var result bytes.Buffer
-	err = runOffline(ctx, c.Diagnosis, k.Stderr, func(ctx context.Context, client *http.Client) error {
+
+	inputEnd := make(chan struct{})
+	err = runOffline(ctx, c.Diagnosis, inputEnd, k.Stderr, func(ctx context.Context, client *http.Client) error {
 		warnings, err := offline.Send(ctx, client, in, progress)
 		if err != nil {
 			return err
 		}
 		cli.Warn(k.Stderr, warnings...)
+		close(inputEnd)
 
 		if err := offline.AwaitAnalysis(ctx, client, progress); err != nil {
 			return err
@@ -176,7 +179,8 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident,
 
 // runOffline calls use while all services run on a temporary directory and an in-memory network. Only
 // diagnosis is configurable, so the settings of a server cannot forward telemetry or run playbooks.
-func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
+// The analysis begins after inputEnd is closed.
+func runOffline(ctx context.Context, cfg diagnosis.Config, inputEnd <-chan struct{}, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
 	all := settings.Defaults[allCmd]()
 	all.Diagnosis = cfg
 	all.LogLevel = "error"
@@ -192,6 +196,7 @@ func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use
 	defer func() { err = errors.Join(err, p.close()) }()
 	var network offline.Network
 	p.listen = network.Listen
+	p.inputEnd = inputEnd
 	if _, err := all.addServices(p); err != nil {
 		return err
 	}

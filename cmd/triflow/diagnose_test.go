@@ -136,7 +136,7 @@ func TestAnalysisShowsProgress(t *testing.T) {
 	require.NoError(t, err)
 	defer in.Close()
 
-	err = runOffline(t.Context(), diagnosis.Config{}, io.Discard, func(ctx context.Context, client *http.Client) error {
+	err = runOffline(t.Context(), diagnosis.Config{}, nil, io.Discard, func(ctx context.Context, client *http.Client) error {
 		if _, err := offline.Send(ctx, client, in, nil); err != nil {
 			return err
 		}

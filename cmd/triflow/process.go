@@ -70,6 +70,7 @@ type process struct {
 	members      func(service string) (*discovery.Members, error) // nil in "triflow all"
 	rpcAddress   func() (string, error)                           // host:port at which peers reach this instance; nil in "triflow all"
 	listen       func(address string) (net.Listener, error)       // nil uses TCP
+	inputEnd     <-chan struct{}                                  // nil unless the input is finite
 	auth         *auth.Authenticator                              // nil disables public TLS and authentication
 	guard        *origin.Guard                                    // validates the Host header on unauthenticated listeners
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS

@@ -170,7 +170,7 @@ func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
 			Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Memory: p.memory, Now: now, Dir: dir, Shared: shared,
 			Stores:   diagnosis.NewStores(p.conn("anomaly"), p.conn("assembly"), p.conn("logs")),
 			Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
-			OnChange: p.publishChange,
+			OnChange: p.publishChange, InputEnd: p.inputEnd,
 		})
 	})
 }

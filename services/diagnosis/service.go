@@ -46,6 +46,9 @@ type Deps struct {
 	// OnChange, if set, is called with (tenant, "incident", id) when an incident is stored or deleted.
 	// It must not block.
 	OnChange func(tenant, kind, id string)
+	// InputEnd, if set, is closed when a finite input has been ingested. The analysis waits for that, so that its
+	// result does not depend on the speed of ingestion.
+	InputEnd <-chan struct{}
 }
 
 // Stores holds the clients of the services that store telemetry.
@@ -107,7 +110,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	})
 	m, err := monitor.New(monitor.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Checkpoints: checkpoints,
-		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory,
+		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd,
 	})
 	if err != nil {
 		return nil, errors.Join(err, db.Close())

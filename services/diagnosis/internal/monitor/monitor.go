@@ -67,6 +67,8 @@ type Deps struct {
 	Anomaly     anomalies.Client
 	Knowledge   *knowledge.Base
 	Memory      *membudget.Budget // may be nil
+	// InputEnd, if set, delays all analyses until it is closed and the writes have ended.
+	InputEnd <-chan struct{}
 }
 
 // Monitor maintains incidents. Calls to Step and Run must be serialized; the other methods are safe
@@ -160,6 +162,10 @@ func (m *Monitor) Step(ctx context.Context) bool {
 		m.reportFailure(ctx, m.pollErr == nil, err)
 	}
 
+	if m.awaitsInput() {
+		return false
+	}
+
 	// Reading telemetry takes memory that the process may not have.
 	readCtx, cancel := m.deps.Memory.WithInterrupt(ctx)
 	defer cancel()
@@ -182,6 +188,29 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	}
 	m.run(tenant.NewContext(readCtx, task.Tenant), task)
 	return true
+}
+
+// awaitsInput reports whether a finite input has yet to be stored completely.
+func (m *Monitor) awaitsInput() bool {
+	if m.deps.InputEnd == nil {
+		return false
+	}
+
+	select {
+	case <-m.deps.InputEnd:
+	default:
+		return true
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for _, state := range m.tenants {
+		if m.deps.Now().Sub(state.written) < collect.SettleTime {
+			return true
+		}
+	}
+	return false
 }
 
 // reportDelay logs when analysis falls behind and when it has caught up.
