@@ -110,7 +110,7 @@ tidy: ## Run go mod tidy in each module
 
 .PHONY: clean
 clean: ## Remove build output but keep installed tools
-	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-eval $(BIN)/previous-proto $(BIN)/generated
+	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-eval $(BIN)/simulate $(BIN)/previous-proto $(BIN)/generated
 
 ##### Tests
 
@@ -135,7 +135,7 @@ test-race: $(BIN)/gotestsum ## Run the short unit tests of concurrent packages u
 	RAPID_CHECKS=20 RAPID_SEED=1 $(GO_TEST) race
 
 .PHONY: test-integration
-test-integration: apt-packages conda-packages testbed-packages chserver otelcol build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, tutorial, crash, consensus and model tests
+test-integration: apt-packages conda-packages testbed-packages chserver otelcol build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, tutorial, crash, consensus, model and scenario tests
 	$(GO_TEST) integration
 
 # The programs of a node that test-integration does not need.
@@ -210,6 +210,14 @@ bench-compare: build ## Compare CPU per span with another triflow binary (BASELI
 eval: ## Score diagnosis on the reports and recordings in the repository (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md and the ranking's weights)
 	go build -o $(BIN)/triflow-eval ./cmd/triflow
 	GOWORK=$(CURDIR)/go.work go -C test run ./eval -binary $(BIN)/triflow-eval $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
+
+# SEED without SYSTEMS selects one system.
+.PHONY: simulate
+simulate: ## Score diagnosis on simulated systems (SYSTEMS=200; SEED=n shows and shrinks one; FILES=scenarios; BINARY=path)
+	$(if $(BINARY),,go build -o $(BIN)/triflow-eval ./cmd/triflow)
+	GOWORK=$(CURDIR)/go.work go -C test build -o $(BIN)/simulate ./simulation/simulate
+	@$(BIN)/simulate -binary "$(abspath $(or $(BINARY),$(BIN)/triflow-eval))" -seed $(or $(SEED),1) \
+		-systems $(or $(SYSTEMS),$(if $(SEED)$(FILES),1,200)) $(FILES)
 
 ##### Static checks
 

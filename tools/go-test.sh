@@ -58,9 +58,9 @@ run . -parallel 8 || status=1
 if [ "$suite" = race ]; then
 	go test -json -vet=off -count=1 $flags -parallel 4 ./services/sampling || status=1
 fi
-# The packages that measure latency or wait for elections run one at a time.
+# The packages that measure latency or wait for elections run one at a time, and so do the scenarios, which use all cores.
 if [ "$suite" != race ]; then
-	timed='/test/(system|chaos|consensus|soak|testbed)'
+	timed='/test/(system|chaos|consensus|soak|testbed|simulation$)'
 	(only='grep -vE' && run test -parallel 5) || status=1
 	(only='grep -E' && run test -p 1 -parallel 5) || status=1
 fi
