@@ -19,7 +19,8 @@ type Loop struct {
 	scheduled uint64
 
 	current *process
-	started map[*process]struct{}
+	// processes has all coroutines, and idle those without a body. Reusing one saves the growth of its stack.
+	processes, idle []*process
 }
 
 // process is a coroutine.
@@ -27,6 +28,7 @@ type process struct {
 	next  func() (struct{}, bool)
 	stop  func()
 	yield func(struct{}) bool
+	body  func()
 }
 
 // stopped is the panic that unwinds a process at the end of a run.
@@ -43,20 +45,32 @@ func (l *Loop) At(at time.Duration, f func()) {
 
 // Go starts a process at the current time. Only a process may call the methods that block.
 func (l *Loop) Go(f func()) {
+	if len(l.idle) == 0 {
+		l.addProcess()
+	}
+
+	p := l.idle[len(l.idle)-1]
+	l.idle = l.idle[:len(l.idle)-1]
+
+	p.body = f
+	l.At(l.now, func() { l.resume(p) })
+}
+
+func (l *Loop) addProcess() {
 	p := new(process)
 	p.next, p.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer recoverStop()
 
 		p.yield = yield
-		f()
+
+		for isResumed := true; isResumed; isResumed = yield(struct{}{}) {
+			p.body()
+			l.idle = append(l.idle, p)
+		}
 	})
 
-	if l.started == nil {
-		l.started = map[*process]struct{}{}
-	}
-
-	l.started[p] = struct{}{}
-	l.At(l.now, func() { l.resume(p) })
+	l.processes = append(l.processes, p)
+	l.idle = append(l.idle, p)
 }
 
 func recoverStop() {
@@ -76,11 +90,12 @@ func (l *Loop) Run(until time.Duration) {
 	l.now = until
 	l.pending = nil
 
-	for p := range l.started {
+	for _, p := range l.processes {
 		p.stop()
 	}
 
-	l.started = nil
+	l.processes = nil
+	l.idle = nil
 }
 
 // Sleep blocks for d.
@@ -88,11 +103,7 @@ func (l *Loop) Sleep(d time.Duration) { l.block(l.newWaiter(), l.now+d) }
 
 func (l *Loop) resume(p *process) {
 	l.current = p
-	if _, isBlocked := p.next(); !isBlocked {
-		delete(l.started, p)
-	}
-
-	l.current = nil
+	p.next()
 }
 
 // waiter is one wait of a process.

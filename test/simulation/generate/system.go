@@ -15,7 +15,7 @@ import (
 
 const (
 	// A system has between minPeak and maxPeak requests per second in its busiest hour.
-	minPeak, maxPeak = 2.0, 5.0
+	minPeak, maxPeak = 2.0, 4.0
 	// maxDepth limits the services in a chain of calls.
 	maxDepth = 5
 	// Each system has at least minRoutes.

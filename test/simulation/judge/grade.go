@@ -3,6 +3,7 @@ package judge
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/test/simulation/model"
@@ -16,7 +17,7 @@ type Outcome string
 const (
 	// Right has the changed component and a fault type that describes the change.
 	Right Outcome = "right"
-	// Unknown is inconclusive, or has the changed component without a fault type.
+	// Unknown is inconclusive, has the changed component without a fault type, or has it as an unidentified dependency.
 	Unknown Outcome = "unknown"
 	// Wrong has another component or another fault type.
 	Wrong  Outcome = "wrong"
@@ -150,8 +151,11 @@ func (r *Result) firstPage(h model.Harm, pages []Message) int {
 func (r *Result) outcome(c *scenario.Change, a Answer) Outcome {
 	isLocated := r.locates(c, a)
 
+	// The caller stands for a dependency that the telemetry does not name.
+	isUnidentified := strings.Contains(a.Title, "unidentified") && slices.Contains(r.Scenario.Callers(c.Component), a.Component)
+
 	switch {
-	case a.Verdict == "inconclusive", a.Component == scenario.NoComponent && !isLocated, isLocated && a.FaultType == "unknown":
+	case a.Verdict == "inconclusive", isUnidentified, a.Component == scenario.NoComponent && !isLocated, isLocated && a.FaultType == "unknown":
 		return Unknown
 	case isLocated && slices.Contains(faultTypes(c), a.FaultType):
 		return Right

@@ -74,12 +74,12 @@ type Message struct {
 // Run simulates a scenario, and analyzes its telemetry with a binary in a temporary directory. It is safe for
 // concurrent use.
 func Run(ctx context.Context, binary string, s *scenario.Scenario) (*Result, error) {
-	telemetry, err := model.Telemetry(s)
+	telemetry, harms, err := model.Run(s)
 	if err != nil {
 		return nil, err
 	}
 
-	r := &Result{Scenario: s, Harms: model.Truth(s)}
+	r := &Result{Scenario: s, Harms: harms}
 	if len(telemetry) == 0 {
 		return r, nil
 	}

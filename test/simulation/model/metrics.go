@@ -58,6 +58,18 @@ func (w *world) instrument(p *process) {
 	}
 
 	w.loop.Go(func() { w.export(p) })
+
+	// Otherwise the last traces would lack the spans of some services, for which a server would have waited.
+	w.loop.At(w.Duration-time.Nanosecond, func() {
+		if !p.isDead && w.isResponsive(p) {
+			p.exportSpans(w.pipeline(p.instance))
+		}
+	})
+}
+
+func (p *process) exportSpans(pipeline telemetry.Pipeline) {
+	p.sender.Export(pipeline)
+	p.usage.sidecar.Export(pipeline)
 }
 
 func (w *world) newSender(p *process, service string) *telemetry.Sender {
@@ -106,8 +118,7 @@ func (w *world) export(p *process) {
 		elapsed = next
 		pipeline := w.pipeline(p.instance)
 
-		p.sender.Export(pipeline)
-		p.usage.sidecar.Export(pipeline)
+		p.exportSpans(pipeline)
 
 		if elapsed%metricInterval == 0 && p.instance.process == p {
 			w.measureRuntime(p)

@@ -52,7 +52,7 @@ func (t *task) of(callee *process, p scenario.Parameter) float64 {
 
 // happens reports whether an event with a probability occurs in t. The same event always has the same draw.
 func (t *task) happens(name string, probability float64) bool {
-	return source(t.seed, name).Float64() < probability
+	return t.draw(t.seed, name).Float64() < probability
 }
 
 // step returns a copy of t with the random numbers of one of its steps.
@@ -88,7 +88,7 @@ func (t *task) sleep(d time.Duration) {
 
 // vary returns a duration around a median in seconds. Its distribution is log-normal.
 func (t *task) vary(name string, median, spread float64) time.Duration {
-	return scenario.Seconds(median * math.Exp(spread*source(t.seed, name).NormFloat64()))
+	return scenario.Seconds(median * math.Exp(spread*t.draw(t.seed, name).NormFloat64()))
 }
 
 // compute does the work of the process for one call on one of its cores.
@@ -117,7 +117,7 @@ func (t *task) compute() {
 	p.usage.busy += busy
 
 	if t.happens("tail", tailShare) {
-		factor := tailFactor / source(t.seed, "tail factor").Float64()
+		factor := tailFactor / t.draw(t.seed, "tail factor").Float64()
 		t.sleep(time.Duration(min(factor*float64(work), float64(maxTail))))
 	}
 }
@@ -139,7 +139,7 @@ func (t *task) pick(c *component) *instance {
 	if len(ready) == 0 {
 		ready = c.instances
 	}
-	return ready[source(t.seed, "instance").IntN(len(ready))]
+	return ready[t.draw(t.seed, "instance").IntN(len(ready))]
 }
 
 // connect returns the process of an instance. Connections to stores and queues last, so they need no lookup.

@@ -88,7 +88,7 @@ func rpcCode(f *failure) string {
 	case f.reason == timedOut:
 		return "DEADLINE_EXCEEDED"
 	case f.reason == canceled:
-		return "CANCELLED" //nolint:misspell // gRPC's spelling
+		return "CANCELLED"
 	case f.reason != answered || f.status == http.StatusServiceUnavailable:
 		return "UNAVAILABLE"
 	}
@@ -106,6 +106,11 @@ type requestTrace struct {
 
 func (t *task) traceRequest() *requestTrace {
 	r := &requestTrace{task: t, start: t.loop.Now()}
+	if t.process.sender == nil {
+		t.parent = telemetry.Context{}
+		return r
+	}
+
 	d, route, template := t.process.dialect, t.request.route, t.routeTemplate()
 
 	name := route.Method
@@ -255,7 +260,9 @@ func (t *task) traceCall(callee *instance) *callTrace {
 	return c
 }
 
-func (c *callTrace) isRPC() bool { return c.callee.dialect.IsGRPC && c.process.kind == scenario.Service }
+func (c *callTrace) isRPC() bool {
+	return c.callee.dialect.IsGRPC && c.process.kind == scenario.Service
+}
 
 // connected records that the call has a connection.
 func (c *callTrace) connected() {

@@ -61,7 +61,7 @@ func (w *world) newRequest(route *scenario.Route, seed uint64, agent string) *re
 	if agent != crawlerAgent {
 		w.outcomes[seed] = o
 	}
-	return &request{route: route, agent: agent, cluster: source(seed, "cluster").IntN(w.clusters), outcome: o}
+	return &request{route: route, agent: agent, cluster: w.draw(seed, "cluster").IntN(w.clusters), outcome: o}
 }
 
 // newJobRequest returns the request of a job that t causes.

@@ -37,18 +37,18 @@ func (h Harm) IsSerious() bool {
 
 // Truth returns the harm of each change of a scenario, in their order. It compares each request with the same request
 // in a run without that change. It is safe for concurrent use.
-func Truth(s *scenario.Scenario) (harms []Harm) {
-	actual := run(s, s.Changes, nil)
+func Truth(s *scenario.Scenario) []Harm { return harms(s, run(s, s.Changes, nil)) }
 
+func harms(s *scenario.Scenario, actual map[uint64]*outcome) (all []Harm) {
 	for i := range s.Changes {
 		others := slices.Delete(slices.Clone(s.Changes), i, i+1)
 
 		h := compare(actual, run(s, others, nil))
 		h.Change = &s.Changes[i]
 
-		harms = append(harms, h)
+		all = append(all, h)
 	}
-	return harms
+	return all
 }
 
 func compare(actual, unchanged map[uint64]*outcome) (h Harm) {

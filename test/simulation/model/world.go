@@ -18,8 +18,17 @@ import (
 	"github.com/triflow/triflow/test/simulation/telemetry"
 )
 
-// Telemetry returns the OTLP requests of a scenario, as telemetry.Recording.Encode does. The same scenario gives the
-// same bytes on the same processor architecture. It is safe for concurrent use.
+// Run returns the OTLP requests of a scenario, as telemetry.Recording.Encode does, and the result of Truth. The same
+// scenario gives the same bytes on the same processor architecture. It is safe for concurrent use.
+func Run(s *scenario.Scenario) ([]byte, []Harm, error) {
+	recording := telemetry.NewRecording(s.Start(), s.Seed)
+	outcomes := run(s, s.Changes, recording)
+
+	requests, err := recording.Encode(s.Duration)
+	return requests, harms(s, outcomes), err
+}
+
+// Telemetry is like Run without the truth.
 func Telemetry(s *scenario.Scenario) ([]byte, error) {
 	recording := telemetry.NewRecording(s.Start(), s.Seed)
 	run(s, s.Changes, recording)
@@ -38,6 +47,9 @@ type world struct {
 	clusters   int
 	// changed is set and replaced whenever a parameter changes or a process starts.
 	changed *event.Signal
+
+	generator rand.PCG
+	random    *rand.Rand
 
 	// load is the factor of all traffic by minute.
 	load []float64
@@ -67,6 +79,7 @@ func run(s *scenario.Scenario, changes []scenario.Change, recording *telemetry.R
 		Scenario: s, recording: recording, components: map[string]*component{}, changed: new(event.Signal),
 		clusters: s.Replicas(scenario.ClusterName), outcomes: map[uint64]*outcome{},
 	}
+	w.random = rand.New(&w.generator)
 	w.load = w.wander("load", loadDeviation, loadMemory)
 
 	names := s.Components()
@@ -135,6 +148,12 @@ func derive(seed uint64, name string, index int) uint64 {
 
 func source(seed uint64, name string) *rand.Rand {
 	return rand.New(rand.NewPCG(derive(seed, name, 0), derive(seed, name, 1)))
+}
+
+// draw is like source for random numbers that are used at once. It reuses one generator.
+func (w *world) draw(seed uint64, name string) *rand.Rand {
+	w.generator.Seed(derive(seed, name, 0), derive(seed, name, 1))
+	return w.random
 }
 
 // schedule adds a change to its component, and the events at which it begins and ends.

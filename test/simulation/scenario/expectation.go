@@ -128,10 +128,32 @@ func parseCauses(text string) (causes []Cause, err error) {
 
 		c := Cause{Component: words[0]}
 		for _, word := range words[1:] {
-			c.Properties = append(c.Properties, strings.Split(word, "|"))
+			alternatives := strings.Split(word, "|")
+			if err := checkProperties(alternatives); err != nil {
+				return nil, err
+			}
+
+			c.Properties = append(c.Properties, alternatives)
 		}
 
 		causes = append(causes, c)
 	}
 	return causes, nil
+}
+
+// properties lists the words of Triflow's API that can describe a cause. With a misspelled one, "never" would always hold.
+const properties = `info warning critical inconclusive likely confirmed
+	unknown down errors slow_code cpu memory disk pool_exhaustion queueing slow_dependency unavailable_dependency consumer_lag
+	overload retry_storm changed_code_path lost_context dns_failure tls_failure rate_limited access_denied crash_loop
+	bad_deploy bad_config bad_instance bad_node`
+
+func checkProperties(words []string) error {
+	known := strings.Fields(properties)
+
+	for _, word := range words {
+		if !slices.Contains(known, word) {
+			return fmt.Errorf("unknown fault type, verdict or severity %q: use %s", word, strings.Join(known, ", "))
+		}
+	}
+	return nil
 }

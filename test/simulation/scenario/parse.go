@@ -37,11 +37,10 @@ var (
 func Parse(text string) (*Scenario, error) {
 	s := &Scenario{Seed: 1, Clock: defaultClock, Dialects: map[string]string{}}
 
-	// The other lines refer to the components of the system.
-	for _, wantsSystem := range []bool{true, false} {
+	for pass := range passes {
 		for i, line := range strings.Split(text, "\n") {
 			words := strings.Fields(line)
-			if len(words) == 0 || strings.HasPrefix(words[0], "#") || (words[0] == "system") != wantsSystem {
+			if len(words) == 0 || strings.HasPrefix(words[0], "#") || passOf(words[0]) != pass {
 				continue
 			}
 
@@ -65,6 +64,20 @@ func Parse(text string) (*Scenario, error) {
 		}
 	}
 	return s, nil
+}
+
+// passes is the number of times that Parse reads the text.
+const passes = 3
+
+// passOf returns the pass in which a line is read. Settings refer to components, and changes to their replicas.
+func passOf(keyword string) int {
+	switch keyword {
+	case "system":
+		return 0
+	case "at":
+		return 2
+	}
+	return 1
 }
 
 // ReadFile returns the scenario in a file.
@@ -408,7 +421,7 @@ func (s *Scenario) parseChange(words []string) (err error) {
 
 	if hasReplica {
 		if c.Replica, err = strconv.Atoi(replica); err != nil || c.Replica < 1 || c.Replica > s.Replicas(component) {
-			return fmt.Errorf("the replica of %s must be between 1 and %d, got %q; set replicas in an earlier line", component, s.Replicas(component), replica)
+			return fmt.Errorf("the replica of %s must be between 1 and %d, got %q", component, s.Replicas(component), replica)
 		}
 	}
 

@@ -36,6 +36,7 @@ func main() {
 	flag.IntVar(&c.systems, "systems", 1, "number of systems; one is printed as a scenario with its messages")
 	flag.BoolVar(&c.shrinks, "shrink", true, "shrink the system of a single seed if it fails")
 	flag.StringVar(&c.output, "write", "", "write the OTLP requests of one seed or scenario to this file, without analyzing them")
+
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "Usage: simulate [flags] [scenario file...]")
 		flag.PrintDefaults()
