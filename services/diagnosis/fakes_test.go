@@ -41,8 +41,8 @@ func minutes(from, to float64) evidence.Range { return evidence.Range{Start: at(
 // fakeCollector generates the telemetry of two unconnected services of the default tenant.
 type fakeCollector struct {
 	written []evidence.Range
-	// slow has the time in which each service is slow.
-	slow map[string]evidence.Range
+	// slow has the time in which each service is slow, and slowAgain a later one.
+	slow, slowAgain map[string]evidence.Range
 	// addedSeconds, if set, replaces the default delay of a slow service.
 	addedSeconds float64
 	expired      evidence.Time
@@ -126,7 +126,7 @@ func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*eviden
 			}
 
 			seconds := 0.02 + 0.001*rand.New(rand.NewPCG(uint64(n), uint64(t))).Float64()
-			if contains(f.slow[service]) {
+			if contains(f.slow[service]) || contains(f.slowAgain[service]) {
 				seconds += cmp.Or(f.addedSeconds, 0.5)
 			}
 

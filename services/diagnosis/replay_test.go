@@ -209,3 +209,24 @@ func TestFaultDuringLongIncidentKeepsItsMessagesWhenItIsReplayedAgain(t *testing
 	h.send(38, 50)
 	require.Equal(t, want, h.messages())
 }
+
+func TestReplayThatDividesAnIncidentKeepsTheMessagesOfBothParts(t *testing.T) {
+	first, second := faults{"cart": minutes(3, 5)}, faults{"cart": minutes(13, 16)}
+
+	fresh := newLedgerHarness(t, first)
+	fresh.slowAgain = second
+	fresh.send(0, 18)
+	require.Len(t, fresh.messages(), 6)
+
+	h := newLedgerHarness(t, faults{"cart": minutes(3, 16)})
+	h.send(0, 18)
+	id := h.latest().GetId()
+
+	h.slow = first
+	h.slowAgain = second
+	h.send(0, 18)
+
+	h.expect("cart 13-16 RESOLVED", "cart 3-5 RESOLVED")
+	require.Equal(t, fresh.messages(), h.messages())
+	require.Equal(t, id, h.list().GetIncidents()[1].GetId())
+}

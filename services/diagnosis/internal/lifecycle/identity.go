@@ -191,6 +191,7 @@ func (st *step) predecessor(next *diagnosisv1.IncidentRecord) (best *diagnosisv1
 	return best
 }
 
+// isTaken reports whether any incident of the tenant has an ID.
 func (st *step) isTaken(id string) bool {
 	for _, u := range st.updates {
 		if u.ID() == id {
@@ -198,13 +199,7 @@ func (st *step) isTaken(id string) bool {
 		}
 	}
 
-	for _, stored := range st.Stored {
-		if stored.GetIncident().GetId() == id {
-			return true
-		}
-	}
-
-	return false
+	return slices.Contains(st.IDs, id)
 }
 
 // mayBeSame reports whether two incidents can be interpretations of the same symptoms.

@@ -40,6 +40,8 @@ type Pass struct {
 	Found    []rca.Incident
 	// Stored has the incidents that are open or overlap the snapshot. They are not modified.
 	Stored []*diagnosisv1.IncidentRecord
+	// IDs has those of all incidents of the tenant, including the ones that are not in Stored.
+	IDs []string
 	// Replayed has the incidents that a replay has set aside. One that is found again keeps its ID.
 	Replayed []*diagnosisv1.IncidentRecord
 	// Written is the range that is known to have new telemetry. It is empty if a restart or a reported change

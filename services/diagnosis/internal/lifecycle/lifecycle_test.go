@@ -94,8 +94,10 @@ func apply(passes ...Pass) (incidents []string) {
 	stored := map[string]*diagnosisv1.IncidentRecord{}
 
 	for _, p := range passes {
+		p.IDs = slices.Sorted(maps.Keys(stored))
+
 		p.Stored = nil
-		for _, id := range slices.Sorted(maps.Keys(stored)) {
+		for _, id := range p.IDs {
 			p.Stored = append(p.Stored, stored[id])
 		}
 

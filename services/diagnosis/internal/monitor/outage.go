@@ -64,7 +64,9 @@ func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time
 	}
 
 	found := rca.Incident{Incident: outage, Diagnosis: rca.Diagnosis{Window: outage.Window, Verdict: rank.Inconclusive}}
-	updates, _ := lifecycle.Step(lifecycle.Pass{Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, Now: now})
+	updates, _ := lifecycle.Step(lifecycle.Pass{
+		Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, IDs: view.IDs(), Now: now,
+	})
 	return m.store(ctx, view, updates)
 }
 

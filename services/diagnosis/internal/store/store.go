@@ -187,6 +187,15 @@ func (v View) Precedents() []*history.Precedent {
 	return precedents
 }
 
+// IDs returns the sorted IDs of the incidents.
+func (v View) IDs() []string {
+	ids := make([]string, len(v.Entries))
+	for i, e := range v.Entries {
+		ids[i] = e.ID
+	}
+	return ids
+}
+
 // With returns v with some records, keyed by ID. A nil record removes its incident.
 func (v View) With(rows map[string]*diagnosisv1.IncidentRecord) View {
 	// Readers share the entries of a view, so they are copied.
