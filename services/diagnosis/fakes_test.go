@@ -56,6 +56,8 @@ type fakeCollector struct {
 	generated *week
 	// hasLedger adds the request ledger, in which each service is an entry.
 	hasLedger bool
+	// spanDelay is the age up to which a window lacks the spans of a service, so that it has only the calls to it.
+	spanDelay time.Duration
 	// isLarge omits the services that a request does not name.
 	isLarge bool
 	// beforeCollect, if set, runs at the start of each call of Collect, and can fail it.
@@ -134,7 +136,7 @@ func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*eviden
 		}
 
 		if f.hasLedger {
-			s.Entries = append(s.Entries, entryOf(series))
+			s.Entries = append(s.Entries, entryOf(series, req.Range.End.Add(-f.spanDelay)))
 			s.Series = append(s.Series, evidence.Series{Entity: service, Source: evidence.Spans, Signal: evidence.Items, Times: series.Times, Values: series.Counts})
 		}
 
@@ -158,19 +160,36 @@ func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*eviden
 	return s, cmp.Or(f.err, f.collectErr)
 }
 
-// entryOf returns an entry whose requests spend the given mean time in its own service.
-func entryOf(latency evidence.Series) evidence.Entry {
-	c := evidence.Charge{Owner: latency.Entity, OwnerKind: evidence.Service, Part: evidence.PartSelf}
-	for _, column := range c.Columns() {
-		*column = make([]float64, len(latency.Times))
-	}
+// entryOf returns an entry whose requests spend the given mean time in its own service. After exported, that service
+// is a dependency without spans.
+func entryOf(latency evidence.Series, exported evidence.Time) evidence.Entry {
+	e := evidence.Entry{Entity: latency.Entity, Times: latency.Times, Requests: latency.Counts, Timed: latency.Counts}
 
 	for i, seconds := range latency.Values {
-		c.Calls[i] = latency.Counts[i]
-		c.Seconds[i] = seconds * latency.Counts[i]
+		part := evidence.PartSelf
+		if latency.Times[i] > exported {
+			part = evidence.PartDependency
+		}
+
+		// The charges are sorted by part.
+		if len(e.Charges) == 0 || e.Charges[0].Part != part {
+			e.Charges = slices.Insert(e.Charges, 0, emptyCharge(latency.Entity, part, len(latency.Times)))
+		}
+
+		e.Charges[0].Calls[i] = latency.Counts[i]
+		e.Charges[0].Seconds[i] = seconds * latency.Counts[i]
 	}
 
-	return evidence.Entry{Entity: latency.Entity, Times: latency.Times, Requests: latency.Counts, Timed: latency.Counts, Charges: []evidence.Charge{c}}
+	return e
+}
+
+func emptyCharge(service string, part evidence.Part, windows int) evidence.Charge {
+	c := evidence.Charge{Owner: service, OwnerKind: evidence.Service, Part: part}
+	for _, column := range c.Columns() {
+		*column = make([]float64, windows)
+	}
+
+	return c
 }
 
 func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {

@@ -230,3 +230,29 @@ func TestReplayThatDividesAnIncidentKeepsTheMessagesOfBothParts(t *testing.T) {
 	require.Equal(t, fresh.messages(), h.messages())
 	require.Equal(t, id, h.list().GetIncidents()[1].GetId())
 }
+
+func TestHarmThatReturnsWithLateSpansOpensOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs hundreds of analyses in one goroutine")
+	}
+
+	for name, tc := range map[string]struct {
+		spanDelay time.Duration
+		want      []string
+	}{
+		"usual delay": {10 * time.Second, []string{"cart 3-9 OPEN"}},
+		"long delay":  {40 * time.Second, []string{"cart 7-9 OPEN", "cart 3-5 RESOLVED"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newLedgerHarness(t, faults{"cart": minutes(3, 5)})
+			h.slowAgain = faults{"cart": minutes(7, 9)}
+			h.streamWindows(0, 6.5, func(int) {})
+
+			h.spanDelay = tc.spanDelay
+			h.streamWindows(6.5, 10, func(int) {})
+
+			h.expect(tc.want...)
+			require.Equal(t, 2, strings.Count(h.log.String(), "incident opened"))
+		})
+	}
+}

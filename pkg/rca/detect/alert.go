@@ -163,6 +163,10 @@ func (st *step) addHarm(s Subject, t *Test) {
 		}
 
 		a = st.alertFor(s, t)
+		if a == nil {
+			return
+		}
+
 		a.Status = Firing
 		t.Alert = a.ID
 	}
@@ -198,7 +202,7 @@ func (st *step) prolongsAlert(s Subject, t *Test) bool {
 	})
 }
 
-// alertFor returns the alert that a test joins, reopens or raises.
+// alertFor returns the alert that a test joins, reopens or raises. It returns nil while that depends on late spans.
 func (st *step) alertFor(s Subject, t *Test) *Alert {
 	isChronic := st.isChronic(s)
 
@@ -222,6 +226,10 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 		}
 	}
 
+	if st.awaitsSpans(s, t) {
+		return nil
+	}
+
 	st.LastAlertID++
 	a := &Alert{
 		ID: st.LastAlertID, Owner: s.Owner, Kind: s.Kind, Metric: s.Metric, Step: t.Step, Range: t.Range, Opened: st.End,
@@ -232,6 +240,24 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 
 	st.Alerts = append(st.Alerts, a)
 	return a
+}
+
+// awaitsSpans reports whether the harm of a test may turn out to be that of an earlier alert. A service is charged as a
+// dependency until its spans arrive.
+func (st *step) awaitsSpans(s Subject, t *Test) bool {
+	if t.Part != evidence.PartDependency || st.Age >= harm.ExportDelay {
+		return false
+	}
+
+	for _, a := range st.Alerts {
+		revised := *t
+		revised.Part = a.Shape.Part
+
+		if a.concerns(s) && a.Status != Firing && a.Shape.Part != t.Part && st.recurs(s, &revised, a) {
+			return true
+		}
+	}
+	return false
 }
 
 // resume records that the harm of a has returned after a pause.

@@ -33,9 +33,7 @@ func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentReco
 		tracks = append(tracks, &track{old: old})
 	}
 
-	for _, f := range st.Found {
-		unclaimed = append(unclaimed, newRecord(st.Snapshot, st.withoutEarlierFault(f)))
-	}
+	unclaimed = st.records()
 
 	for _, claims := range []func(*track, *diagnosisv1.IncidentRecord) bool{(*track).hasHarmOf, (*track).hasCauseOf, st.beganWith} {
 		var rest []*diagnosisv1.IncidentRecord
@@ -58,6 +56,80 @@ func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentReco
 	}
 
 	return tracks, unclaimed
+}
+
+// records converts the findings. Each omits the part that an earlier incident keeps.
+func (st *step) records() []*diagnosisv1.IncidentRecord {
+	var whole []*diagnosisv1.IncidentRecord
+	for _, f := range st.Found {
+		whole = append(whole, newRecord(st.Snapshot, st.withoutEarlierFault(f)))
+	}
+
+	records := slices.Clone(whole)
+
+	for i, next := range whole {
+		if later := st.recurrenceOf(next, whole); later != nil {
+			records[i] = newRecord(st.Snapshot, since(st.Found[i], fault(later).Start))
+		}
+	}
+
+	return records
+}
+
+// recurrenceOf returns the incident that has opened for the later harm of a finding, after the one of its first harm
+// had resolved, or nil. Late telemetry can show that both are one fault, but reopening the first would notify users
+// twice. all has the findings of the pass.
+func (st *step) recurrenceOf(next *diagnosisv1.IncidentRecord, all []*diagnosisv1.IncidentRecord) (latest *diagnosisv1.IncidentRecord) {
+	first := slices.IndexFunc(st.Stored, func(old *diagnosisv1.IncidentRecord) bool {
+		isSameOnset := fault(old).Start.Sub(fault(next).Start).Abs() <= onsetTolerance
+
+		return isSameOnset && !report.IsOpen(old.GetIncident()) && shareHarm(old, next)
+	})
+	if first < 0 {
+		return nil
+	}
+
+	rest := evidence.Range{Start: fault(st.Stored[first]).End, End: fault(next).End}
+
+	for _, old := range st.Stored {
+		start := fault(old).Start
+		if start <= rest.Start || start >= rest.End || isFoundApart(old, next, all) {
+			continue
+		}
+
+		// Its harm may have been charged to a caller of the owner.
+		hasVanished := report.IsOpen(old.GetIncident()) && st.coversStart(old) && shareService(old, next)
+
+		if hasVanished || shareHarm(old, next) {
+			latest = old
+			rest.Start = start
+		}
+	}
+
+	return latest
+}
+
+// isFoundApart reports whether one of the findings other than next continues an incident.
+func isFoundApart(old, next *diagnosisv1.IncidentRecord, all []*diagnosisv1.IncidentRecord) bool {
+	t := track{old: old}
+
+	return slices.ContainsFunc(all, func(other *diagnosisv1.IncidentRecord) bool {
+		return other != next && (t.hasHarmOf(other) || t.hasCauseOf(other))
+	})
+}
+
+// since returns the part of a finding that follows a time.
+func since(f rca.Incident, start evidence.Time) rca.Incident {
+	f.Window.Fault.Start = start
+	f.Episodes = slices.Clone(f.Episodes)
+
+	for i := range f.Episodes {
+		if r := &f.Episodes[i].Range; r.Contains(start) {
+			r.Start = start
+		}
+	}
+
+	return f
 }
 
 // bestClaim returns the incident that a finding continues, or nil. Among several, it is the one that users watch.
@@ -160,16 +232,32 @@ func (t *track) combined() *diagnosisv1.IncidentRecord {
 // hasSignal reports whether a record has a harm or a symptom. Harm in the request ledger that begins anew is other harm.
 func hasSignal(record *diagnosisv1.IncidentRecord, s *diagnosisv1.IncidentRecord_Signal) bool {
 	for _, own := range record.GetSignals() {
-		isSamePlace := own.GetEntity() == s.GetEntity() && own.GetPeer() == s.GetPeer() && own.GetOperation() == s.GetOperation()
-		isSameKind := own.GetKind() == s.GetKind() && own.GetHarm() == s.GetHarm() && own.GetChronic() == s.GetChronic()
 		isSameOnset := s.GetHarm() == "" || evidence.Time(s.GetStart()).Sub(evidence.Time(own.GetStart())).Abs() <= onsetTolerance
 
-		if isSamePlace && isSameKind && isSameOnset {
+		if isSameHarm(own, s) && isSameOnset {
 			return true
 		}
 	}
 
 	return false
+}
+
+// shareHarm reports whether two records have one harm or symptom in common, whenever it began.
+func shareHarm(a, b *diagnosisv1.IncidentRecord) bool {
+	for _, own := range a.GetSignals() {
+		if slices.ContainsFunc(b.GetSignals(), func(s *diagnosisv1.IncidentRecord_Signal) bool { return isSameHarm(own, s) }) {
+			return true
+		}
+	}
+
+	return false
+}
+
+func isSameHarm(a, b *diagnosisv1.IncidentRecord_Signal) bool {
+	isSamePlace := a.GetEntity() == b.GetEntity() && a.GetPeer() == b.GetPeer() && a.GetOperation() == b.GetOperation()
+	isSameKind := a.GetKind() == b.GetKind() && a.GetHarm() == b.GetHarm() && a.GetChronic() == b.GetChronic()
+
+	return isSamePlace && isSameKind
 }
 
 func addSignals(record *diagnosisv1.IncidentRecord, signals []*diagnosisv1.IncidentRecord_Signal) {

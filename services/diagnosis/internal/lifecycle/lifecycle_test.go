@@ -169,6 +169,24 @@ func TestStep(t *testing.T) {
 			[]Pass{first, live(210, ended("a", 100, 190)), live(305, ongoing("a", 100, 300))},
 			[]string{"125 opened, 210 resolved, 305 opened: a"},
 		},
+		"harm that has opened another incident does not reopen": {
+			[]Pass{
+				first, live(210, ended("a", 100, 190)), live(320, ongoing("a", 300, 320)), live(325, ongoing("a", 100, 325)),
+				live(400, ended("a", 100, 380)), live(520, ongoing("a", 100, 520)),
+			},
+			[]string{"125 opened, 210 resolved: a", "320 opened, 400 resolved, 520 opened: a"},
+		},
+		"harm that was charged to a caller does not reopen": {
+			[]Pass{
+				first, live(210, ended("a", 100, 190)), live(320, ongoing("web", 300, 320)), live(325, ongoing("a", 100, 325)),
+				live(335, ongoing("a", 100, 335)),
+			},
+			[]string{"125 opened, 210 resolved: a", "320 opened, 335 cause_changed: a"},
+		},
+		"incident of another fault does not prevent reopening": {
+			[]Pass{first, live(210, ended("a", 100, 190)), live(320, ongoing("b", 300, 320)), live(345, ongoing("a", 100, 345), ongoing("b", 300, 345))},
+			[]string{"125 opened, 210 resolved, 345 opened: a", "320 opened: b"},
+		},
 		"new operation of the same owner is news": {
 			[]Pass{first, live(220, ongoing("a", 100, 220), otherOperation)}, []string{"125 opened: a", "220 opened: a"},
 		},
