@@ -231,6 +231,14 @@ func TestReplayThatDividesAnIncidentKeepsTheMessagesOfBothParts(t *testing.T) {
 	require.Equal(t, id, h.list().GetIncidents()[1].GetId())
 }
 
+func TestBurstThatBecomesContinuousOpensAnotherIncident(t *testing.T) {
+	h := newLedgerHarness(t, faults{"cart": minutes(70, 71)})
+	h.slowAgain = faults{"cart": minutes(75, 99)}
+	h.send(0, 85)
+
+	h.expect("cart 80-85 OPEN", "cart 70-80 RESOLVED")
+}
+
 func TestHarmThatReturnsWithLateSpansOpensOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs hundreds of analyses in one goroutine")

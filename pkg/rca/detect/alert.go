@@ -14,6 +14,7 @@ import (
 //
 //	(pending) → Firing    a test fires, and its harm is more than ordinary
 //	Firing    → Holding   its last test ends on evidence of health
+//	Firing    → Holding   harm that came in bursts has become continuous, and another alert replaces it
 //	Holding   → Resolved  at once or, if the harm is likely to return, when it is overdue
 //	Holding   → Firing    the harm returns
 //	Resolved  → Firing    the same harm returns soon, without a change of its owner and unless a user resolved it
@@ -33,6 +34,9 @@ const (
 	// Harm that has returned keeps its alert open for heldPauses times its longest pause, because a burst can go
 	// unnoticed, and at least for minHold.
 	heldPauses, minHold = 3, time.Minute
+	// Harm that has returned to an open alert is continuous once it has lasted continuousFactor times as long as any
+	// earlier period, and at least for minContinuous. The periods of a crash loop double, up to 5 minutes.
+	continuousFactor, minContinuous = 3, 5 * time.Minute
 	// A mild regression stays open for regressionHold, because the ordinary drift can hide it for that long. It
 	// stays open twice as long while there is new evidence of it.
 	regressionHold = 2 * time.Hour
@@ -80,6 +84,13 @@ type Alert struct {
 	// Pause is the longest time after which the harm has returned, and Burst the start of its latest period.
 	Pause time.Duration
 	Burst evidence.Time
+	// LongestPeriod is the length of the longest period of harm before the latest one.
+	LongestPeriod time.Duration
+	// Unreported is true if the latest period has neither opened nor escalated the alert.
+	Unreported bool
+	// Replaced is the time from which the harm belongs to a later alert, or 0.
+	Replaced evidence.Time
+
 	Shape Shape
 	// Recovered is the last harm before the requests of the whole owner were healthy again, or 0.
 	Recovered evidence.Time
@@ -114,6 +125,12 @@ func shapeOf(s Subject, t *Test) Shape {
 
 // updateAlerts applies the transitions that follow from the firing tests.
 func (st *step) updateAlerts(firing []Subject) {
+	for _, s := range firing {
+		if t := st.Tests[s]; st.hasBecomeContinuous(s, t) {
+			st.replace(st.alert(t.Alert))
+		}
+	}
+
 	for _, s := range firing {
 		if t := st.Tests[s]; t.Range.End == st.End {
 			st.addHarm(s, t)
@@ -152,6 +169,36 @@ func (st *step) updateAlerts(firing []Subject) {
 	}
 }
 
+// hasBecomeContinuous reports whether the gross harm of a test has lasted far longer than the earlier bursts of its
+// alert. Users have been notified only of those.
+func (st *step) hasBecomeContinuous(s Subject, t *Test) bool {
+	if s.Level != Gross || t.Severity == harm.Info || t.Range.End != st.End {
+		return false
+	}
+
+	a := st.alert(t.Alert)
+	if a == nil || !a.Unreported {
+		return false
+	}
+
+	// A test that has fired throughout a pause does not measure the latest period.
+	isLatestPeriod := t.Range.Start >= a.Burst
+
+	return isLatestPeriod && t.Range.Duration() > max(continuousFactor*a.LongestPeriod, minContinuous)
+}
+
+// replace ends the harm of an alert, so that its tests raise another one.
+func (st *step) replace(a *Alert) {
+	a.Status = Holding
+	a.Replaced = st.End
+
+	for _, t := range st.Tests {
+		if t.Alert == a.ID {
+			t.Alert = 0
+		}
+	}
+}
+
 // addHarm passes the harm of the current window from a firing test to its alert.
 func (st *step) addHarm(s Subject, t *Test) {
 	severity, ok := st.grade(s, t)
@@ -174,6 +221,10 @@ func (st *step) addHarm(s Subject, t *Test) {
 	// A test stays firing between bursts that are too brief to show health. A lack of requests is no pause.
 	if pause := st.End.Sub(a.Range.End); pause > minHold+imprecision(t.Step) && t.WasSpared && a.Range.End > t.Range.Start {
 		a.resume(pause, st.End.Add(-baseline.Resolution-imprecision(t.Step)))
+	}
+
+	if severity > a.Severity {
+		a.Unreported = false
 	}
 
 	t.Severity = max(t.Severity, severity)
@@ -263,6 +314,8 @@ func (st *step) awaitsSpans(s Subject, t *Test) bool {
 // resume records that the harm of a has returned after a pause.
 func (a *Alert) resume(pause time.Duration, start evidence.Time) {
 	a.Pause = max(a.Pause, min(pause, maxPause))
+	a.LongestPeriod = max(a.LongestPeriod, a.Range.End.Sub(a.Burst))
+	a.Unreported = pause > 0 && a.Status != Resolved
 	a.Burst = start
 }
 
@@ -307,6 +360,10 @@ func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
 
 // recurs reports whether the harm of a test is that of an alert which is no longer firing.
 func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
+	if a.Replaced != 0 {
+		return false
+	}
+
 	pause := t.Range.Start.Sub(a.Range.End)
 	if pause <= 0 {
 		return true
@@ -318,12 +375,19 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 	}
 
 	isSoon := a.Status == Holding || pause <= longestPause
-
-	// A change just before the harm returns may be a new cause. An earlier one was an attempt to end it.
-	followsEdit := st.isEdited(s, aroundOnset(t.Range.Start, min(pause, baseline.Propagation), t.Step))
 	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a, Gross)
 
-	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !followsEdit && !st.isDismissed(a)
+	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !st.followsEdit(s, t, a) && !st.isDismissed(a)
+}
+
+// followsEdit reports whether the harm of a test may have a new cause, because there was an edit in the pause since the
+// harm of an alert. An edit with which that harm ended was an attempt to fix it, unless the harm returns at once.
+func (st *step) followsEdit(s Subject, t *Test, a *Alert) bool {
+	pause := t.Range.Start.Sub(a.Range.End)
+	sinceFix := pause - baseline.Propagation - imprecision(a.Step)
+	lead := max(sinceFix, min(pause, baseline.Propagation))
+
+	return st.isEdited(s, aroundOnset(t.Range.Start, lead, t.Step))
 }
 
 // isTrial reports whether a time is in the trialTime of the tenant.
@@ -372,6 +436,11 @@ func (st *step) endTest(s Subject) {
 // mayReturn reports whether harm that has ended may return. Its alert then stays open, so that it does not notify
 // anyone each time. An edit since the last harm may be the fix.
 func (st *step) mayReturn(a *Alert) bool {
+	// The later incident must open first, or users would be told of a recovery.
+	if a.Replaced != 0 {
+		return st.End.Sub(a.Replaced) < minHold
+	}
+
 	var hold time.Duration
 
 	fixedSince := a.Range.End.Add(-minHold)

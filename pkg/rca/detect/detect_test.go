@@ -102,6 +102,68 @@ func TestLongBurstsAreOneAlert(t *testing.T) {
 	}
 }
 
+// twoBursts returns failures whose alert is held open from 2h10m to about 2h36m.
+func twoBursts() []fault {
+	return []fault{
+		{from: 2 * hour, to: 2*hour + 2*minute, failing: 1},
+		{from: 2*hour + 10*minute, to: 2*hour + 12*minute, failing: 1},
+	}
+}
+
+func TestHarmThatReturnsAfterADeployIsAnotherAlert(t *testing.T) {
+	const onset = 2*hour + 22*minute
+
+	for _, lead := range []time.Duration{0, 2 * minute, 7 * minute} {
+		faults := append(twoBursts(), fault{from: onset, to: 3 * hour, failing: 1})
+
+		periods := ledger{routes: []route{busy(faults...)}, deploys: []time.Duration{onset - lead}}.periods(3 * hour)
+		require.Len(t, periods, 3, "%v", lead)
+
+		assert.NotEqual(t, periods[1].ID, periods[2].ID, "%v", lead)
+		assert.Equal(t, monday.Add(onset), periods[2].Range.Start, "%v", lead)
+		assert.InDelta(t, onset.Seconds(), periods[2].paged.Seconds(), 30, "%v", lead)
+	}
+}
+
+func TestBurstsThatBecomeContinuousPageAgain(t *testing.T) {
+	const onset = 2*hour + 22*minute
+
+	for seed := range uint64(seeds) {
+		faults := append(twoBursts(), fault{from: onset, to: 4 * hour, failing: 1})
+
+		periods := ledger{seed: seed, routes: []route{busy(faults...)}}.periods(5 * hour)
+		require.Len(t, periods, 3, "seed %d", seed)
+
+		bursts, outage := periods[1], periods[2]
+		assert.InDelta(t, (onset + 6*minute).Seconds(), outage.paged.Seconds(), 60, "seed %d", seed)
+		assert.Equal(t, bursts.Range.End, outage.Range.Start, "seed %d", seed)
+		assert.Greater(t, bursts.resolved, outage.paged, "seed %d", seed)
+		assert.InDelta(t, (4 * hour).Seconds(), outage.resolved.Seconds(), 60, "seed %d", seed)
+	}
+}
+
+func TestContinuousHarmThatHasReopenedItsAlertDoesNotPageAgain(t *testing.T) {
+	faults := twoBursts()
+	faults[1].to = 3 * hour
+
+	assert.Len(t, ledger{routes: []route{busy(faults...)}}.periods(4*hour), 2)
+}
+
+func TestContinuousHarmThatHasEscalatedItsAlertDoesNotPageAgain(t *testing.T) {
+	r := busy(
+		fault{from: 2 * hour, to: 2*hour + 3*minute, failing: 0.1},
+		fault{from: 2*hour + 10*minute, to: 2*hour + 13*minute, failing: 0.1},
+		fault{from: 2*hour + 22*minute, to: 3 * hour, failing: 1},
+	)
+
+	periods := ledger{routes: []route{r}}.periods(4 * hour)
+	require.NotEmpty(t, periods)
+
+	last := periods[len(periods)-1]
+	assert.Equal(t, periods[0].ID, last.ID)
+	assert.Equal(t, harm.Critical, last.Severity)
+}
+
 func TestLackOfRequestsIsNoPauseOfTheHarm(t *testing.T) {
 	r := busy(fault{from: 2 * hour, to: 3 * hour, failing: 1}, fault{from: 2*hour + 20*minute, to: 2*hour + 40*minute, traffic: 1e-9})
 

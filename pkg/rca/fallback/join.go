@@ -101,7 +101,7 @@ func (g *group) lastsInto(later *group) bool {
 // continues reports whether the symptoms of g belong to the fault of an earlier group. A fault spreads for
 // a few minutes. Afterward, decisive symptoms in a new place are another fault. So are new ones after its end.
 func (f *finder) continues(g, earlier *group) bool {
-	if f.followsDeploy(g, earlier) {
+	if f.followsDeploy(g, earlier) || g.replaces(earlier) {
 		return false
 	}
 
@@ -120,6 +120,20 @@ func (f *finder) continues(g, earlier *group) bool {
 	}
 
 	return age <= max(maxSpread, 4*g.step) || decisive.all(func(e episode.Episode) bool { return f.belongsTo(earlier, e) })
+}
+
+// replaces reports whether detection has replaced an alert of an earlier group with one of g.
+func (g *group) replaces(earlier *group) bool {
+	for _, old := range earlier.episodes.filter(isAlert) {
+		for _, e := range g.episodes.filter(isAlert) {
+			isLater := old.Alert.Replaced != 0 && old.Alert.Replaced <= e.Alert.Opened
+			if isLater && old.Alert.Metric == e.Alert.Metric {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 // cannotSpread reports whether both groups have alerts, and none of the earlier ones can have caused a later one.
