@@ -257,20 +257,29 @@ func (st *step) prolongsAlert(s Subject, t *Test) bool {
 func (st *step) alertFor(s Subject, t *Test) *Alert {
 	isChronic := st.isChronic(s)
 
+	var firing, ended []*Alert
+
 	for _, a := range slices.Backward(st.Alerts) {
-		if !a.concerns(s) || a.Chronic != isChronic || a.Adopted {
-			continue
+		switch {
+		case !a.concerns(s), a.Chronic != isChronic, a.Adopted:
+		case a.Status == Firing:
+			firing = append(firing, a)
+		default:
+			ended = append(ended, a)
+		}
+	}
+
+	// A firing alert comes first, so that the tests of one burst do not reopen several alerts.
+	if len(firing) > 0 {
+		latest := firing[0]
+		if !st.isNews(s, t, latest) {
+			return latest
 		}
 
-		if a.Status == Firing && st.isNews(s, t, a) {
-			a.Members = slices.DeleteFunc(a.Members, func(m Member) bool { return m.Operation == s.Operation })
-			break
-		}
+		latest.Members = slices.DeleteFunc(latest.Members, func(m Member) bool { return m.Operation == s.Operation })
+	}
 
-		if a.Status == Firing {
-			return a
-		}
-
+	for _, a := range ended {
 		if st.recurs(s, t, a) {
 			a.resume(t.Range.Start.Sub(a.Range.End), t.Range.Start)
 			return a

@@ -164,6 +164,36 @@ func TestContinuousHarmThatHasEscalatedItsAlertDoesNotPageAgain(t *testing.T) {
 	assert.Equal(t, harm.Critical, last.Severity)
 }
 
+func TestBurstReopensOnlyTheAlertOfItsOperation(t *testing.T) {
+	routes := []route{{name: "POST /checkout", perSecond: 1}, {name: "POST /refund", perSecond: 1}}
+
+	for n := range 8 {
+		from := 2*hour + time.Duration(n)*8*minute
+		routes[n%2].faults = append(routes[n%2].faults, fault{from: from, to: from + 2*minute, failing: 1})
+	}
+
+	periods := ledger{routes: routes}.periods(3*hour + 5*minute)
+	require.Len(t, periods, 4)
+
+	for n, p := range periods {
+		assert.Equal(t, periods[n%2].ID, p.ID)
+		assert.InDelta(t, routes[n%2].faults[n/2].from.Seconds(), p.opened.Seconds(), 30)
+		assert.Len(t, p.Members, 1)
+	}
+}
+
+func TestBurstsContinueTheirAlertWhileALaterOneFires(t *testing.T) {
+	checkout := route{name: "POST /checkout", perSecond: 5}
+	for from := 2 * hour; from < 3*hour; from += 10 * minute {
+		checkout.faults = append(checkout.faults, fault{from: from, to: from + 30*time.Second, failing: 1})
+	}
+
+	beacon := route{name: "GET /beacon", perSecond: 1, faults: []fault{{from: 2*hour + 5*minute, to: 4 * hour, failing: 1}}}
+
+	periods := ledger{routes: []route{checkout, beacon}}.periods(3 * hour)
+	assert.Len(t, periods, 2)
+}
+
 func TestLackOfRequestsIsNoPauseOfTheHarm(t *testing.T) {
 	r := busy(fault{from: 2 * hour, to: 3 * hour, failing: 1}, fault{from: 2*hour + 20*minute, to: 2*hour + 40*minute, traffic: 1e-9})
 
