@@ -187,7 +187,7 @@ func (st *step) hasBecomeContinuous(s Subject, t *Test) bool {
 	return isLatestPeriod && t.Range.Duration() > max(continuousFactor*a.LongestPeriod, minContinuous)
 }
 
-// replace ends the harm of an alert, so that its tests raise another one.
+// replace leaves all further harm of an alert to a later one.
 func (st *step) replace(a *Alert) {
 	a.Status = Holding
 	a.Replaced = st.End
@@ -288,6 +288,12 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 
 	if st.awaitsSpans(s, t) {
 		return nil
+	}
+
+	for _, a := range ended {
+		if a.Status == Holding && a.Replaced == 0 && st.followsEdit(s, t, a) {
+			st.replace(a)
+		}
 	}
 
 	st.LastAlertID++
@@ -452,24 +458,27 @@ func (st *step) mayReturn(a *Alert) bool {
 
 	var hold time.Duration
 
-	fixedSince := a.Range.End.Add(-minHold)
+	fix := evidence.Range{Start: a.Range.End.Add(-minHold), End: st.End}
 	isTrial := st.isTrial(a.Range.Start)
 
 	switch {
 	case a.IsRegression && a.Severity == harm.Info && !isTrial:
 		hold = regressionHold
-		fixedSince = max(a.Range.End.Add(-baseline.MaxRollout), a.Opened)
+		fix.Start = max(a.Range.End.Add(-baseline.MaxRollout), a.Opened)
 
 		if st.harmsMember(a, Mild) {
 			hold = 2 * regressionHold
 		}
 	case a.Pause > 0:
 		hold = max(heldPauses*a.Pause, minHold)
+
+		// Health after an edit is evidence of a fix only once the next burst is overdue.
+		fix.End = st.End.Add(-a.Pause - minHold)
 	case a.Severity > harm.Info && a.isBurst() && !isTrial:
 		hold = maxPause
 	}
 
-	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.subject(), evidence.Range{Start: fixedSince, End: st.End})
+	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.subject(), fix)
 }
 
 // isNewLevel reports whether an alert has lasted so long that its level is the usual one. Failures never are, and

@@ -122,7 +122,21 @@ func TestHarmThatReturnsAfterADeployIsAnotherAlert(t *testing.T) {
 		assert.NotEqual(t, periods[1].ID, periods[2].ID, "%v", lead)
 		assert.Equal(t, monday.Add(onset), periods[2].Range.Start, "%v", lead)
 		assert.InDelta(t, onset.Seconds(), periods[2].paged.Seconds(), 30, "%v", lead)
+
+		// Users are not told of a recovery between the deploy and the new harm.
+		assert.Greater(t, periods[1].resolved, periods[2].paged, "%v", lead)
+		assert.Less(t, periods[1].resolved, onset+2*minute, "%v", lead)
 	}
+}
+
+func TestDeployResolvesHeldAlertAfterOnePauseWithoutHarm(t *testing.T) {
+	const deploy, pause = 2*hour + 14*minute, 8 * minute
+
+	periods := ledger{routes: []route{busy(twoBursts()...)}, deploys: []time.Duration{deploy}}.periods(3 * hour)
+	require.Len(t, periods, 2)
+
+	assert.Greater(t, periods[1].resolved, deploy+pause)
+	assert.Less(t, periods[1].resolved, deploy+pause+2*minute)
 }
 
 func TestBurstsThatBecomeContinuousPageAgain(t *testing.T) {
