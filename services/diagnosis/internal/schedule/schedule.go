@@ -329,18 +329,20 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 // repetition returns the job that repeats a task whose data was incomplete, or nil.
 func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 	j := t.job
-	// Advancing since lets AnalyzedTime follow live data, whose end is never settled.
-	again := &job{Range: t.Range, modified: j.modified, since: later(j.since, t.Started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
+	again := &job{Range: t.Range, modified: j.modified, since: j.since, written: j.written, served: now, chunk: MinChunk, replay: j.replay}
 	switch age := t.Started.Sub(j.written); {
 	case age < s.settleTime && (o.Unsettled > 0 || o.Partial):
 		again.due = j.written.Add(s.settleTime)
 		if !j.replay {
 			again.Start = again.End - 1 // every analysis includes the preceding minutes
+
+			// This lets AnalyzedTime follow live data, whose end is never settled.
+			again.since = later(j.since, t.Started.Add(-2*s.settleTime))
 		} else if !o.Partial {
 			again.Start = max(again.Start, again.End.Add(-o.Unsettled))
 		}
 	case age < retryPeriod && o.Partial:
-		again.since, again.due = j.since, now.Add(retryInterval)
+		again.due = now.Add(retryInterval)
 	default:
 		return nil
 	}

@@ -138,3 +138,24 @@ func TestHistoryIsAnalyzedInOrderAndTakesTurnsWithCurrentData(t *testing.T) {
 
 	require.Equal(t, []int64{0, now - 3600, 1800, now - 1800, 1e4, 1e4 + 1800}, starts)
 }
+
+func TestSlowReplayIsNotAnalyzedUntilItsIncompletePartIsRepeated(t *testing.T) {
+	first, last := second(10_000), second(10_060)
+
+	s := New(settleTime)
+	s.Add("tenant", seconds(0, 1800), first, last)
+
+	now := last.Add(quietTime)
+	task, ok := s.Next(now)
+	require.True(t, ok)
+
+	s.Done(task, Outcome{Unsettled: MinChunk}, now)
+	require.Equal(t, first, s.AnalyzedTime("tenant", now))
+
+	now = last.Add(settleTime)
+	task, ok = s.Next(now)
+	require.True(t, ok)
+
+	s.Done(task, Outcome{}, now)
+	require.Equal(t, now, s.AnalyzedTime("tenant", now))
+}
