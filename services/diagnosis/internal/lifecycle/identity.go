@@ -97,16 +97,24 @@ func (st *step) recurrenceOf(next *diagnosisv1.IncidentRecord, all []*diagnosisv
 			continue
 		}
 
-		// Its harm may have been charged to a caller of the owner.
-		hasVanished := report.IsOpen(old.GetIncident()) && st.coversStart(old) && shareService(old, next)
-
-		if hasVanished || shareHarm(old, next) {
+		if st.isPartOf(old, next) {
 			latest = old
 			rest.Start = start
 		}
 	}
 
 	return latest
+}
+
+// isPartOf reports whether a finding includes the harm of an incident that has no finding of its own.
+func (st *step) isPartOf(old, next *diagnosisv1.IncidentRecord) bool {
+	// A resolved incident before the snapshot has no finding in any case.
+	if !report.IsOpen(old.GetIncident()) {
+		return st.coversStart(old) && shareHarm(old, next)
+	}
+
+	// Its harm may have been charged to a caller of the owner.
+	return shareHarm(old, next) || st.coversStart(old) && shareService(old, next)
 }
 
 // isFoundApart reports whether one of the findings other than next continues an incident.

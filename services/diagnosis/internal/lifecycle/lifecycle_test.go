@@ -214,6 +214,17 @@ func TestStep(t *testing.T) {
 	}
 }
 
+func TestFindingReopensItsOwnIncidentIfALaterOnePrecedesTheSnapshot(t *testing.T) {
+	returned := live(720, ongoing("a", 100, 720))
+	returned.Snapshot.Range = seconds(420, 720)
+
+	got := apply(
+		live(125, ongoing("a", 100, 120)), live(210, ended("a", 100, 190)),
+		live(320, ongoing("a", 300, 320)), live(400, ended("a", 300, 380)), returned,
+	)
+	require.Equal(t, []string{"125 opened, 210 resolved, 720 opened: a", "320 opened, 400 resolved: a"}, got)
+}
+
 func TestJoinedIncidentIsKeptOnlyIfItWasLive(t *testing.T) {
 	both := func(now int) Pass { return live(now, joined(ongoing("a", 100, now), ongoing("b", 110, now))) }
 	passes := []Pass{live(125, ongoing("a", 100, 125)), live(130, ongoing("a", 100, 130), ongoing("b", 110, 130)), both(140), both(150)}
