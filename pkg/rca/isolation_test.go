@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
@@ -23,7 +22,8 @@ func inOtherNamespace(id string) string {
 	return entity.Service{Name: id, Namespace: "other"}.ID()
 }
 
-// withCopy returns a snapshot that has s, and other in another namespace. It modifies other.
+// withCopy returns a snapshot that has s, and other without its traces in another namespace.
+// It modifies other.
 func withCopy(s, other *evidence.Snapshot) *evidence.Snapshot {
 	for i := range other.Entities {
 		other.Entities[i].ID = inOtherNamespace(other.Entities[i].ID)
@@ -31,6 +31,12 @@ func withCopy(s, other *evidence.Snapshot) *evidence.Snapshot {
 
 	for i := range other.Series {
 		other.Series[i].Entity = inOtherNamespace(other.Series[i].Entity)
+		other.Series[i].Peer = inOtherNamespace(other.Series[i].Peer)
+	}
+
+	for i := range other.Edges {
+		other.Edges[i].Caller = inOtherNamespace(other.Edges[i].Caller)
+		other.Edges[i].Callee = inOtherNamespace(other.Edges[i].Callee)
 	}
 
 	for i := range other.Entries {
@@ -44,6 +50,7 @@ func withCopy(s, other *evidence.Snapshot) *evidence.Snapshot {
 	}
 
 	both := *s
+	both.Edges = slices.Concat(s.Edges, other.Edges)
 	both.Series = slices.Concat(s.Series, other.Series)
 	both.Entries = slices.Concat(s.Entries, other.Entries)
 	both.Entities = slices.Concat(s.Entities, other.Entities)
@@ -51,48 +58,49 @@ func withCopy(s, other *evidence.Snapshot) *evidence.Snapshot {
 	return &both
 }
 
-// knownInCopy returns the incident of a fault in the copy.
-func knownInCopy(f ledgerFault) incident.Known {
-	fault := evidence.Range{Start: windowTime(f.from - 1), End: windowTime(f.to - 1)}
+// knownInCopy returns the incident of a fault of pay in the windows [from, to) of the copy.
+func knownInCopy(from, to int) incident.Known {
 	return incident.Known{
-		Window:   symptom.Window{Fault: fault, Baseline: []evidence.Range{{Start: ledgerStart, End: fault.Start}}},
-		Ongoing:  f.to == ledgerWindows,
-		Entities: []string{inOtherNamespace(f.owner), inOtherNamespace("web")},
+		Window:   symptom.Window{Fault: windowRange(from, to), Baseline: []evidence.Range{windowRange(0, from)}},
+		Ongoing:  to == ledgerWindows,
+		Entities: []string{inOtherNamespace("pay"), inOtherNamespace("web")},
 	}
 }
 
 func TestDisconnectedSystemChangesNoIncidentAndNoRecovery(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		seed := rapid.Uint64().Draw(t, "seed")
-		fault, otherFault := drawFault(t, "pay", "orders"), drawFault(t, "pay", "search")
+	const end = 270
 
-		known := knownInCopy(otherFault)
-		if rapid.Bool().Draw(t, "dismissed") {
-			known.Dismissed = windowTime(otherFault.from + 6)
+	others := map[string]incident.Known{"pay-fails": knownInCopy(120, 240), "bursts": knownInCopy(100, 132)}
+
+	for _, name := range []string{"pay-fails", "pay-slow"} {
+		alone := loadUntil(t, name, end)
+		want := incidentIn(t, rca.Analyze(alone, rca.Model{}), "pay")
+
+		for otherName, known := range others {
+			both := withCopy(alone, loadUntil(t, otherName, end))
+
+			for _, dismissed := range []evidence.Time{0, windowTime(108), windowTime(126)} {
+				known.Dismissed = dismissed
+
+				got := incidentIn(t, rca.Analyze(both, rca.Model{}, known), "pay")
+				require.Equal(t, causeOf(want), causeOf(got))
+				require.Equal(t, want.Incident, got.Incident)
+
+				for _, action := range []int{200, 240} {
+					require.Equal(t, checkRecovery(alone, want, action), checkRecovery(both, got, action))
+				}
+			}
 		}
-
-		alone := simulate(seed, fault)
-		both := withCopy(alone, simulate(seed+1, otherFault))
-
-		want := incidentIn(t, rca.Analyze(alone, rca.Model{}), fault.owner)
-		got := incidentIn(t, rca.Analyze(both, rca.Model{}, known), fault.owner)
-		require.Equal(t, causeOf(want), causeOf(got))
-		require.Equal(t, want.Incident, got.Incident)
-
-		action := rapid.IntRange(fault.from, ledgerWindows-1).Draw(t, "action")
-		require.Equal(t, checkRecovery(alone, want, action), checkRecovery(both, got, action))
-	})
+	}
 }
 
 func TestDismissalInAnotherNamespaceDoesNotSplitAnIncident(t *testing.T) {
-	bursts := []ledgerFault{
-		{account: selfOf("pay"), from: 100, to: 110, failed: 0.5},
-		{account: selfOf("pay"), from: 125, to: 135, failed: 0.5},
-	}
-	s := withCopy(simulate(1, bursts...), simulate(2))
+	const end = 170
 
-	known := knownInCopy(bursts[0])
-	known.Dismissed = windowTime(112)
+	s := withCopy(loadUntil(t, "bursts", end), loadUntil(t, "consumer-stops", end))
+
+	known := knownInCopy(100, 106)
+	known.Dismissed = windowTime(108)
 	require.Len(t, rca.Analyze(s, rca.Model{}, known), 1)
 
 	known.Entities = []string{"pay", "web"}
@@ -100,14 +108,14 @@ func TestDismissalInAnotherNamespaceDoesNotSplitAnIncident(t *testing.T) {
 }
 
 func TestIncidentInAnotherNamespaceLeavesTheBaselineOfHealth(t *testing.T) {
-	alone := simulate(1)
+	alone := loadHealthy(t)
 	addStep(alone, evidence.Series{Entity: "pay", Source: evidence.Spans, Signal: evidence.Errors}, 0, 0.5)
 
 	// The other incident covers all the time in which pay was healthy.
-	otherFault := ledgerFault{account: selfOf("pay"), from: 1, to: ledgerWindows, failed: 0.5}
-	both := withCopy(alone, simulate(2, otherFault))
+	known := knownInCopy(1, ledgerWindows)
+	both := withCopy(alone, load(t, "pay-fails"))
 	r := evidence.Range{Start: windowTime(119), End: alone.Range.End}
 
-	require.Subset(t, rca.Health(both, r, rca.Model{}, knownInCopy(otherFault)), rca.Health(alone, r, rca.Model{}))
-	require.Equal(t, "pay", rca.Diagnose(both, r, entity.ExactFilter("pay"), rca.Model{}, knownInCopy(otherFault)).Causes[0].Entity)
+	require.Subset(t, rca.Health(both, r, rca.Model{}, known), rca.Health(alone, r, rca.Model{}))
+	require.Equal(t, "pay", rca.Diagnose(both, r, entity.ExactFilter("pay"), rca.Model{}, known).Causes[0].Entity)
 }

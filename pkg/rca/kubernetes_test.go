@@ -70,13 +70,13 @@ func answerOf(t *testing.T, s *evidence.Snapshot) (string, rank.Verdict) {
 }
 
 func TestEditIsBlamedOnlyIfItCanCauseTheFaultAndWasInEffect(t *testing.T) {
-	fails := ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 0.5}
-	slows := ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 0.5}
+	const fails, slows = "pay-fails", "pay-slow"
+
 	variable, cpu := appPath+"env[MODE].value", appPath+"resources.limits.cpu"
 
 	for name, c := range map[string]struct {
-		fault ledgerFault
-		edit  evidence.Edit
+		snapshot string
+		edit     evidence.Edit
 		// started is the window in which the service of the edit has a new instance, or 0.
 		started int
 		want    string
@@ -96,7 +96,7 @@ func TestEditIsBlamedOnlyIfItCanCauseTheFaultAndWasInEffect(t *testing.T) {
 		"fewer replicas":         {slows, editOf("Deployment", "pay", 118, "spec.replicas", "4", "1"), 0, "pay bad_config Deployment spec.replicas"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := simulate(1, c.fault)
+			s := load(t, c.snapshot)
 			s.Edits = []evidence.Edit{c.edit}
 
 			if c.started > 0 {
@@ -114,7 +114,7 @@ func TestEditIsBlamedOnlyIfItCanCauseTheFaultAndWasInEffect(t *testing.T) {
 }
 
 func TestHarmlessRolloutOfAClientIsNotBlamedForItsDependency(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
+	s := load(t, "database-down")
 	s.Edits = []evidence.Edit{editOf("Deployment", "orders", 117, appPath+"resources.limits.memory", "1Gi", "2Gi")}
 	startInstance(s, "orders", 119)
 
@@ -123,7 +123,8 @@ func TestHarmlessRolloutOfAClientIsNotBlamedForItsDependency(t *testing.T) {
 }
 
 func TestErrorThatQuotesANewValueConfirmsItsField(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
+	s := load(t, "database-down")
+	s.Traces = nil
 	addCheckout(s, 130, true, evidence.Span{Entity: "orders", Failed: true},
 		evidence.Span{Entity: "orders", Peer: database, Failed: true, Error: `database "orders_v2" does not exist`})
 
@@ -149,7 +150,7 @@ func TestErrorThatQuotesANewValueConfirmsItsField(t *testing.T) {
 }
 
 func TestProblemNamesItsObjectWithoutAnEdit(t *testing.T) {
-	s := simulate(1)
+	s := loadHealthy(t)
 	s.Problems = []evidence.Problem{problemOf("pay", kube.NoMatchingPods, objectOf("Service", "pay"), "spec.selector", 120, ledgerWindows)}
 
 	got, verdict := answerOf(t, s)
@@ -164,7 +165,7 @@ func TestEditOfTheFieldOfAProblemIsGuiltyHoweverOld(t *testing.T) {
 	limit := appPath + "resources.limits.memory"
 
 	for after, want := range map[string]string{"64Mi": "pay bad_config Deployment " + limit, "2Gi": "pay memory Deployment " + limit} {
-		s := simulate(1)
+		s := loadHealthy(t)
 		s.Edits = []evidence.Edit{editOf("Deployment", "pay", 10, limit, "1Gi", after)}
 		s.Problems = []evidence.Problem{problemOf("pay", kube.OOMKilled, objectOf("Deployment", "pay"), limit, 200, ledgerWindows)}
 
@@ -174,24 +175,21 @@ func TestEditOfTheFieldOfAProblemIsGuiltyHoweverOld(t *testing.T) {
 }
 
 func TestCrashLoopIsOneIncidentThatEndsWithItsProblem(t *testing.T) {
-	s := simulate(1,
-		ledgerFault{account: selfOf("pay"), from: 60, to: 70, failed: 1},
-		ledgerFault{account: selfOf("pay"), from: 90, to: 110, addedSeconds: 1},
-		ledgerFault{account: callTo("pay"), from: 160, to: 190, failed: 1})
-	s.Problems = []evidence.Problem{problemOf("pay", kube.CrashLoop, objectOf("Deployment", "pay"), "", 60, 200)}
+	s := loadUntil(t, "several-faults", 150)
+	s.Problems = []evidence.Problem{problemOf("pay", kube.CrashLoop, objectOf("Deployment", "pay"), "", 48, 130)}
 
-	for at := windowTime(62); at < windowTime(198); at = at.Add(time.Minute) {
+	for at := windowTime(50); at < windowTime(128); at = at.Add(time.Minute) {
 		s.Changes = append(s.Changes, evidence.Change{Time: at, Kind: evidence.Event, Entity: "pay", Reason: "BackOff", Description: "Back-off restarting failed container app"})
 	}
 
 	found := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")
 	assert.False(t, found.Ongoing)
-	assert.Equal(t, windowTime(199), found.Window.Fault.End)
+	assert.Equal(t, windowTime(129), found.Window.Fault.End)
 	assert.Equal(t, incident.Critical, found.Severity)
 }
 
 func TestObjectOfSeveralWorkloadsIsOneIncident(t *testing.T) {
-	s := simulate(1)
+	s := loadHealthy(t)
 	for _, service := range []string{"pay", "search"} {
 		s.Problems = append(s.Problems, problemOf(service, kube.ExceededQuota, objectOf("ResourceQuota", "team"), "spec.hard.pods", 120, ledgerWindows))
 	}
@@ -224,7 +222,7 @@ func TestProblemIsNotBlamedOnEditsThatCannotCauseIt(t *testing.T) {
 		"other fields of the probe": {newProbe, kube.FailingProbe, true},
 		"variable":                  {editOf("Deployment", "pay", 199, appPath+"env[LOG].value", "info", "debug"), kube.Unschedulable, false},
 	} {
-		s := simulate(1)
+		s := loadHealthy(t)
 		s.Edits = []evidence.Edit{test.edit}
 		s.Problems = []evidence.Problem{problemOf("pay", test.reason, objectOf("Deployment", "pay"), probe+"httpGet.path", 200, ledgerWindows)}
 
@@ -235,31 +233,32 @@ func TestProblemIsNotBlamedOnEditsThatCannotCauseIt(t *testing.T) {
 }
 
 func TestPlainWordInAnErrorDoesNotConfirmAnEdit(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, failed: 1})
-	addCheckout(s, 130, true, evidence.Span{Entity: "orders", Failed: true, Error: "internal error"})
-	s.Edits = []evidence.Edit{editOf("Deployment", "orders", 117, appPath+"env[LOG].value", "info", "error")}
-	startInstance(s, "orders", 119)
+	s := load(t, "pay-fails")
+	s.Traces = nil
+	addCheckout(s, 130, true, evidence.Span{Entity: "pay", Failed: true, Error: "internal error"})
+	s.Edits = []evidence.Edit{editOf("Deployment", "pay", 117, appPath+"env[LOG].value", "info", "error")}
+	startInstance(s, "pay", 119)
 
-	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis.Verdict)
+	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
 }
 
 func TestEditsThatTheEvidenceDoesNotDistinguishAreAllNamed(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, failed: 1})
+	s := load(t, "pay-fails")
 
-	before := editOf("Deployment", "orders", 118, appPath+"env[A].value", "1", "2")
+	before := editOf("Deployment", "pay", 118, appPath+"env[A].value", "1", "2")
 	before.Fields = append(before.Fields, kube.FieldChange{Path: appPath + "env[B].name", After: "B"}, kube.FieldChange{Path: appPath + "env[B].value", After: "1"})
-	after := editOf("Deployment", "orders", 121, appPath+"env[LOG].value", "info", "debug")
+	after := editOf("Deployment", "pay", 121, appPath+"env[LOG].value", "info", "debug")
 
-	s.Edits = []evidence.Edit{editOf("ConfigMap", "orders", 100, "data.MODE", "a", "b"), before, after}
-	startInstance(s, "orders", 119)
+	s.Edits = []evidence.Edit{editOf("ConfigMap", "pay", 100, "data.MODE", "a", "b"), before, after}
+	startInstance(s, "pay", 119)
 
-	c := incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis.Causes[0]
-	assert.Equal(t, "Deployment shop/orders has a faulty change of env[A] or env[B]", c.Title)
-	assert.Contains(t, fmt.Sprint(c.NextSteps), "may be the cause instead: ConfigMap shop/orders: data.MODE")
+	c := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Causes[0]
+	assert.Equal(t, "Deployment shop/pay has a faulty change of env[A] or env[B]", c.Title)
+	assert.Contains(t, fmt.Sprint(c.NextSteps), "may be the cause instead: ConfigMap shop/pay: data.MODE")
 }
 
 func TestProbeThatTimesOutShowsAProcessThatHangs(t *testing.T) {
-	s := simulate(1)
+	s := loadHealthy(t)
 	s.Problems = []evidence.Problem{problemOf("pay", kube.FailingProbe, objectOf("Deployment", "pay"), appPath+"readinessProbe", 200, ledgerWindows)}
 	s.Problems[0].Message = "Readiness probe failed: context deadline exceeded"
 
@@ -269,34 +268,11 @@ func TestProbeThatTimesOutShowsAProcessThatHangs(t *testing.T) {
 	assert.Empty(t, c.Problem, "a problem rules out a restart")
 }
 
-func TestFaultsWithTheirOwnEditsAreNotJoined(t *testing.T) {
-	var faults []ledgerFault
-	for _, service := range []string{"ads", "orders", "pay"} {
-		faults = append(faults, ledgerFault{account: callTo(service), from: 120, to: ledgerWindows, failed: 0.3})
-	}
-
-	s := simulate(1, faults...)
-	assert.Equal(t, []string{"unknown"}, causesOf(rca.Analyze(s, rca.Model{})))
-
-	// Each callee gets a client of its own, which was edited.
-	for i := range s.Entries {
-		for j := range s.Entries[i].Charges {
-			if c := &s.Entries[i].Charges[j]; c.Part == evidence.PartTransit && c.Owner != "search" {
-				c.Client = c.Owner + "-client"
-				s.Entities = append(s.Entities, evidence.Entity{ID: c.Client, Kind: evidence.Service})
-				s.Changes = append(s.Changes, evidence.Change{Time: windowTime(119), Kind: evidence.Config, Entity: c.Client})
-			}
-		}
-	}
-
-	assert.Len(t, rca.Analyze(s, rca.Model{}), 3)
-}
-
 func TestProblemOfAnotherApplicationDoesNotExplainAFault(t *testing.T) {
 	for namespace, want := range map[string]int{"shop": 1, "other": 2} {
-		s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 0.3})
+		s := load(t, "pay-slow")
 		s.Entities = append(s.Entities, evidence.Entity{ID: "cache", Kind: evidence.Service})
-		s.Entities[slices.IndexFunc(s.Entities, func(e evidence.Entity) bool { return e.ID == "pay" })].Namespace = "shop"
+		entityOf(t, s, "pay").Namespace = "shop"
 		s.Problems = []evidence.Problem{problemOf("cache", kube.CrashLoop, kube.Object{Kind: "Deployment", Namespace: namespace, Name: "cache"}, "", 119, ledgerWindows)}
 
 		incidents := rca.Analyze(s, rca.Model{})

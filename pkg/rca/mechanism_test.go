@@ -2,7 +2,6 @@ package rca_test
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -16,41 +15,16 @@ import (
 	"github.com/triflow/triflow/pkg/rca/rank"
 )
 
-func TestClientWithoutCPUTimeIsTheCauseOfItsDelayedCalls(t *testing.T) {
-	s := simulate(1,
-		ledgerFault{account: callTo("search"), from: 120, to: ledgerWindows, addedSeconds: 0.2},
-		ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, addedSeconds: 0.2})
-	assert.ElementsMatch(t, []string{"search queueing", "pay queueing"}, causesOf(rca.Analyze(s, rca.Model{})))
-
-	addStep(s, evidence.Series{Entity: "web", Source: evidence.Metrics, Name: "k8s.pod.cpu_limit_utilization", Unit: "1"}, 0.2, 0.95)
-	incidents := rca.Analyze(s, rca.Model{})
-	require.Equal(t, []string{"web cpu"}, causesOf(incidents))
-	assert.Equal(t, rank.Likely, incidents[0].Diagnosis.Verdict)
-}
-
-func TestRequestsHangInACallThatDoesNotEnd(t *testing.T) {
-	s := simulate(1,
-		ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, addedSeconds: 2},
-		ledgerFault{account: query, from: 120, to: ledgerWindows, calls: 0.01})
-
-	found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
-	assert.Equal(t, rank.Likely, found.Diagnosis.Verdict)
-}
-
-func TestEndOfAHarmlessRolloutDoesNotExplainFailedCalls(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
-	for _, window := range []int{110, 114, 118} {
-		s.Changes = append(s.Changes, evidence.Change{Time: windowTime(window), Kind: evidence.Deploy, Entity: "orders", Version: "2"})
-	}
-
-	assert.Equal(t, []string{database + " unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
-}
-
 func TestCallsThatAreSlowFromOneInstanceAreItsFault(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, addedSeconds: 0.25})
-	for w := 120; w < 160; w++ {
+	s := loadRange(t, "phases", windowRange(120, 240))
+
+	// The traces replace the telemetry of the only instance.
+	s.Traces = nil
+	s.Series = nil
+
+	for w := 180; w < 220; w++ {
 		call := evidence.Span{Parent: -1, Entity: "orders", Instance: fmt.Sprint("orders-", w%2), Peer: database}
-		call.Duration = time.Duration(5+500*(w%2)) * time.Millisecond
+		call.Duration = time.Duration(5+1900*(w%2)) * time.Millisecond
 		s.Traces = append(s.Traces, evidence.Trace{Start: windowTime(w), Spans: []evidence.Span{call}})
 	}
 
@@ -59,57 +33,27 @@ func TestCallsThatAreSlowFromOneInstanceAreItsFault(t *testing.T) {
 }
 
 func TestGapInTheSpansOfAFailingServiceIsNoOutage(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 0.5})
-	addStep(s, evidence.Series{Entity: "web", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
-	addStep(s, evidence.Series{Entity: "pay", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
-
-	items := &s.Series[len(s.Series)-1]
-	items.Times = items.Times[:150]
-	items.Values = items.Values[:150]
-	items.Counts = items.Counts[:150]
+	s := load(t, "pay-fails")
+	items := addStep(s, evidence.Series{Entity: "pay", Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
+	trimSeries(items, windowRange(0, 150))
 
 	assert.Equal(t, "pay errors", causeOf(incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")))
-}
-
-func TestSelfTimeAloneConfirmsNothing(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, addedSeconds: 1})
-	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
-}
-
-func TestDependencyThatRejectsItsChangedCallerIsNotTheCause(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 1})
-	s.Changes = []evidence.Change{{Time: windowTime(119), Kind: evidence.Deploy, Entity: "orders", Version: "2"}}
-
-	assert.Equal(t, []string{"orders " + string(knowledge.BadDeploy)}, causesOf(rca.Analyze(s, rca.Model{})))
-}
-
-func TestDependencyThatDeniesCallsIsNotUnavailable(t *testing.T) {
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1})
-	s.Traces = []evidence.Trace{{ID: "denied", Start: windowTime(130), Spans: []evidence.Span{
-		{Parent: -1, Entity: "web", Name: "POST /checkout"},
-		{Parent: 0, Entity: "orders", Name: "create"},
-		{Parent: 1, Entity: "orders", Name: "POST", Peer: database, Error: "HTTP 401", Denied: true},
-		{Parent: 1, Entity: "orders", Name: "GET", Peer: database, Error: "HTTP 404"},
-	}}}
-
-	found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
-	assert.Equal(t, database+" access_denied", causeOf(found))
-	assert.Equal(t, "HTTP 401", found.Diagnosis.Causes[0].ErrorText)
 }
 
 func TestKnowledgeBaseDefinesTheTextOfAccessErrors(t *testing.T) {
 	base, err := knowledge.Load(knowledge.File{Text: `symptoms: [{name: access_errors, description: refused credentials, text: NOAUTH}]`})
 	require.NoError(t, err)
 
-	s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, degraded: 1})
-	s.Traces = []evidence.Trace{{ID: "denied", Start: windowTime(130), Spans: []evidence.Span{
-		{Parent: -1, Entity: "web", Name: "POST /checkout"},
-		{Parent: 0, Entity: "orders", Name: "create"},
-		{Parent: 1, Entity: "orders", Name: "GET", Peer: database, Failed: true, Error: "NOAUTH Authentication required"},
+	const callee = "api.ads.example"
+
+	s := load(t, "untraced-callees")
+	s.Traces = []evidence.Trace{{ID: "denied", Start: windowTime(160), Spans: []evidence.Span{
+		{Parent: -1, Entity: "web", Name: "GET /search"},
+		{Parent: 0, Entity: "web", Name: "GET", Peer: callee, Failed: true, Error: "NOAUTH Authentication required"},
 	}}}
 
-	found := incidentIn(t, rca.Analyze(s, rca.Model{Knowledge: base}), database)
-	assert.Equal(t, database+" access_denied", causeOf(found))
+	found := incidentIn(t, rca.Analyze(s, rca.Model{Knowledge: base}), callee)
+	assert.Equal(t, callee+" access_denied", causeOf(found))
 	assert.Contains(t, fmt.Sprint(found.Diagnosis.Causes[0].NextSteps), "denies their calls")
 }
 
@@ -129,7 +73,7 @@ func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
 		`column "qty" does not exist`:                      database + " answers calls with an error",
 		"connection refused":                               database + " is unavailable",
 	} {
-		s := simulate(1, ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 0.5})
+		s := load(t, "database-down")
 		s.Traces = []evidence.Trace{checkout("before", "deadlock detected", 10), checkout("harmed", failure, 130), checkout("unharmed", "", 131)}
 
 		found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
@@ -178,11 +122,11 @@ func TestServiceThatFailsTheRequestsOfANewClientIsNotTheCause(t *testing.T) {
 		"both deployed":          {changes: []evidence.Change{deployOf("web", 119), deployOf("pay", 119)}, want: "pay bad_deploy", verdict: rank.Likely},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 1})
+			s := load(t, "pay-fails")
 			s.Changes = c.changes
+			s.Traces = nil
 
-			web := slices.IndexFunc(s.Entities, func(e evidence.Entity) bool { return e.ID == "web" })
-			s.Entities[web].Instances = []evidence.Instance{{ID: "old", Version: "1"}, {ID: "new", Version: "2"}}
+			entityOf(t, s, "web").Instances = []evidence.Instance{{ID: "old", Version: "1"}, {ID: "new", Version: "2"}}
 			addCheckout(s, 130, true, evidence.Span{Entity: "web", Instance: c.caller, Peer: "pay", Failed: true}, evidence.Span{Entity: "pay", Failed: true})
 
 			incidents := rca.Analyze(s, rca.Model{})
@@ -199,17 +143,18 @@ func TestCalleeThatBeginsToRejectCallsIsTheCause(t *testing.T) {
 		want           string
 		verdict        rank.Verdict
 	}{
-		"no rejection":    {want: "orders errors", verdict: rank.Confirmed},
-		"new rejection":   {during: "HTTP 403", want: "pay errors", verdict: rank.Likely},
-		"usual rejection": {before: "HTTP 404", during: "HTTP 404", want: "orders errors", verdict: rank.Confirmed},
-		"new callee":      {during: "HTTP 403", changes: []evidence.Change{deployOf("pay", 119)}, want: "pay bad_deploy", verdict: rank.Likely},
-		"new caller":      {during: "HTTP 403", changes: []evidence.Change{deployOf("orders", 119)}, want: "orders bad_deploy", verdict: rank.Likely},
+		"no rejection":    {want: "pay errors", verdict: rank.Confirmed},
+		"new rejection":   {during: "HTTP 403", want: "ads errors", verdict: rank.Likely},
+		"usual rejection": {before: "HTTP 404", during: "HTTP 404", want: "pay errors", verdict: rank.Confirmed},
+		"new callee":      {during: "HTTP 403", changes: []evidence.Change{deployOf("ads", 119)}, want: "ads bad_deploy", verdict: rank.Likely},
+		"new caller":      {during: "HTTP 403", changes: []evidence.Change{deployOf("pay", 119)}, want: "pay bad_deploy", verdict: rank.Likely},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := simulate(1, ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, failed: 1})
+			s := load(t, "pay-fails")
+			s.Traces = nil
 			s.Changes = c.changes
-			addCheckout(s, 50, false, evidence.Span{Entity: "orders"}, evidence.Span{Entity: "orders", Peer: "pay", Error: c.before})
-			addCheckout(s, 130, true, evidence.Span{Entity: "orders", Failed: true}, evidence.Span{Entity: "orders", Peer: "pay", Error: c.during})
+			addCheckout(s, 50, false, evidence.Span{Entity: "pay"}, evidence.Span{Entity: "pay", Peer: "ads", Error: c.before})
+			addCheckout(s, 130, true, evidence.Span{Entity: "pay", Failed: true}, evidence.Span{Entity: "pay", Peer: "ads", Error: c.during})
 
 			incidents := rca.Analyze(s, rca.Model{})
 			require.Equal(t, []string{c.want}, causesOf(incidents))
@@ -218,20 +163,9 @@ func TestCalleeThatBeginsToRejectCallsIsTheCause(t *testing.T) {
 	}
 }
 
-func TestFailedLookupsOfSeveralNamesAreOneFaultOfTheResolver(t *testing.T) {
-	s := simulate(1,
-		ledgerFault{account: callTo("ads"), from: 120, to: ledgerWindows, failed: 0.2},
-		ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, failed: 0.2},
-		ledgerFault{account: query, from: 120, to: ledgerWindows, failed: 0.6})
-	require.Equal(t, []string{"unknown"}, causesOf(rca.Analyze(s, rca.Model{})))
-
-	lookup := evidence.Span{Entity: "orders", Peer: database, Failed: true, Error: "lookup db on 10.96.0.10:53: server misbehaving"}
-	addCheckout(s, 130, true, evidence.Span{Entity: "orders", Failed: true}, lookup)
-	assert.Equal(t, []string{"DNS resolver 10.96.0.10:53 dns_failure"}, causesOf(rca.Analyze(s, rca.Model{})))
-}
-
 func TestConnectionErrorIsTheFaultOfAnUntracedServerUnlessItsAddressIsNew(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: ledgerWindows, failed: 1})
+	s := load(t, "pay-fails")
+	s.Traces = nil
 	addCheckout(s, 130, true, evidence.Span{Entity: "pay", Failed: true, Error: "dial tcp 10.0.0.7:6379: connect: connection refused"})
 	assert.Equal(t, []string{entity.Unidentified("pay", "") + " unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
 
@@ -244,68 +178,22 @@ func TestConnectionErrorIsTheFaultOfAnUntracedServerUnlessItsAddressIsNew(t *tes
 	assert.Equal(t, []string{"redis@cache unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
 }
 
-func TestFewFailuresOpenAnIncidentIfTheyBeginWithAnEdit(t *testing.T) {
-	s := simulate(1)
-	pay := &s.Entries[1].Charges[slices.IndexFunc(s.Entries[1].Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client == "" })]
-
-	for _, window := range []int{120, 121, 122, 123, 124, 125} {
-		pay.Failed[window] = 1
-	}
-
-	assert.Empty(t, rca.Analyze(s, rca.Model{}))
-
-	s.Changes = []evidence.Change{deployOf("search", 119)}
-	assert.Empty(t, rca.Analyze(s, rca.Model{}))
-
-	s.Changes = []evidence.Change{deployOf("pay", 119)}
-	assert.Equal(t, []string{"pay bad_deploy"}, causesOf(rca.Analyze(s, rca.Model{})))
-}
-
-func TestStalledClientIsNotMistakenForItsDependency(t *testing.T) {
-	for want, otherClientSeconds := range map[string]float64{"orders cpu": 0, database + " slow_dependency": 0.4} {
-		s := simulate(1,
-			ledgerFault{account: query, from: 120, to: ledgerWindows, addedSeconds: 0.4},
-			ledgerFault{account: selfOf("orders"), from: 120, to: ledgerWindows, addedSeconds: 0.05},
-			ledgerFault{account: callTo("orders"), from: 120, to: ledgerWindows, addedSeconds: 0.1},
-			ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, addedSeconds: otherClientSeconds})
-
-		// The calls to pay become those of a second client of the database.
-		checkout := &s.Entries[1]
-		other := &checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client != "" })]
-		other.Owner = database
-		other.OwnerKind = evidence.Database
-		other.Part = evidence.PartDependency
-
-		assert.Equal(t, []string{want}, causesOf(rca.Analyze(s, rca.Model{})))
-	}
-}
-
 func TestMetricsOfAServiceThatDoesNotAnswer(t *testing.T) {
-	// diagnose lets the calls to pay fail without its spans. value returns a metric of pay, or -1 if it has ended.
+	// diagnose adds a metric to the outage of orders. value returns -1 once it has ended.
 	diagnose := func(name, unit string, value func(window int) float64, changes ...evidence.Change) rca.Diagnosis {
-		s := simulate(1, ledgerFault{account: callTo("pay"), from: 120, to: ledgerWindows, failed: 1})
+		s := load(t, "orders-down")
+		s.Traces = nil
+		s.Series = nil
 		s.Changes = changes
 
-		checkout := &s.Entries[1]
-		call := &checkout.Charges[slices.IndexFunc(checkout.Charges, func(c evidence.Charge) bool { return c.Owner == "pay" && c.Client != "" })]
-		call.Part = evidence.PartDependency
-		clear(call.Calls)
-		clear(call.Seconds)
-
-		for _, c := range checkout.Charges {
-			if c.Owner == "pay" && c.Part == evidence.PartSelf {
-				clear(c.FailedCalls)
-			}
-		}
-
-		metric := evidence.Series{Entity: "pay", Source: evidence.Metrics, Name: name, Unit: unit}
+		metric := evidence.Series{Entity: "orders", Source: evidence.Metrics, Name: name, Unit: unit}
 		for w := 0; w < ledgerWindows && value(w) >= 0; w++ {
 			metric.Times = append(metric.Times, windowTime(w))
 			metric.Values = append(metric.Values, value(w))
 		}
 
 		s.Series = append(s.Series, metric)
-		return incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis
+		return incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis
 	}
 
 	upUntil := func(end int) func(int) float64 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/floats"
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/detect"
@@ -13,25 +14,69 @@ import (
 	"github.com/triflow/triflow/pkg/rca/recovery"
 )
 
-// simulatedTime is the length of one simulated snapshot.
-const simulatedTime = ledgerWindows * 5 * time.Second
+// phase is the first window of a part of the snapshot "phases".
+type phase int
 
-// history simulates consecutive snapshots. Each has the checkpoint of the earlier ones, and none of their data.
+const phaseWindows = 60
+
+const (
+	cachedQueries phase = iota * phaseWindows
+	usualQueries
+	slightlySlowQueries
+	slowQueries
+	halfAsSlowQueries
+	failingPay
+	failingSearch
+	slowSearch
+)
+
+// history returns consecutive snapshots. Each has the checkpoint of the earlier ones, and none of their data.
 type history struct {
-	t         *testing.T
-	state     *detect.State
-	snapshots int
+	t     *testing.T
+	state *detect.State
+	end   evidence.Time
 }
 
-func newHistory(t *testing.T) *history { return &history{t: t, state: detect.NewState()} }
+func newHistory(t *testing.T) *history {
+	return &history{t: t, state: detect.NewState(), end: ledgerStart}
+}
 
-// next returns the next snapshot.
-func (h *history) next(faults ...ledgerFault) *evidence.Snapshot {
-	lag := time.Duration(h.snapshots) * simulatedTime
-	h.snapshots++
+// next returns a snapshot that has the request ledger of some phases, in the given order.
+func (h *history) next(phases ...phase) *evidence.Snapshot {
+	s := loadPhase(h.t, phases[0])
+	for _, p := range phases[1:] {
+		appendLedger(s, loadPhase(h.t, p))
+	}
 
-	s := simulate(uint64(h.snapshots), faults...)
-	s.Range = evidence.Range{Start: s.Range.Start.Add(lag), End: s.Range.End.Add(lag)}
+	h.add(s)
+	return s
+}
+
+// skip adds one phase repeatedly, for a duration.
+func (h *history) skip(d time.Duration, p phase) {
+	s := loadPhase(h.t, p)
+	for range d / s.Range.Duration() {
+		h.add(s)
+	}
+}
+
+// add moves a snapshot to the end of the history, and gives it the checkpoint.
+func (h *history) add(s *evidence.Snapshot) {
+	moveLedger(s, h.end)
+	h.end = s.Range.End
+
+	var err error
+	s.Checkpoint, err = h.state.Encode()
+	require.NoError(h.t, err)
+
+	h.state.Advance(s, s.Range.End, nil)
+}
+
+// moveLedger makes a snapshot that has only a request ledger begin at another time.
+func moveLedger(s *evidence.Snapshot, start evidence.Time) {
+	lag := start.Sub(s.Range.Start)
+
+	s.Range = evidence.Range{Start: start, End: s.Range.End.Add(lag)}
 	s.Complete = s.Range.End
 
 	for _, e := range s.Entries {
@@ -39,42 +84,64 @@ func (h *history) next(faults ...ledgerFault) *evidence.Snapshot {
 			e.Times[i] = e.Times[i].Add(lag)
 		}
 	}
-
-	var err error
-	s.Checkpoint, err = h.state.Encode()
-	require.NoError(h.t, err)
-
-	h.state.Advance(s, s.Range.End, nil)
-	return s
 }
 
-// skip simulates several snapshots with the same faults.
-func (h *history) skip(snapshots int, faults ...ledgerFault) {
-	for range snapshots {
-		h.next(faults...)
+// appendLedger continues s with another part of the same bundle.
+func appendLedger(s, next *evidence.Snapshot) {
+	moveLedger(next, s.Range.End)
+	s.Range.End = next.Range.End
+
+	for i := range s.Entries {
+		e, more := &s.Entries[i], &next.Entries[i]
+
+		e.Times = append(e.Times, more.Times...)
+		e.Requests = append(e.Requests, more.Requests...)
+		e.Timed = append(e.Timed, more.Timed...)
+		e.Durations = append(e.Durations, more.Durations...)
+
+		for j := range e.Charges {
+			for k, column := range e.Charges[j].Columns() {
+				*column = append(*column, *more.Charges[j].Columns()[k]...)
+			}
+		}
 	}
+}
+
+func loadPhase(t *testing.T, p phase) *evidence.Snapshot {
+	s := loadRange(t, "phases", windowRange(int(p), int(p)+phaseWindows))
+	s.Series = nil
+	s.Traces = nil
+	return s
 }
 
 func TestFaultAfterACreepIsComparedWithTheProfile(t *testing.T) {
 	h := newHistory(t)
-	h.skip(12)
+	h.skip(4*time.Hour, usualQueries)
 
-	creep := ledgerFault{account: query, to: 200, addedSeconds: 0.01}
-	s := h.next(creep, ledgerFault{account: query, from: 200, to: ledgerWindows, addedSeconds: 0.5})
+	s := h.next(slightlySlowQueries, slowQueries)
 
 	found := incidentIn(t, rca.Analyze(s, rca.Model{}), database)
-	assert.Regexp(t, `instead of [56]\.\d+ ms`, found.Diagnosis.Causes[0].Explanation)
+	assert.Regexp(t, `instead of 1[012]\.\d+ ms`, found.Diagnosis.Causes[0].Explanation, "a query took 25 ms during the creep")
 }
 
 func TestAdoptedLevelIsComparedWithTheEarlierProfile(t *testing.T) {
 	h := newHistory(t)
-	h.skip(1)
+	h.skip(15*time.Minute, usualQueries)
 
-	slower := ledgerFault{account: selfOf("search"), to: ledgerWindows, addedSeconds: 0.025}
-	for range 9 {
-		for _, found := range rca.Analyze(h.next(slower), rca.Model{}) {
+	usual := entryOf(t, h.next(usualQueries), "GET /search")
+
+	var usualSeconds float64
+	for _, c := range usual.Charges {
+		usualSeconds += floats.Sum(c.Seconds) / floats.Sum(usual.Timed)
+	}
+
+	s := loadPhase(t, slowSearch)
+	for range 36 {
+		h.add(s)
+
+		for _, found := range rca.Analyze(s, rca.Model{}) {
 			if found.Adopted {
-				assert.InDelta(t, 0.025, found.Impact.Worst.UsualSeconds, 0.001)
+				assert.InDelta(t, usualSeconds, found.Impact.Worst.UsualSeconds, 0.003, "the new level is 25 ms higher")
 				return
 			}
 		}
@@ -85,63 +152,52 @@ func TestAdoptedLevelIsComparedWithTheEarlierProfile(t *testing.T) {
 
 func TestSlowCallsThatWereAddedRecentlyAreNoFaultOfTheirClient(t *testing.T) {
 	h := newHistory(t)
-	h.skip(3, ledgerFault{account: query, to: ledgerWindows, calls: 0.1})
+	h.skip(time.Hour, cachedQueries)
 
-	s := h.next(ledgerFault{account: query, from: 40, to: ledgerWindows, addedSeconds: 0.5})
-
-	incidents := rca.Analyze(s, rca.Model{})
+	incidents := rca.Analyze(h.next(usualQueries, slowQueries), rca.Model{})
 	require.Len(t, incidents, 1)
 	assert.Equal(t, database, incidents[0].Diagnosis.Causes[0].Entity)
 }
 
+func TestDailySlowdownIsNotHarm(t *testing.T) {
+	h := newHistory(t)
+
+	for day, want := range []int{1, 1, 0} {
+		h.end = ledgerStart.Add(time.Duration(day) * 24 * time.Hour)
+		h.skip(15*time.Minute, usualQueries)
+
+		require.Len(t, rca.Analyze(h.next(slowQueries), rca.Model{}), want, "day %d", day)
+		h.skip(5*time.Minute, usualQueries)
+	}
+}
+
 func TestRecoveryAfterALongIncidentIsVerifiedByTheProfile(t *testing.T) {
-	const fixed = 180
-
-	slow := ledgerFault{account: query, to: ledgerWindows, addedSeconds: 0.5}
-	untilFixed := ledgerFault{account: query, to: fixed, addedSeconds: 0.5}
-
 	for name, c := range map[string]struct {
-		after ledgerFault
+		after phase
 		want  recovery.State
 	}{
-		"usual speed":         {want: recovery.Recovered},
-		"half of the delay":   {after: ledgerFault{account: query, addedSeconds: 0.25}, want: recovery.NotRecovered},
-		"another owner fails": {after: ledgerFault{account: selfOf("pay"), failed: 0.8}, want: recovery.NotRecovered},
-		"another route fails": {after: ledgerFault{account: selfOf("ads"), failed: 0.8}, want: recovery.NotRecovered},
+		"usual speed":         {after: usualQueries, want: recovery.Recovered},
+		"half of the delay":   {after: halfAsSlowQueries, want: recovery.NotRecovered},
+		"another owner fails": {after: failingPay, want: recovery.NotRecovered},
+		"another route fails": {after: failingSearch, want: recovery.NotRecovered},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHistory(t)
-			h.skip(1)
+			h.skip(20*time.Minute, usualQueries)
 
-			found := incidentIn(t, rca.Analyze(h.next(slow), rca.Model{}), database)
-			h.skip(3, slow)
+			found := incidentIn(t, rca.Analyze(h.next(slowQueries), rca.Model{}), database)
+			h.skip(90*time.Minute, slowQueries)
 
-			c.after.from = fixed
-			c.after.to = ledgerWindows
-
-			s := h.next(untilFixed, c.after)
+			s := h.next(slowQueries, c.after)
 			found.Window.Fault.End = s.Range.End
-			assert.Equal(t, c.want, checkRecovery(s, found, fixed))
+			assert.Equal(t, c.want, checkRecovery(s, found, phaseWindows))
 		})
 	}
 }
 
 func TestFewRemainingRequestsAreNoRecovery(t *testing.T) {
-	const fixed, remainingShare = 180, 0.05
+	const fixed = 240
 
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: 120, to: fixed, failed: 1})
-	found := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay")
-
-	checkout := &s.Entries[1]
-	for w := fixed; w < ledgerWindows; w++ {
-		checkout.Requests[w] *= remainingShare
-		checkout.Timed[w] *= remainingShare
-
-		for _, c := range checkout.Charges {
-			c.Calls[w] *= remainingShare
-			c.Seconds[w] *= remainingShare
-		}
-	}
-
-	assert.Equal(t, recovery.NoData, checkRecovery(s, found, fixed))
+	s := loadUntil(t, "pay-slow", 290)
+	assert.Equal(t, recovery.NoData, checkRecovery(s, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay"), fixed))
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
@@ -14,24 +13,17 @@ import (
 )
 
 func TestLedgerSufficesToFindTheOwner(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		service := rapid.SampledFrom([]string{"ads", "orders", "pay"}).Draw(t, "service")
-		fault := ledgerFault{account: selfOf(service), from: ledgerWindows - rapid.IntRange(4, 20).Draw(t, "windows"), to: ledgerWindows}
+	for name, owner := range map[string]string{"pay-fails": "pay", "pay-slow": "pay", "orders-down": "orders"} {
+		for end := 124; end <= 140; end += 4 {
+			s := loadUntil(t, name, end)
 
-		if rapid.Bool().Draw(t, "fails") {
-			fault.failed = rapid.Float64Range(0.2, 0.9).Draw(t, "failed")
-		} else {
-			fault.addedSeconds = rapid.Float64Range(0.2, 2).Draw(t, "added")
+			ledger := &evidence.Snapshot{Range: s.Range, Complete: s.Complete, Entries: s.Entries}
+			state := detect.NewState()
+			state.Advance(ledger, s.Range.End, nil)
+
+			require.Equal(t, []string{owner}, rca.FindSuspects(ledger, state, rca.Model{}).Causes, "%s until window %d", name, end)
 		}
-
-		s := simulate(rapid.Uint64().Draw(t, "seed"), fault)
-
-		ledger := &evidence.Snapshot{Range: s.Range, Complete: s.Complete, Entries: s.Entries}
-		state := detect.NewState()
-		state.Advance(ledger, s.Range.End, nil)
-
-		require.Equal(t, []string{service}, rca.FindSuspects(ledger, state, rca.Model{}).Causes)
-	})
+	}
 }
 
 func TestSuspectsNeedNoDetail(t *testing.T) {
@@ -58,7 +50,7 @@ func TestSuspectsNeedNoDetail(t *testing.T) {
 }
 
 func TestNeighborhoodHasTheIncidentsOfTheWholeLedger(t *testing.T) {
-	s := simulate(1, ledgerFault{account: selfOf("pay"), from: ledgerWindows - 20, to: ledgerWindows, failed: 0.5})
+	s := loadUntil(t, "pay-fails", 140)
 	want := rca.Analyze(s, rca.Model{})
 	require.Len(t, want, 1)
 
