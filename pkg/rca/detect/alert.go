@@ -281,7 +281,9 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 
 	for _, a := range ended {
 		if st.recurs(s, t, a) {
-			a.resume(t.Range.Start.Sub(a.Range.End), t.Range.Start)
+			start := st.returnOf(t, a)
+			a.resume(start.Sub(a.Range.End), start)
+
 			return a
 		}
 	}
@@ -324,6 +326,15 @@ func (st *step) awaitsSpans(s Subject, t *Test) bool {
 		}
 	}
 	return false
+}
+
+// returnOf returns the time at which the harm of a test began after that of an alert. A test that has been pending
+// since before the pause knows only that the current window has harm.
+func (st *step) returnOf(t *Test, a *Alert) evidence.Time {
+	if t.Range.Start > a.Range.End {
+		return t.Range.Start
+	}
+	return max(a.Range.End, st.End.Add(-baseline.Resolution-imprecision(t.Step)))
 }
 
 // resume records that the harm of a has returned after a pause.
@@ -379,9 +390,10 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 		return false
 	}
 
+	// The test has measured the harm of the alert too.
 	pause := t.Range.Start.Sub(a.Range.End)
 	if pause <= 0 {
-		return true
+		return !st.isDismissed(a) || st.returnOf(t, a) == a.Range.End
 	}
 
 	longestPause := maxPause

@@ -451,3 +451,20 @@ func TestChronicOperationPagesWhenItsRemainingSuccessesStop(t *testing.T) {
 		assert.Less(t, pages[0], hour+15*minute, "seed %d", seed)
 	}
 }
+
+func TestBurstsWithBriefPausesOpenTheirAlertAtMostTwice(t *testing.T) {
+	for _, start := range []time.Duration{3 * minute, 2 * hour} {
+		for _, perSecond := range []float64{1, 2, 4, 8} {
+			for _, pause := range []time.Duration{30 * time.Second, 50 * time.Second, 90 * time.Second} {
+				r := route{name: "GET /", perSecond: perSecond}
+				for n := range time.Duration(6) {
+					from := start + n*(30*time.Second+pause)
+					r.faults = append(r.faults, fault{from: from, to: from + 30*time.Second, failing: 1})
+				}
+
+				periods := ledger{routes: []route{r}}.periods(start + 15*minute)
+				assert.LessOrEqual(t, len(periods), 2, "%v per second from %v with pauses of %v", perSecond, start, pause)
+			}
+		}
+	}
+}
