@@ -98,6 +98,8 @@ type Service struct {
 	HidesOwnStatus bool
 
 	NoClientSpans bool
+	// CallName, if set, is the name of its CLIENT spans in place of the method.
+	CallName string
 	// RecordsIP is true if CLIENT spans have the IP address of the peer instead of its name.
 	RecordsIP bool
 
@@ -178,7 +180,7 @@ func Proxies() []Service {
 	return []Service{
 		{
 			Name: "traefik", Source: "research/python-traefik-amqp.md, research/newsroom.md", Language: Go,
-			Routes: NoRoute, Cancels: true, AbandonedStatus: 499, RecordsIP: true,
+			Routes: NoRoute, Cancels: true, AbandonedStatus: 499, CallName: "ReverseProxy", RecordsIP: true,
 		},
 		{
 			Name: "caddy", Source: "research/mallbots.md", Language: Go,

@@ -49,14 +49,17 @@ func (r *Result) Holds(e *scenario.Expectation) bool {
 func isClosed(i Incident) bool    { return !i.IsOpen }
 func isResolution(m Message) bool { return m.Kind == "resolved" }
 
-// period returns the start of the first change and the end of the last, or zeros.
+// period returns the first and the last time at which a change begins or ends, or zeros.
 func (r *Result) period() (start, end time.Duration) {
 	for i, c := range r.Scenario.Changes {
 		if i == 0 || c.At < start {
 			start = c.At
 		}
 
-		end = max(end, c.End(r.Scenario.Duration))
+		end = max(end, c.At)
+		if c.For > 0 {
+			end = max(end, c.End(r.Scenario.Duration))
+		}
 	}
 	return start, end
 }
@@ -93,7 +96,7 @@ func (r *Result) hasAny(causes []scenario.Cause) bool {
 }
 
 // isResolved reports whether there are incidents, and all have resolved. With a limit, the last must have done so
-// within that time after the end of the last change.
+// within that time after the last change has begun or ended.
 func (r *Result) isResolved(limit time.Duration) bool {
 	if len(r.Incidents) == 0 || slices.ContainsFunc(r.Incidents, func(i Incident) bool { return i.IsOpen }) {
 		return false

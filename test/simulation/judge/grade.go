@@ -97,10 +97,14 @@ func (r *Result) Grade() (g Grade) {
 
 		if i := r.firstPage(h, pages); i >= 0 {
 			f.Page = pages[i]
+			pages = slices.Delete(pages, i, i+1)
+		} else {
+			f.Page = r.sharedPage(h, g.Faults)
+		}
+
+		if f.Page.IsPage {
 			f.Outcome = r.outcome(h.Change, f.Page.Answer)
 			f.BlamesHealthy = f.Outcome == Wrong && !r.locates(h.Change, f.Page.Answer)
-
-			pages = slices.Delete(pages, i, i+1)
 		}
 
 		g.Faults = append(g.Faults, f)
@@ -117,7 +121,7 @@ func (r *Result) Grade() (g Grade) {
 }
 
 func (r *Result) isDuring(h model.Harm, m Message) bool {
-	return h.Change.At-r.tolerance() <= m.At && m.At <= max(h.Change.End(r.Scenario.Duration), h.Last)+lateness
+	return h.Change.At-r.tolerance() <= m.At && m.At <= max(h.Change.End(r.Scenario.Duration), h.End)+lateness
 }
 
 func (r *Result) tolerance() time.Duration {
@@ -148,6 +152,16 @@ func (r *Result) firstPage(h model.Harm, pages []Message) int {
 	return -1
 }
 
+// sharedPage returns the page of another fault of the same component at the same time, or the zero value.
+func (r *Result) sharedPage(h model.Harm, others []Fault) Message {
+	for _, other := range others {
+		if other.Change.Component == h.Change.Component && other.Page.IsPage && r.isDuring(h, other.Page) {
+			return other.Page
+		}
+	}
+	return Message{}
+}
+
 func (r *Result) outcome(c *scenario.Change, a Answer) Outcome {
 	isLocated := r.locates(c, a)
 
@@ -157,7 +171,7 @@ func (r *Result) outcome(c *scenario.Change, a Answer) Outcome {
 	switch {
 	case a.Verdict == "inconclusive", isUnidentified, a.Component == scenario.NoComponent && !isLocated, isLocated && a.FaultType == "unknown":
 		return Unknown
-	case isLocated && slices.Contains(faultTypes(c), a.FaultType):
+	case isLocated && slices.Contains(r.faultTypes(c), a.FaultType):
 		return Right
 	}
 	return Wrong
@@ -174,7 +188,7 @@ func (r *Result) locates(c *scenario.Change, a Answer) bool {
 	switch kind := scenario.KindOf(c.Component); {
 	case kind == scenario.Host, kind == scenario.Resolver, c.Parameter == scenario.Crawler, c.Parameter == scenario.Traffic:
 		// These have no entity of their own, so the fault type names them.
-		return slices.Contains(faultTypes(c), a.FaultType)
+		return slices.Contains(r.faultTypes(c), a.FaultType)
 	case c.Parameter == scenario.Denied, c.Parameter == scenario.MissingColumn, c.Parameter == scenario.MeshLimit, c.Parameter == scenario.Hits:
 		// These are disagreements between two sides.
 		return isCaller
@@ -183,10 +197,14 @@ func (r *Result) locates(c *scenario.Change, a Answer) bool {
 }
 
 // faultTypes returns those that lead an engineer to a change.
-func faultTypes(c *scenario.Change) []string {
+func (r *Result) faultTypes(c *scenario.Change) []string {
 	types := mechanisms(c)
 
-	if c.ByDeploy {
+	beginsWithDeploy := slices.ContainsFunc(r.Scenario.Changes, func(other scenario.Change) bool {
+		return other.ByDeploy && other.Component == c.Component && (other.At-c.At).Abs() <= clockError
+	})
+
+	if beginsWithDeploy {
 		types = append(types, "bad_deploy")
 	}
 	if c.Replica > 0 && scenario.KindOf(c.Component) == scenario.Service {

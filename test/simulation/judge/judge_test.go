@@ -68,6 +68,8 @@ func TestGrade(t *testing.T) {
 		{fault + "\nat 1m billing fails", []string{"80s OPENED CRITICAL LIKELY billing errors", right}, ""},
 		{"at 1m orders fails for 8s", []string{right}, ""},
 		{"at 1m orders is deployed", []string{right}, "false page: orders errors"},
+		{"set orders replicas=2\nat 1m orders/1 fails 100%\nat 1m orders/2 fails 100%", []string{right}, ""},
+		{fault + "\nat 1m orders is deployed", []string{"90s OPENED CRITICAL LIKELY orders bad_deploy"}, ""},
 		{"at 1m dns is down", []string{"90s OPENED CRITICAL LIKELY web dns_failure"}, ""},
 	} {
 		assert.Equal(t, c.defect, resultOf(t, c.lines, c.incidents...).Grade().Defect(), "%q: %q", c.lines, c.incidents)
@@ -100,7 +102,7 @@ func TestExpectations(t *testing.T) {
 }
 
 func TestEntitiesAreMappedToComponents(t *testing.T) {
-	s, err := scenario.Parse(system)
+	s, err := scenario.Parse(system + "system billing -> kafka -> mailer, billing -> kafka-2 -> audit")
 	require.NoError(t, err)
 
 	for id, want := range map[string]string{
@@ -110,6 +112,7 @@ func TestEntitiesAreMappedToComponents(t *testing.T) {
 		scenario.IPOf("orders", 0) + ":8080": "orders",
 		"postgresql@postgres-billing":        "postgres-billing",
 		"postgresql@orders":                  "postgres",
+		"kafka@audit":                        "kafka-2",
 		"redis@unknown":                      "redis",
 		"postgresql@unknown":                 "postgresql@unknown",
 	} {

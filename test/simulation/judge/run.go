@@ -250,7 +250,7 @@ func componentOf(s *scenario.Scenario, id string) string {
 		instance = host
 	}
 
-	// Without an address, only its system or its client identifies a store.
+	// Without an address, only its system, its client or its topic identifies a store or a queue.
 	var ofSystem, ofClient []string
 
 	for _, c := range s.Components() {
@@ -262,7 +262,7 @@ func componentOf(s *scenario.Scenario, id string) string {
 		if isSystem {
 			ofSystem = append(ofSystem, c)
 		}
-		if isSystem && slices.Contains(s.Callers(c), instance) {
+		if isSystem && isUsedBy(s, c, instance) {
 			ofClient = append(ofClient, c)
 		}
 	}
@@ -284,4 +284,13 @@ func hasAddress(s *scenario.Scenario, component, address string) bool {
 		}
 	}
 	return address == component || address == component+".shop"
+}
+
+// isUsedBy reports whether a name is that of a caller of a component, or a topic of it.
+func isUsedBy(s *scenario.Scenario, component, name string) bool {
+	isQueue := scenario.KindOf(component) == scenario.Queue
+
+	return slices.ContainsFunc(s.Edges(), func(e scenario.Edge) bool {
+		return e.Callee == component && (isQueue && e.Route.Topic() == name || !isQueue && e.Caller == name)
+	})
 }

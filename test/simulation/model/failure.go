@@ -75,6 +75,10 @@ func (f *failure) exception(language dialect.Language) exception {
 		e.message = message
 	}
 
+	if f.reason == answered && f.peer.dialect.IsGRPC {
+		e.message = "rpc error: code = " + rpcCode(f)
+	}
+
 	address := f.peer.ip() + ":" + strconv.Itoa(f.peer.port())
 	e.message = strings.NewReplacer("{host}", f.peer.name, "{address}", address, "{status}", strconv.Itoa(f.status)).Replace(e.message)
 
@@ -143,7 +147,7 @@ var databaseErrors = map[string]map[reason]string{
 	},
 	"mongo": {
 		loginDenied:   "Authentication failed.",
-		missingColumn: "Document failed validation",
+		missingColumn: "unknown top level operator: $venue",
 		lockTimeout:   "operation exceeded time limit",
 	},
 }
@@ -156,8 +160,10 @@ func (c *component) port() int {
 	}
 
 	switch scenario.ProductOf(c.name) {
-	case "postgres":
+	case "postgres", "river":
 		return 5432
+	case "temporal":
+		return 7233
 	case "mysql":
 		return 3306
 	case "mongo":

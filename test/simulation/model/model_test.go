@@ -165,10 +165,30 @@ func TestTruth(t *testing.T) {
 			assert.InDelta(t, c.slow, float64(h.Slow)/requests, 0.06, "slow")
 			assert.InDelta(t, c.degraded, float64(h.Degraded)/requests, 0.06, "degraded")
 
-			if c.failed+c.slow > 0.2 || c.failed+c.slow == 0 {
-				assert.Equal(t, c.failed+c.slow > 0, h.IsSerious())
+			if harmed := c.failed + c.slow + c.degraded; harmed > 0.2 || harmed == 0 {
+				assert.Equal(t, harmed > 0, h.IsSerious())
 			}
 		})
+	}
+}
+
+func TestHarmOfSeveralChanges(t *testing.T) {
+	for lines, want := range map[string][]bool{
+		"at 1m postgres is down\nat 1m orders is down":                            {false, true},
+		"at 1m orders fails 100%\nat 1m orders fails 100%":                        {true, false},
+		"at 1m orders fails 30%\nat 1m postgres is slow 1s":                       {true, true},
+		"at 1m orders is deployed\nat 1m orders waits 20ms\nat 1m web fails":      {false, false, true},
+		"at 1m orders fails 100%\nat 62s orders errors=0":                         {false, false},
+		"at 1m orders fails 100% for 30s every 20m\nuntil 22m":                    {true},
+		"at 1m web is deployed\nat 1m orders pool=1\nat 1m postgres is slow 40ms": {false, true, false},
+		"set postgres optional=1\nat 1m postgres is down":                         {true},
+	} {
+		var got []bool
+		for _, h := range Truth(parse(t, "system web -> orders -> postgres", lines)) {
+			got = append(got, h.IsSerious())
+		}
+
+		assert.Equal(t, want, got, lines)
 	}
 }
 

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -253,7 +254,7 @@ func (t *task) traceCall(callee *instance) *callTrace {
 	case d.OldConventions:
 		c.client = t.enter(telemetry.Client, route.Method, telemetry.Attributes{"http.method", route.Method, "http.url", url})
 	default:
-		c.client = t.enter(telemetry.Client, route.Method, telemetry.Attributes{
+		c.client = t.enter(telemetry.Client, cmp.Or(d.CallName, route.Method), telemetry.Attributes{
 			"http.request.method", route.Method, "url.full", url, "server.address", host, "server.port", callee.port(),
 		})
 	}

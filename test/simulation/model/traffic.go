@@ -86,25 +86,13 @@ func (w *world) startTraffic(route *scenario.Route) {
 	}
 
 	// Each stream has at most the usual traffic, so that more traffic leaves the usual requests as they are.
-	for n := range entry.streams(scenario.Traffic) {
+	for n := range int(math.Ceil(w.Highest(entry.name, scenario.Traffic))) {
 		w.loop.Go(func() { w.sendVisits(route, scenario.Traffic, n) })
 	}
 
-	for n := range entry.streams(scenario.Crawler) {
+	for n := range int(math.Ceil(w.Highest(entry.name, scenario.Crawler))) {
 		w.loop.Go(func() { w.sendVisits(route, scenario.Crawler, n) })
 	}
-}
-
-// streams returns the highest value of a parameter, rounded up.
-func (c *component) streams(p scenario.Parameter) int {
-	highest := c.initial[p]
-
-	for _, change := range c.changes {
-		if change.Parameter == p {
-			highest = max(highest, change.Value)
-		}
-	}
-	return int(math.Ceil(highest))
 }
 
 // sendVisits sends the nth stream of the visits whose number is a parameter. They are a thinned Poisson process

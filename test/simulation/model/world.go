@@ -22,10 +22,10 @@ import (
 // scenario gives the same bytes on the same processor architecture. It is safe for concurrent use.
 func Run(s *scenario.Scenario) ([]byte, []Harm, error) {
 	recording := telemetry.NewRecording(s.Start(), s.Seed)
-	outcomes := run(s, s.Changes, recording)
+	actual := run(s, s.Changes, recording)
 
 	requests, err := recording.Encode(s.Duration)
-	return requests, harms(s, outcomes), err
+	return requests, harms(s, actual), err
 }
 
 // Telemetry is like Run without the truth.
@@ -53,8 +53,8 @@ type world struct {
 
 	// load is the factor of all traffic by minute.
 	load []float64
-	// outcomes has the requests and jobs of users, by their seed.
-	outcomes map[uint64]*outcome
+
+	outcomes outcomes
 }
 
 // component is a service or any other part of the system.
@@ -74,10 +74,10 @@ type component struct {
 }
 
 // run returns the outcomes of a scenario with some of its changes.
-func run(s *scenario.Scenario, changes []scenario.Change, recording *telemetry.Recording) map[uint64]*outcome {
+func run(s *scenario.Scenario, changes []scenario.Change, recording *telemetry.Recording) outcomes {
 	w := &world{
 		Scenario: s, recording: recording, components: map[string]*component{}, changed: new(event.Signal),
-		clusters: s.Replicas(scenario.ClusterName), outcomes: map[uint64]*outcome{},
+		clusters: s.Replicas(scenario.ClusterName), outcomes: outcomes{},
 	}
 	w.random = rand.New(&w.generator)
 	w.load = w.wander("load", loadDeviation, loadMemory)
@@ -93,7 +93,7 @@ func run(s *scenario.Scenario, changes []scenario.Change, recording *telemetry.R
 
 	for _, name := range names {
 		for _, i := range w.components[name].instances {
-			w.start(i, -initialUptime)
+			w.start(i, -initialUptime-time.Duration(i.index)*rolloutStep)
 			w.loop.Go(func() { w.scrape(i) })
 		}
 	}

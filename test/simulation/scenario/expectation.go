@@ -128,12 +128,11 @@ func parseCauses(text string) (causes []Cause, err error) {
 
 		c := Cause{Component: words[0]}
 		for _, word := range words[1:] {
-			alternatives := strings.Split(word, "|")
-			if err := checkProperties(alternatives); err != nil {
-				return nil, err
-			}
+			c.Properties = append(c.Properties, strings.Split(word, "|"))
+		}
 
-			c.Properties = append(c.Properties, alternatives)
+		if err := c.check(); err != nil {
+			return nil, err
 		}
 
 		causes = append(causes, c)
@@ -141,18 +140,34 @@ func parseCauses(text string) (causes []Cause, err error) {
 	return causes, nil
 }
 
-// properties lists the words of Triflow's API that can describe a cause. With a misspelled one, "never" would always hold.
-const properties = `info warning critical inconclusive likely confirmed
-	unknown down errors slow_code cpu memory disk pool_exhaustion queueing slow_dependency unavailable_dependency consumer_lag
-	overload retry_storm changed_code_path lost_context dns_failure tls_failure rate_limited access_denied crash_loop
-	bad_deploy bad_config bad_instance bad_node`
+// propertyGroups lists the words of Triflow's API that can describe a cause. It has one of each group.
+func propertyGroups() [][]string {
+	return [][]string{
+		{"info", "warning", "critical"},
+		{"inconclusive", "likely", "confirmed"},
+		strings.Fields(`unknown down errors slow_code cpu memory disk pool_exhaustion queueing slow_dependency unavailable_dependency
+			consumer_lag overload retry_storm changed_code_path lost_context dns_failure tls_failure rate_limited access_denied crash_loop
+			bad_deploy bad_config bad_instance bad_node`),
+	}
+}
 
-func checkProperties(words []string) error {
-	known := strings.Fields(properties)
+// check rejects a cause that nothing can match, with which "never" would always hold.
+func (c *Cause) check() error {
+	groups := propertyGroups()
+	firstOf := map[int]int{}
 
-	for _, word := range words {
-		if !slices.Contains(known, word) {
-			return fmt.Errorf("unknown fault type, verdict or severity %q: use %s", word, strings.Join(known, ", "))
+	for i, alternatives := range c.Properties {
+		for _, word := range alternatives {
+			group := slices.IndexFunc(groups, func(words []string) bool { return slices.Contains(words, word) })
+			if group < 0 {
+				return fmt.Errorf("unknown fault type, verdict or severity %q: use %s", word, strings.Join(slices.Concat(groups...), ", "))
+			}
+
+			if first, ok := firstOf[group]; ok && first != i {
+				return fmt.Errorf(`no cause is both %s and %s: write "|" between alternatives`, c.Properties[first][0], word)
+			}
+
+			firstOf[group] = i
 		}
 	}
 	return nil

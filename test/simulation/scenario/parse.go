@@ -19,9 +19,10 @@ const (
 	// defaultPerSecond is the rate of a route.
 	defaultPerSecond = 2
 	// By default, a run ends followTime after the last start or end of a change.
-	followTime = 2 * time.Minute
-	// maxDuration and maxPerSecond limit a run, which is held in memory.
+	followTime                = 2 * time.Minute
 	maxDuration, maxPerSecond = 7 * 24 * time.Hour, 1000
+	// maxCalls limits a run, which is held in memory and takes about 4 kB per call.
+	maxCalls = 500_000
 	// minPeriod limits the repetition of a change.
 	minPeriod = time.Second
 )
@@ -37,12 +38,20 @@ var (
 func Parse(text string) (*Scenario, error) {
 	s := &Scenario{Seed: 1, Clock: defaultClock, Dialects: map[string]string{}}
 
+	hasLine := map[string]bool{}
+
 	for pass := range passes {
 		for i, line := range strings.Split(text, "\n") {
 			words := strings.Fields(line)
 			if len(words) == 0 || strings.HasPrefix(words[0], "#") || passOf(words[0]) != pass {
 				continue
 			}
+
+			if hasLine[words[0]] && slices.Contains([]string{"seed", "clock", "until"}, words[0]) {
+				return nil, fmt.Errorf("line %d: there is an earlier %q line", i+1, words[0])
+			}
+
+			hasLine[words[0]] = true
 
 			if err := s.parseLine(words[0], words[1:]); err != nil {
 				return nil, fmt.Errorf("line %d: %w", i+1, err)
@@ -63,7 +72,26 @@ func Parse(text string) (*Scenario, error) {
 			return nil, fmt.Errorf("the change at %s is not before the end at %s", formatDuration(c.At), formatDuration(s.Duration))
 		}
 	}
+
+	if calls := s.calls(); calls > maxCalls {
+		return nil, fmt.Errorf("a run may have at most %d calls, got up to %.0f: lower the rates or end it sooner", maxCalls, calls)
+	}
 	return s, nil
+}
+
+// calls estimates the calls of a run from the highest values of its parameters.
+func (s *Scenario) calls() (calls float64) {
+	for _, e := range s.Edges() {
+		entry := e.Route.Call.Component
+		perSecond := e.Route.PerSecond * (s.Highest(entry, Traffic) + s.Highest(entry, Crawler))
+
+		if KindOf(e.Callee) == Database {
+			perSecond *= s.Highest(e.Caller, Queries)
+		}
+
+		calls += perSecond * s.Duration.Seconds()
+	}
+	return calls
 }
 
 // passes is the number of times that Parse reads the text.
@@ -107,6 +135,10 @@ func (s *Scenario) parseLine(keyword string, words []string) (err error) {
 		return fmt.Errorf("%q is followed by nothing", keyword)
 	}
 
+	if slices.Contains(words, "#") && keyword != "expect" && keyword != "pending" {
+		return errors.New("a comment must have its own line")
+	}
+
 	switch rest := strings.Join(words, " "); keyword {
 	case "seed":
 		if s.Seed, err = strconv.ParseUint(rest, 10, 64); err != nil {
@@ -115,7 +147,9 @@ func (s *Scenario) parseLine(keyword string, words []string) (err error) {
 	case "clock":
 		s.Clock, err = parseDuration(keyword, rest)
 	case "until":
-		s.Duration, err = parseDuration(keyword, rest)
+		if s.Duration, err = parseDuration(keyword, rest); err == nil && s.Duration == 0 {
+			err = errors.New("until must be later than 0s")
+		}
 	case "system":
 		err = s.parseSystem(rest)
 	case "dialect":
@@ -476,6 +510,10 @@ func parseEffect(component, text string) (Setting, error) {
 
 		known = append(known, d.phrase)
 	}
+
+	if len(known) == 0 {
+		return Setting{}, fmt.Errorf("%s cannot change", component)
+	}
 	return Setting{}, fmt.Errorf("unknown change %q of the %s %s: use parameter=value or one of: %s", text, KindOf(component), component, strings.Join(known, ", "))
 }
 
@@ -522,27 +560,65 @@ func (s *Scenario) checkChange(c *Change) error {
 	case concernsProcess && (c.Path != "" || c.Caller != ""):
 		return fmt.Errorf(`%s concerns a whole process, so it cannot be combined with "on" or "from"`, c.Parameter)
 	case !s.isReached(c):
-		return fmt.Errorf("no call to %s matches %q", c.Component, c.String())
+		return fmt.Errorf("%q has no effect: no such call exists in which %s %s", c.String(), c.Component, placeOf(c.Parameter))
 	}
 	return nil
 }
 
-// isReached reports whether a call has the path and the caller of a change.
+// place is what a component must do for a parameter to have an effect.
+type place string
+
+const (
+	anywhere place = "is called"
+	entry    place = "is the first of a route"
+	consumer place = "consumes from a queue"
+	client   place = "queries a database"
+)
+
+func placeOf(p Parameter) place {
+	switch p {
+	case Traffic, Crawler:
+		return entry
+	case Consumers, Consuming, Panics:
+		return consumer
+	case Queries, Pool, PoolTimeout, Leak:
+		return client
+	}
+	return anywhere
+}
+
+// isReached reports whether a call has the path and the caller of a change, and the place of its parameter.
 func (s *Scenario) isReached(c *Change) bool {
 	if slices.Contains(infrastructure(), c.Component) {
 		return true
 	}
 
-	for _, e := range s.Edges() {
+	edges := s.Edges()
+
+	for _, e := range edges {
 		hasPath := c.Path == "" || c.Path == e.Route.Path
 		hasCaller := c.Caller == "" || c.Caller == e.Caller
-		concernsEntry := c.Parameter == Traffic || c.Parameter == Crawler
 
-		if e.Callee == c.Component && hasPath && hasCaller && (!concernsEntry || e.Caller == "") {
+		if e.Callee == c.Component && hasPath && hasCaller && hasPlace(edges, e, placeOf(c.Parameter)) {
 			return true
 		}
 	}
 	return false
+}
+
+// hasPlace reports whether the callee of one of the edges has a place in its route.
+func hasPlace(edges []Edge, e Edge, p place) bool {
+	switch p {
+	case entry:
+		return e.Caller == "" && KindOf(e.Callee) != Cron
+	case consumer:
+		return KindOf(e.Caller) == Queue
+	case client:
+		return slices.ContainsFunc(edges, func(next Edge) bool {
+			return next.Route == e.Route && next.Caller == e.Callee && KindOf(next.Callee) == Database
+		})
+	}
+	return true
 }
 
 func (s *Scenario) addExpectation(keyword, text string) error {

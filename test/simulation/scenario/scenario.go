@@ -148,6 +148,18 @@ func (s *Scenario) Value(component string, p Parameter) float64 {
 	return p.Default(KindOf(component))
 }
 
+// Highest returns the highest value that a parameter has in a run.
+func (s *Scenario) Highest(component string, p Parameter) float64 {
+	highest := s.Value(component, p)
+
+	for _, c := range s.Changes {
+		if c.Component == component && c.Parameter == p {
+			highest = max(highest, c.Value)
+		}
+	}
+	return highest
+}
+
 // Replicas returns the number of instances of a component. With several clusters, each has one instance of it.
 func (s *Scenario) Replicas(component string) int {
 	switch clusters := int(s.Value(ClusterName, Replicas)); KindOf(component) {
