@@ -463,9 +463,9 @@ func (st *step) endTest(s Subject) {
 // mayReturn reports whether harm that has ended may return. Its alert then stays open, so that it does not notify
 // anyone each time. An edit since the last harm may be the fix.
 func (st *step) mayReturn(a *Alert) bool {
-	// The later incident must open first, or users would be told of a recovery.
+	// Users would otherwise be told of a recovery while the harm continues.
 	if a.Replaced != 0 {
-		return st.End.Sub(a.Replaced) < minHold
+		return st.End.Sub(a.Replaced) < minHold || st.hasOpenSuccessor(a)
 	}
 
 	var hold time.Duration
@@ -491,6 +491,13 @@ func (st *step) mayReturn(a *Alert) bool {
 	}
 
 	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.subject(), fix)
+}
+
+// hasOpenSuccessor reports whether an alert that has replaced a is open.
+func (s *State) hasOpenSuccessor(a *Alert) bool {
+	return slices.ContainsFunc(s.Alerts, func(later *Alert) bool {
+		return later.ID > a.ID && later.Status != Resolved && later.Opened >= a.Replaced && later.concerns(a.subject())
+	})
 }
 
 // isNewLevel reports whether an alert has lasted so long that its level is the usual one. Failures never are, and

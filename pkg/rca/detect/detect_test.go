@@ -123,9 +123,8 @@ func TestHarmThatReturnsAfterADeployIsAnotherAlert(t *testing.T) {
 		assert.Equal(t, monday.Add(onset), periods[2].Range.Start, "%v", lead)
 		assert.InDelta(t, onset.Seconds(), periods[2].paged.Seconds(), 30, "%v", lead)
 
-		// Users are not told of a recovery between the deploy and the new harm.
-		assert.Greater(t, periods[1].resolved, periods[2].paged, "%v", lead)
-		assert.Less(t, periods[1].resolved, onset+2*minute, "%v", lead)
+		// Users are not told of a recovery while the new harm continues.
+		assert.Zero(t, periods[1].resolved, "%v", lead)
 	}
 }
 
@@ -151,7 +150,7 @@ func TestBurstsThatBecomeContinuousPageAgain(t *testing.T) {
 		bursts, outage := periods[1], periods[2]
 		assert.InDelta(t, (onset + 6*minute).Seconds(), outage.paged.Seconds(), 60, "seed %d", seed)
 		assert.Equal(t, bursts.Range.End, outage.Range.Start, "seed %d", seed)
-		assert.Greater(t, bursts.resolved, outage.paged, "seed %d", seed)
+		assert.InDelta(t, outage.resolved.Seconds(), bursts.resolved.Seconds(), 5, "seed %d", seed)
 		assert.InDelta(t, (4 * hour).Seconds(), outage.resolved.Seconds(), 60, "seed %d", seed)
 	}
 }
