@@ -80,9 +80,9 @@ func (r *Result) Grade() (g Grade) {
 		}
 	}
 
-	// A minor harm may be reported, if the page has its component.
+	// A lesser harm may be reported, by a page that is not about a fault too.
 	for _, h := range r.Harms {
-		i := slices.IndexFunc(pages, func(m Message) bool { return r.isDuring(h, m) && r.locates(h.Change, m.Answer) })
+		i := slices.IndexFunc(pages, func(m Message) bool { return r.isAbout(h, m) && !r.isAboutFault(m) })
 		if !h.IsSerious() && !h.IsZero() && i >= 0 {
 			pages = slices.Delete(pages, i, i+1)
 		}
@@ -124,6 +124,15 @@ func (r *Result) isDuring(h model.Harm, m Message) bool {
 	return h.Change.At-r.tolerance() <= m.At && m.At <= max(h.Change.End(r.Scenario.Duration), h.End)+lateness
 }
 
+// isAbout reports whether a message has the time and the component of a change.
+func (r *Result) isAbout(h model.Harm, m Message) bool {
+	return r.isDuring(h, m) && r.locates(h.Change, m.Answer)
+}
+
+func (r *Result) isAboutFault(m Message) bool {
+	return slices.ContainsFunc(r.Harms, func(h model.Harm) bool { return h.IsSerious() && r.isAbout(h, m) })
+}
+
 func (r *Result) tolerance() time.Duration {
 	if r.IsHindsight {
 		return hindsightError
@@ -141,11 +150,7 @@ func (r *Result) withholdsTelemetry(at time.Duration) bool {
 // firstPage returns the index of the first page during a fault that is not about another fault, or -1.
 func (r *Result) firstPage(h model.Harm, pages []Message) int {
 	for i, m := range pages {
-		isAboutOther := slices.ContainsFunc(r.Harms, func(other model.Harm) bool {
-			return other.IsSerious() && r.isDuring(other, m) && r.locates(other.Change, m.Answer)
-		})
-
-		if r.isDuring(h, m) && (!isAboutOther || r.locates(h.Change, m.Answer)) {
+		if r.isAbout(h, m) || r.isDuring(h, m) && !r.isAboutFault(m) {
 			return i
 		}
 	}

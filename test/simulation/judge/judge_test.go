@@ -70,6 +70,7 @@ func TestGrade(t *testing.T) {
 		{"at 1m orders is deployed", []string{right}, "false page: orders errors"},
 		{"set orders replicas=2\nat 1m orders/1 fails 100%\nat 1m orders/2 fails 100%", []string{right}, ""},
 		{fault + "\nat 1m orders is deployed", []string{"90s OPENED CRITICAL LIKELY orders bad_deploy"}, ""},
+		{"at 1m orders fails 4%\nat 1m orders waits 2s", []string{"90s OPENED CRITICAL LIKELY orders slow_code"}, ""},
 		{"at 1m dns is down", []string{"90s OPENED CRITICAL LIKELY web dns_failure"}, ""},
 	} {
 		assert.Equal(t, c.defect, resultOf(t, c.lines, c.incidents...).Grade().Defect(), "%q: %q", c.lines, c.incidents)

@@ -135,7 +135,7 @@ func (s *Scenario) parseLine(keyword string, words []string) (err error) {
 		return fmt.Errorf("%q is followed by nothing", keyword)
 	}
 
-	if slices.Contains(words, "#") && keyword != "expect" && keyword != "pending" {
+	if slices.Contains(words, "#") {
 		return errors.New("a comment must have its own line")
 	}
 
@@ -560,7 +560,7 @@ func (s *Scenario) checkChange(c *Change) error {
 	case concernsProcess && (c.Path != "" || c.Caller != ""):
 		return fmt.Errorf(`%s concerns a whole process, so it cannot be combined with "on" or "from"`, c.Parameter)
 	case !s.isReached(c):
-		return fmt.Errorf("%q has no effect: no such call exists in which %s %s", c.String(), c.Component, placeOf(c.Parameter))
+		return fmt.Errorf("%q has no effect: it needs a route with that path and caller in which %s %s", c.String(), c.Component, placeOf(c.Parameter))
 	}
 	return nil
 }

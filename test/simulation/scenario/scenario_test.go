@@ -57,7 +57,7 @@ func TestErrorsNameTheLineAndTheLimit(t *testing.T) {
 		"at 1m web explodes":               "leaks connections",
 		"at 1m web fails 120%":             "between 0% and 100%",
 		"at 1m web/2 fails":                "the replica of web must be between 1 and 1",
-		"at 1m web fails on /other":        "no such call exists in which web is called",
+		"at 1m web fails on /other":        "with that path and caller in which web is called",
 		"at 1m web is down on /cart":       "concerns a whole process",
 		"at 1m web fails every 1m":         `requires a shorter "for"`,
 		"at 1m web replicas=2":             "cannot change during a run",
