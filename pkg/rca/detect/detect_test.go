@@ -456,8 +456,8 @@ func TestBurstsWithBriefPausesOpenTheirAlertAtMostTwice(t *testing.T) {
 		for _, perSecond := range []float64{1, 2, 4, 8} {
 			for _, pause := range []time.Duration{30 * time.Second, 50 * time.Second, 90 * time.Second} {
 				r := route{name: "GET /", perSecond: perSecond}
-				for n := range time.Duration(6) {
-					from := start + n*(30*time.Second+pause)
+				for n := range 6 {
+					from := start + time.Duration(n)*(30*time.Second+pause)
 					r.faults = append(r.faults, fault{from: from, to: from + 30*time.Second, failing: 1})
 				}
 
