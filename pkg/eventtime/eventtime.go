@@ -8,6 +8,9 @@ const (
 	// Step is the length of a window. Windows are aligned to the Unix epoch, exclude their start
 	// and include their end, like PromQL ranges.
 	Step = 5 * time.Second
+	// ExportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
+	// the SDKs, and those of a Collector and of assembly.
+	ExportDelay = 15 * time.Second
 	// MaxLateness is how far data may be behind newer data of its series and still be counted in
 	// its own window.
 	MaxLateness = 10 * time.Minute

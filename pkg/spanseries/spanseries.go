@@ -99,7 +99,8 @@ const (
 	// retry repaired it.
 	OutcomeDegraded = "degraded"
 	// OutcomeUnfinished is charged to each usual consumer of a message of the entry, and to the usual
-	// backend of a proxy, that has no span for it. It is retracted when that span arrives.
+	// backend of a proxy, that has no span for it. It is retracted when that span arrives, unless the
+	// message has waited for longer than eventtime.ExportDelay.
 	OutcomeUnfinished = "unfinished"
 )
 

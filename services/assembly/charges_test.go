@@ -139,6 +139,14 @@ func chargeCases() []chargeCase {
 		seconds:  []string{"mail mail queue 0.5", "mail mail self 0.02", "shop kafka@orders dependency 0.02"},
 		outcomes: []string{"shop unfinished mail queue 1"},
 	}, {
+		name: "overdue message remains unfinished",
+		spans: []*tracev1.ResourceSpans{
+			ServiceSpans("shop", NewSpan(1, 1, 0, "POST", KindServer, 0, 10), kafka(NewSpan(1, 2, 1, "send", KindProducer, 0, 10), "send")),
+			ServiceSpans("mail", kafka(NewSpan(1, 3, 2, "process", KindConsumer, 20_010, 20_030), "process")),
+		},
+		seconds:  []string{"mail mail queue 20", "mail mail self 0.02", "shop kafka@orders dependency 0.01"},
+		outcomes: []string{"shop unfinished mail queue 1"},
+	}, {
 		name:    "user leaves after a short wait",
 		spans:   abandonedRequest(3000),
 		seconds: []string{"proxy front self 3"},

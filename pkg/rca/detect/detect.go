@@ -145,8 +145,10 @@ func (s *State) Step(w Window) []Event {
 // Event is an alert that has opened, reopened, become more severe or resolved.
 type Event struct {
 	// Time is the end of the window that caused the event.
-	Time  evidence.Time
-	Alert Alert
+	Time evidence.Time
+	// Settled is the time from which live data shows the event. It is later than Time for harm in absent spans.
+	Settled evidence.Time
+	Alert   Alert
 }
 
 // OpenAlerts returns the severities of the open alerts by ID.
@@ -165,7 +167,7 @@ func (s *State) eventsSince(before map[int64]harm.Severity) (events []Event) {
 	for _, a := range s.Alerts {
 		severity, wasOpen := before[a.ID]
 		if isOpen := a.Status != Resolved; isOpen != wasOpen || isOpen && a.Severity > severity {
-			e := Event{Time: s.Time, Alert: *a}
+			e := Event{Time: s.Time, Settled: s.Time.Add(s.SettlingTime(a.Kind, a.Owner)), Alert: *a}
 			e.Alert.Members = slices.Clone(a.Members)
 			events = append(events, e)
 		}

@@ -3,6 +3,7 @@ package detect
 import (
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/profile"
@@ -60,7 +61,7 @@ func (s *State) SettlingTime(kind harm.Kind, owner string) time.Duration {
 
 	wait := harm.ExportDelay
 	if consumer := s.Services[owner]; consumer != nil && kind == harm.Unfinished {
-		wait += time.Duration(durations * consumer.Seconds * float64(time.Second))
+		wait += time.Duration(durations * consumer.Seconds * float64(time.Second)).Round(baseline.Resolution)
 	}
 	return wait
 }

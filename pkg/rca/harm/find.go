@@ -1,16 +1,14 @@
 package harm
 
 import (
-	"time"
-
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
-// ExportDelay is the time by which the spans of one trace arrive apart: the default batch delay of
-// the SDKs, and those of a Collector and of assembly.
-const ExportDelay = 15 * time.Second
+// ExportDelay is the time after which a missing span is evidence.
+const ExportDelay = eventtime.ExportDelay
 
 // Finder measures the harm in one snapshot, and finds the requests that are absent from it.
 type Finder struct {

@@ -301,16 +301,22 @@ func (g *graphBuilder) postUnfinished(i int32, owner subject) {
 	consumers := g.usualChildren(s)
 	for c := range consumers {
 		consumer := &consumers[c]
-		if consumer.Kind == spanclass.NoPeer && consumer.isExpectedAt(s.end) && !g.hasChildIn(i, &consumer.node) {
+		if consumer.Kind == spanclass.NoPeer && consumer.isExpectedAt(s.end) && !g.isDeliveredTo(i, &consumer.node) {
 			l.addOnce(subject{owner: &consumer.node, client: &s.op.service, part: partQueue}, leftUnfinished)
 		}
 	}
 }
 
-// hasChildIn reports whether a service has received the message of span i.
-func (g *graphBuilder) hasChildIn(i int32, service *node) bool {
+// isDeliveredTo reports whether a service received the message of span i before that was overdue. A later delivery
+// must not remove harm that detection has seen, because a replay would not find it.
+func (g *graphBuilder) isDeliveredTo(i int32, service *node) bool {
+	due := g.spans[i].end + uint64(eventtime.ExportDelay)
+
 	for _, c := range g.tree.Children(i) {
-		if op := g.spans[c].op; op.service.key == service.key && (op.consumes() || op.isRequest()) {
+		child := &g.spans[c]
+		isReceiver := child.op.service.key == service.key && (child.op.consumes() || child.op.isRequest())
+
+		if isReceiver && child.start <= due {
 			return true
 		}
 	}

@@ -149,11 +149,12 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 			continue
 		}
 
-		times = append(times, e.Time)
+		times = append(times, e.Settled)
 
-		// Live data shows that work is unfinished only after its spans are overdue.
-		if e.Alert.Status != detect.Resolved && !isRecorded(recorded, e.Alert.Range, e.Alert.Owner) {
-			times = append(times, e.Time.Add(firstLook))
+		// With few requests, the ledger may not show by then that the spans are overdue.
+		isUnrecorded := e.Alert.Status != detect.Resolved && !isRecorded(recorded, e.Alert.Range, e.Alert.Owner)
+		if isUnrecorded || e.Settled > e.Time {
+			times = append(times, e.Settled.Add(firstLook))
 		}
 	}
 

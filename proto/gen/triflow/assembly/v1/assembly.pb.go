@@ -2220,7 +2220,8 @@ type Charge struct {
 	// Number of entries whose rejection originated in the owner.
 	Rejected uint64 `protobuf:"varint,8,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	// Number of entries for which the owner has not sent a span, although it is a usual consumer of
-	// their messages or the usual backend of their proxy. It decreases when such a span arrives.
+	// their messages or the usual backend of their proxy. It decreases when such a span arrives, unless
+	// the message has waited for more than 15 seconds.
 	Unfinished uint64 `protobuf:"varint,9,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
 	// Number of entries that reported success although a call failed in the owner.
 	Degraded      uint64 `protobuf:"varint,10,opt,name=degraded,proto3" json:"degraded,omitempty"`

@@ -828,7 +828,8 @@ export type Charge = Message<"triflow.assembly.v1.Charge"> & {
 
   /**
    * Number of entries for which the owner has not sent a span, although it is a usual consumer of
-   * their messages or the usual backend of their proxy. It decreases when such a span arrives.
+   * their messages or the usual backend of their proxy. It decreases when such a span arrives, unless
+   * the message has waited for more than 15 seconds.
    *
    * @generated from field: uint64 unfinished = 9;
    */
