@@ -560,10 +560,10 @@ func (st *step) addMembers(a *Alert) {
 	}
 }
 
-func (s *State) addMember(a *Alert, op profile.Operation, since evidence.Time) {
+func (st *step) addMember(a *Alert, op profile.Operation, since evidence.Time) {
 	i, found := slices.BinarySearchFunc(a.Members, op, func(m Member, op profile.Operation) int { return compareOperations(m.Operation, op) })
 	if !found {
-		a.Members = slices.Insert(a.Members, i, s.newMember(a, op, since))
+		a.Members = slices.Insert(a.Members, i, st.newMember(a, op, since))
 	}
 }
 

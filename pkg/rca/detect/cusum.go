@@ -365,7 +365,9 @@ func (t *Test) differsFromHistory(s Subject) bool {
 	}
 
 	hasUsuallyFailed := history.Harmed > 0 && history.Harmed >= chronicShare*history.Requests
-	if s.Kind != harm.Slow && run.Harmed >= chronicShare*run.Requests && !hasUsuallyFailed {
+	mayBeUnrouted := s.Kind == harm.Failed || s.Kind == harm.Rejected || s.Kind == harm.Unanswered
+
+	if mayBeUnrouted && run.Harmed >= chronicShare*run.Requests && !hasUsuallyFailed {
 		history.Requests += siblingRequests
 	}
 

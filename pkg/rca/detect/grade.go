@@ -106,8 +106,12 @@ func (st *step) failsCaller(caller string, calls *Test) bool {
 // isChronic reports whether a test compares an operation that has always failed with a working one. The mild test
 // compares it with its profile, and so finds that its remaining successes stop.
 func (st *step) isChronic(s Subject) bool {
+	if s.Kind != harm.Failed || s.Level != Gross {
+		return false
+	}
+
 	p := st.Profiles[s.Operation]
-	return s.Kind == harm.Failed && s.Level == Gross && p != nil && isChronic(p)
+	return p != nil && isChronic(p) && len(st.routesOf(s)) == 0
 }
 
 func (st *step) gradeCount(s Subject, t *Test) (severity harm.Severity, ok bool) {

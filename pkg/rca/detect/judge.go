@@ -284,6 +284,8 @@ func (st *step) judge(s Subject) (v verdict) {
 		if o := st.byOperation[s.Operation]; o != nil {
 			v = st.judgeOperation(s, o)
 		}
+
+		v.add(st.judgeRouted(s), 1)
 		return v
 	}
 
@@ -294,7 +296,7 @@ func (st *step) judge(s Subject) (v verdict) {
 
 	var most float64
 	for _, o := range pooled {
-		if s.Kind == harm.Failed && isChronic(o.profile) {
+		if st.isChronic(s.of(o.operation, Gross)) {
 			continue
 		}
 
@@ -322,7 +324,7 @@ func (st *step) judgeOperation(s Subject, o *observation) (v verdict) {
 		return v
 	}
 
-	raw := o.countHarmed(s, charges)
+	raw := o.countHarmed(s, charges, st.routesOf(s.of(o.operation, s.Level)))
 	if s.Kind == harm.Slow {
 		raw = o.countSlow(s, charges)
 	}
@@ -353,27 +355,30 @@ func (st *step) isSettled(s Subject) bool {
 	return wait == 0 || st.Age >= wait
 }
 
-func (o *observation) countHarmed(s Subject, charges []*evidence.Charge) (v verdict) {
+func (o *observation) countHarmed(s Subject, charges []*evidence.Charge, routed routes) (v verdict) {
 	if s.Kind == harm.Slow {
 		return v
 	}
 
 	v.Requests = harm.Exposed(o.Entry.Entry, s.Kind, o.Index)
 	for _, c := range charges {
-		v.Harmed += harm.Amount(o.Entry.Entry, s.Kind, c, o.Index)
+		if !o.isUsualOutcome(s.Kind, c, routed) {
+			v.Harmed += harm.Amount(o.Entry.Entry, s.Kind, c, o.Index)
+		}
+
 		v.AddedSeconds += c.FailedSeconds[o.Index]
 	}
 
 	v.Harmed = min(v.Harmed, v.Requests)
 	v.UsualSeconds = v.Harmed * o.profile.Latency.Median
-	v.history = Tally{Requests: o.profile.Requests(s.Kind), Harmed: o.profile.Usual.Harmed(s.Kind, s.Owner)}
+	v.history = historyOf(s, o.profile, routed)
 
 	if s.Kind == harm.Degraded && v.Harmed > 0 && o.lacksCalls(v.Harmed/2) {
 		v.Skipped = v.Harmed
 	}
 
 	usual := usualShare(v.history, o.profile.Weight)
-	isChronicFailure := s.Kind == harm.Failed && isChronic(o.profile)
+	isChronicFailure := s.Kind == harm.Failed && isChronic(o.profile) && len(routed) == 0
 
 	if isChronicFailure && s.Level == Mild && usual >= nearlyAll {
 		return verdict{} // it cannot become worse
@@ -384,14 +389,66 @@ func (o *observation) countHarmed(s Subject, charges []*evidence.Charge) (v verd
 		v.history = Tally{Requests: priorRequests}
 	}
 
+	v.expect(usual, s.Level)
+	return v
+}
+
+// historyOf returns the usual requests with which a counted kind of harm is compared.
+func historyOf(s Subject, p *profile.Profile, routed routes) Tally {
+	return Tally{Requests: p.Requests(s.Kind) + routed.requests(), Harmed: p.Usual.Harmed(s.Kind, s.Owner)}
+}
+
+// expect sets the two hypotheses about a counted kind of harm from its usual share.
+func (t *Tally) expect(usual float64, level Level) {
 	alternative := usual + grossShare*(1-usual)
-	if s.Level == Mild {
+	if level == Mild {
 		alternative = mildAlternative(usual)
 	}
 
-	v.Expected = usual * v.Requests
-	v.Alternative = alternative * v.Requests
-	return v
+	t.Expected = usual * t.Requests
+	t.Alternative = alternative * t.Requests
+}
+
+// isUsualOutcome reports whether the successful requests that a charge counts for a kind of harm did what such requests
+// usually do. One route can serve several features, so their share alone says nothing.
+func (o *observation) isUsualOutcome(kind harm.Kind, c *evidence.Charge, routed routes) bool {
+	switch {
+	case kind == harm.Unanswered:
+		return routed.tookUsualTime(c, o.Index)
+	case kind == harm.Degraded:
+		return o.hasUsualCallErrors(c)
+	case kind == harm.Unfinished && c.Part == evidence.PartDependency:
+		return !o.usuallySends(c)
+	}
+	return false
+}
+
+// hasUsualCallErrors reports whether the calls of a charge fail behind a success about as often as they always have.
+func (o *observation) hasUsualCallErrors(c *evidence.Charge) bool {
+	if o.profile.Usual.Timed == 0 {
+		return true
+	}
+
+	// The failed calls to a service have another part than the answered ones.
+	var calls, usualCalls float64
+	for _, own := range o.chargesOf(c.Owner) {
+		if own.Client == c.Client {
+			calls += own.Calls[o.Index]
+			usualCalls += o.profile.Calls(own)
+		}
+	}
+
+	return c.Degraded[o.Index]*usualCalls < ordinaryCountFactor*o.profile.Amount(harm.Degraded, c)*calls
+}
+
+// usuallySends reports whether nearly all requests that reach the client of a charge send a message to its owner.
+func (o *observation) usuallySends(c *evidence.Charge) bool {
+	reached := 1.0
+	if own := o.OwnWork(c.Client); own != nil {
+		reached = min(1, o.profile.Calls(own))
+	}
+
+	return reached*o.profile.Usual.Timed >= minTimed && o.profile.Calls(c) >= nearlyAll*reached
 }
 
 func (o *observation) countSlow(s Subject, charges []*evidence.Charge) (v verdict) {

@@ -13,9 +13,13 @@ import (
 const maxSummaries = 100
 
 // newMember returns an operation as the next member of an alert.
-func (s *State) newMember(a *Alert, op profile.Operation, since evidence.Time) Member {
+func (st *step) newMember(a *Alert, op profile.Operation, since evidence.Time) Member {
 	m := Member{Operation: op, Since: since}
-	if p := s.Profiles[op]; p != nil && len(a.Members) < maxSummaries {
+
+	switch p := st.Profiles[op]; {
+	case len(st.routesOf(a.subject().of(op, Gross))) > 0:
+		m.Before = profile.Profile{Seen: st.End} // its earlier requests were harmed too
+	case p != nil && len(a.Members) < maxSummaries:
 		m.Before = p.Summary()
 	}
 	return m

@@ -32,6 +32,12 @@ func NamingSpan(t *tree.Tree, nodes []Node, i int32) int32 {
 	return i
 }
 
+// LacksRoute reports whether the name of a server span says nothing about its route, as in "GET".
+func LacksRoute(name string) bool {
+	_, ok := proxyMethod(name)
+	return ok
+}
+
 // proxyMethod reports whether a span name says nothing about the route. It also returns the HTTP method, if
 // the name has one.
 func proxyMethod(name string) (method string, ok bool) {

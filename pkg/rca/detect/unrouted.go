@@ -1,0 +1,118 @@
+package detect
+
+import (
+	"math"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+)
+
+// A request that does not reach the backend of its proxy, or the router of its server, has a name without a route, such
+// as "GET". Nearly all requests of that operation are harmed, whether they are the few ordinary errors of the service
+// or all its traffic. They are therefore judged as a part of the routed requests to the same owner.
+
+// routes has the profiles of the routed operations of one service that reach one owner.
+type routes []*profile.Profile
+
+type routesKey struct{ service, owner string }
+
+// isUnrouted reports whether an operation has no route, and few successful requests of its own.
+func isUnrouted(op profile.Operation, p *profile.Profile) bool {
+	if op.Kind != otlp.KindServer || op.Metric != "" || !spanclass.LacksRoute(op.Name) {
+		return false
+	}
+
+	answered := p.Usual.Timed - p.Usual.Harmed(harm.Unanswered, "")
+	return answered < max(minTimed, p.Usual.Requests/2)
+}
+
+// routesOf returns those to which the harmed requests of a subject would have belonged. It returns nil unless the
+// operation of the subject is unrouted.
+func (st *step) routesOf(s Subject) routes {
+	if s.Kind != harm.Failed && s.Kind != harm.Unanswered {
+		return nil
+	}
+
+	if p := st.Profiles[s.Operation]; p == nil || !isUnrouted(s.Operation, p) {
+		return nil
+	}
+
+	key := routesKey{service: s.Operation.Service, owner: s.Owner}
+	if known, ok := st.routes[key]; ok {
+		return known
+	}
+
+	var found routes
+	for op, p := range st.Profiles {
+		if isRouteOf(op, key.service) && p.Seconds(key.owner) > 0 {
+			found = append(found, p)
+		}
+	}
+
+	if st.routes == nil {
+		st.routes = map[routesKey]routes{}
+	}
+
+	st.routes[key] = found
+	return found
+}
+
+func isRouteOf(op profile.Operation, service string) bool {
+	return op.Service == service && op.Kind == otlp.KindServer && op.Metric == "" && !spanclass.LacksRoute(op.Name)
+}
+
+// requests returns the number of their successful usual requests. Rounding makes the sum independent of the order.
+func (r routes) requests() (n float64) {
+	for _, p := range r {
+		n += math.Round(p.Usual.Timed)
+	}
+	return n
+}
+
+// shareAbove returns the share of their usual requests that take longer than some seconds.
+func (r routes) shareAbove(seconds float64) float64 {
+	var n float64
+	for _, p := range r {
+		n += math.Round(p.Usual.Durations.CountAbove(profile.Position(seconds)))
+	}
+	return n / max(1, r.requests())
+}
+
+// tookUsualTime reports whether the requests in a window of a charge took about as long as answered ones do. Only the
+// spans of their backend are then missing.
+func (r routes) tookUsualTime(c *evidence.Charge, window int) bool {
+	const fastShare, slowShare = 0.1, 0.01
+
+	if len(r) == 0 || c.Calls[window] <= 0 || c.Seconds[window] <= 0 {
+		return false
+	}
+
+	seconds := c.Seconds[window] / c.Calls[window]
+	isRefused := r.shareAbove(2*seconds) > 1-fastShare
+	timesOut := r.shareAbove(seconds/2) < slowShare
+
+	return !isRefused && !timesOut
+}
+
+// judgeRouted returns the requests of the window that have reached the owner of an unrouted subject on a route, and
+// have succeeded. It returns none for other subjects.
+func (st *step) judgeRouted(s Subject) (t Tally) {
+	routed := st.routesOf(s)
+	if len(routed) == 0 || !st.isSettled(s) {
+		return t
+	}
+
+	for _, o := range st.byOwner[s.Owner] {
+		if isRouteOf(o.operation, s.Operation.Service) {
+			t.Requests += o.Timed[o.Index] / max(1, o.profile.Weight)
+		}
+	}
+
+	p := st.Profiles[s.Operation]
+	t.expect(usualShare(historyOf(s, p, routed), p.Weight), s.Level)
+
+	return t
+}
