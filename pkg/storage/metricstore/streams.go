@@ -67,6 +67,8 @@ func (s *Store) selectStreams(ctx context.Context, r *streamReader, read func(*s
 	}
 	defer s.calls.Done()
 
+	r.store = s
+
 	r.tenant = s.tenant(tenant.FromContext(ctx))
 	if r.tenant == nil {
 		return nil
@@ -96,11 +98,16 @@ type streamReader struct {
 	lookback int64 // time before Start that is also selected, in milliseconds
 	federate bool  // see federatedDescriptor
 
+	store     *Store
 	tenant    *tenantStore
 	rows      *pointdb.Reader
 	streams   map[uint64]*storedStream
 	resources map[uint64]*entity.Resource // by the hash of their labels
 	truncated bool
+
+	// Filled on demand by intervalEndingAt.
+	byMetric  map[metricKey][]*storedStream
+	intervals map[metricKey]map[int64]exportInterval
 
 	// Reused between series.
 	iterator chunkenc.Iterator
@@ -209,7 +216,7 @@ func (r *streamReader) admit(ls labels.Labels) *storedSeries {
 func (r *streamReader) readAll(ctx context.Context) (found []Stream, err error) {
 	values := 0
 	for id, stored := range r.streams {
-		columns, err := r.readStream(stored)
+		columns, err := r.readStream(ctx, stored)
 		if err != nil {
 			return nil, err
 		}
@@ -243,13 +250,17 @@ func (r *streamReader) resource(ls labels.Labels) *entity.Resource {
 	return r.resources[id]
 }
 
-func (r *streamReader) readStream(stored *storedStream) (restore.Columns, error) {
+func (r *streamReader) readStream(ctx context.Context, stored *storedStream) (restore.Columns, error) {
 	temporality, from := stored.Temporality(stored.isDelta()), r.Start
 	if temporality != translate.Instant {
 		from -= r.lookback
 	}
 
 	points, err := r.readPoints(stored, from)
+	if err == nil && temporality == translate.Cumulative {
+		points, err = r.withInitialZero(ctx, stored, points)
+	}
+
 	return restore.ToColumns(points, temporality, r.Start), err
 }
 

@@ -61,6 +61,9 @@ type tenantStore struct {
 	lastWrite int64  // wall time in Unix ms
 	exemplars uint64 // number written
 
+	// lastLimited is the latest time, in Unix ms, of an OTLP point that the series limit discarded.
+	lastLimited atomic.Int64
+
 	exported     atomic.Int64                     // see MarkExported
 	lastResource atomic.Pointer[resolvedResource] // see resolveResource
 
@@ -126,6 +129,8 @@ func (s *Store) loadTenants() error {
 		}
 
 		t.lastWrite, t.exemplars = state.Varint(), state.Uvarint()
+		t.lastLimited.Store(state.Varint()) // 0 in older data directories
+
 		return errors.Join(s.loadDescriptors(t), s.loadUpdates(t))
 	})
 }
@@ -143,7 +148,11 @@ func (s *Store) deleteKeys(prefix []byte) error {
 
 // save adds the state that loadTenants reads to a batch.
 func (t *tenantStore) save(batch *pebble.Batch) error {
-	return batch.Set(tenantKey(keyTenant, t.name), binary.AppendUvarint(binary.AppendVarint(nil, t.lastWrite), t.exemplars), nil)
+	state := binary.AppendVarint(nil, t.lastWrite)
+	state = binary.AppendUvarint(state, t.exemplars)
+	state = binary.AppendVarint(state, t.lastLimited.Load())
+
+	return batch.Set(tenantKey(keyTenant, t.name), state, nil)
 }
 
 func (t *tenantStore) setFamily(name string, m metadata.Metadata) {

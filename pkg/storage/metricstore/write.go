@@ -121,6 +121,7 @@ func (w *pointWriter) writePoint(p *translate.Point) (*stream, Outcome) {
 			return nil, Invalid
 		}
 		if st = w.admit(p.Stream, classMetrics, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
+			w.tenant.lastLimited.Store(max(w.tenant.lastLimited.Load(), int64(p.Time/1e6)))
 			return nil, SeriesLimit
 		}
 

@@ -69,15 +69,21 @@ func (s *Series) countsHarm() bool {
 // earlierZeros returns the points that the counter s would have had before it appeared, or false if
 // they are unknown. older has the metrics of its entity that began no later, oldest first.
 func (s *Series) earlierZeros(older []*Series) (Series, bool) {
-	// A rate has no point for the first value of its counter.
 	interval := baseline.Interval(s.Times)
 	before := evidence.Range{End: s.Times[0].Add(-interval / 2)}
 	total := &s.Values[0]
 	if s.Rate {
-		before.End = before.End.Add(-interval)
 		total = s.initialTotal
 	}
-	if total == nil || len(older) == 0 || older[0].Times[0] > before.End {
+	if total == nil {
+		return Series{}, false
+	}
+
+	// A rate has no point for the interval in which its counter reached the initial total.
+	if s.Rate && *total > 0 {
+		before.End = before.End.Add(-interval)
+	}
+	if len(older) == 0 || older[0].Times[0] > before.End {
 		return Series{}, false
 	}
 

@@ -97,3 +97,14 @@ func TestOverlayKeepsTheEarliestTotal(t *testing.T) {
 	require.Same(t, earlier.initialTotal, later.Overlay(earlier).initialTotal)
 	require.Same(t, earlier.initialTotal, earlier.Overlay(later).initialTotal)
 }
+
+// After a gap, the first rate would count for two intervals.
+func TestZerosContinueUntilTheFirstIncreaseFromZero(t *testing.T) {
+	web := &resource{ServiceId: "web", Instance: "a"}
+	older := rates(web, "cache.refreshes", nil, 10, 10, nil)
+	errors := rates(web, "client.connect_errors", nil, appeared, 10, proto.Float64(0))
+
+	got := build(t, Input{Series: []Series{older, errors}}).Series
+	require.Len(t, got, 2)
+	require.Equal(t, got[0].Times, got[1].Times)
+}
