@@ -371,6 +371,10 @@ func (st *step) onset(s Subject, t *Test) evidence.Time {
 
 // isNews reports whether an operation has begun to fail that was still working after an alert had begun.
 func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
+	if a.Chronic {
+		return false
+	}
+
 	p := st.Profiles[s.Operation]
 	if p == nil || s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation+imprecision(a.Step))) {
 		return false

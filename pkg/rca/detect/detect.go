@@ -268,6 +268,12 @@ func (st *step) learn() {
 			continue
 		}
 
+		// Chronic failures are the usual level, with which the mild test compares a rise. They stay out only if they
+		// would end the chronic state, because the harm that the test has added up would then page.
+		if t.Alert != 0 && st.isChronic(subject) && o.staysChronic() {
+			continue
+		}
+
 		pooled := st.Tests[subject.pooled()]
 		hasEvidence := t.Evidence >= holdEvidence
 

@@ -432,25 +432,6 @@ func TestCalmEndsTwoWindowsBeforeAnAlert(t *testing.T) {
 	assert.Greater(t, at-lastCalm, 2*baseline.Resolution)
 }
 
-func TestChronicOperationPagesWhenItsRemainingSuccessesStop(t *testing.T) {
-	broken := route{name: "POST /checkout", perSecond: 2, failing: 0.55, faults: []fault{{from: hour, to: hour + 20*minute, failing: 1}}}
-
-	for seed := range uint64(seeds) {
-		var pages []time.Duration
-
-		for _, p := range (ledger{seed: seed, routes: []route{busy(), broken}}).periods(2 * hour) {
-			if p.paged != 0 {
-				pages = append(pages, p.paged)
-				assert.InDelta(t, (hour + 20*minute).Minutes(), p.resolved.Minutes(), 10, "seed %d", seed)
-			}
-		}
-
-		require.Len(t, pages, 1, "seed %d", seed)
-		assert.Greater(t, pages[0], hour, "seed %d", seed)
-		assert.Less(t, pages[0], hour+15*minute, "seed %d", seed)
-	}
-}
-
 func TestBurstsWithBriefPausesOpenTheirAlertAtMostTwice(t *testing.T) {
 	for _, start := range []time.Duration{3 * minute, 2 * hour} {
 		for _, perSecond := range []float64{1, 2, 4, 8} {

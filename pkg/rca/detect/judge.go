@@ -252,6 +252,19 @@ func isChronic(p *profile.Profile) bool {
 	return requests >= minTimed && failed >= chronicShare*requests || requests >= minFailures && failed >= requests
 }
 
+// staysChronic reports whether the profile is chronic after it has learned the held requests and the window.
+func (o *observation) staysChronic() bool {
+	p := o.profile
+	requests := p.Usual.Requests + p.Held.Requests + o.Requests[o.Index]
+	failed := p.Usual.Harmed(harm.Failed, "") + p.Held.Harmed(harm.Failed, "")
+
+	for i := range o.Charges {
+		failed += o.Charges[i].Failed[o.Index]
+	}
+
+	return requests >= minTimed && failed > chronicShare*requests
+}
+
 // hasNeverSucceeded reports whether a rare operation is as old as its service, and has had only failures and
 // rejections. It had too few requests in the first windows to be learned from them.
 func (o *observation) hasNeverSucceeded() bool {
