@@ -163,7 +163,7 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 	switch {
 	case staysResolved && (report.IsOpen(after) || !st.isExplainable(old) || !st.hasNewEvidence(old, next)):
 		report.ContinueChart(kept.GetIncident(), after)
-	case !st.isExplainable(old):
+	case !st.isExplainable(old), losesCause(after, before):
 		st.extend(kept, next)
 	case contradicts(after, before) && st.hold(kept):
 	default:
@@ -178,6 +178,11 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 	}
 
 	return Update{Old: old, New: kept}
+}
+
+// losesCause reports whether a named cause would be replaced by no explanation.
+func losesCause(after, before *diagnosisv1.Incident) bool {
+	return report.FirstCause(before) != nil && report.IsUnexplained(after)
 }
 
 // contradicts reports whether the first cause changed other than by becoming more specific.

@@ -305,3 +305,17 @@ func TestRiseOfChronicFailuresInAMetricIsAnotherIncident(t *testing.T) {
 	)
 	require.Equal(t, []string{"150 opened: a", "320 opened, 420 resolved: b"}, got)
 }
+
+func TestAnalysisWithoutACauseKeepsTheNamedOne(t *testing.T) {
+	unexplained := func(f rca.Incident) rca.Incident {
+		f.Diagnosis = rca.Diagnosis{Verdict: rank.Inconclusive}
+		return f
+	}
+
+	got := apply(
+		live(125, ongoing("a", 100, 120)), live(130, unexplained(ongoing("a", 100, 130))),
+		live(150, unexplained(ongoing("a", 100, 150))), live(180, unexplained(ended("a", 100, 160))),
+		edited(live(190, unexplained(ended("a", 100, 160))), isFinal),
+	)
+	require.Equal(t, []string{"125 opened, 180 resolved: a"}, got)
+}

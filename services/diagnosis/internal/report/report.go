@@ -32,6 +32,15 @@ const maxTextBytes = 2048
 // maxListBytes limits a list of services in a title.
 const maxListBytes = 200
 
+// unexplainedPrefix begins the title of an incident that has no explanation.
+const unexplainedPrefix = "Unexplained symptoms in "
+
+// IsUnexplained reports whether an incident has neither a cause nor another explanation, such as lost telemetry or an
+// unknown cause that several services share.
+func IsUnexplained(i *diagnosisv1.Incident) bool {
+	return FirstCause(i) == nil && strings.HasPrefix(i.GetTitle(), unexplainedPrefix)
+}
+
 // Incident converts an incident. Its ID is derived from the start and the first cause.
 func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out, fault := Diagnosis(s, in.Diagnosis), in.Window.Fault
@@ -48,7 +57,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
 	} else {
 		setServices(out, in.Impact.Entities)
-		out.Title = cmp.Or(in.Diagnosis.Title, "Unexplained symptoms in "+entity.ServiceName(in.Episodes[0].Entity))
+		out.Title = cmp.Or(in.Diagnosis.Title, unexplainedPrefix+entity.ServiceName(in.Episodes[0].Entity))
 	}
 	if in.TelemetryLost {
 		out.TelemetryLost = true
