@@ -212,10 +212,7 @@ func TestPostponedRangeIsAnalyzedWhenMemorySuffices(t *testing.T) {
 		h.countAnalyses(40, 50)
 		h.expect("cart 12-14 RESOLVED")
 		require.Less(t, h.monitor.Delay(), time.Minute)
-
-		if !restarts {
-			require.NotContains(t, h.latest().String(), "more memory")
-		}
+		require.NotContains(t, h.latest().String(), "more memory")
 	}
 }
 
