@@ -72,7 +72,7 @@ func Find(in Input) []Diagnosed {
 	chronic := f.groupByOnset(all.filter(isChronic), f.areConnected)
 	all = slices.DeleteFunc(all, isChronic)
 
-	groups := f.groupByOnset(f.withoutPauses(all), f.mayBeOneFault)
+	groups := f.splitIndependent(f.groupByOnset(f.withoutPauses(all), f.mayBeOneFault))
 	for _, g := range groups {
 		fault := evidence.Range{Start: g.fault.Start.Add(-(g.step - baseline.Resolution) / 2), End: g.fault.End}
 		f.abnormal = append(f.abnormal, incident.Known{Window: symptom.Window{Fault: fault}, Entities: g.episodes.entities()})
@@ -230,7 +230,9 @@ func (f *finder) focus(g *group) []string {
 func (f *finder) entitiesOfOtherFaults(g *group, all []*group) (entities []string) {
 	for _, other := range all {
 		beganLater := other.fault.Start.Sub(g.fault.Start) > g.tolerance()
-		if !beganLater && !f.cannotSpread(other, g) {
+		isUnrelated := f.cannotSpread(other, g) || f.isIndependent(g.episodes, other.episodes)
+
+		if !beganLater && !isUnrelated {
 			continue
 		}
 

@@ -68,6 +68,11 @@ func (f *finder) related(groups []*group, g *group) (related []*group) {
 	affected := g.episodes.entities()
 
 	for _, other := range groups {
+		isConcurrent := g.fault.Start <= other.reach().End
+		if isConcurrent && f.isIndependent(g.episodes, other.episodes) {
+			continue
+		}
+
 		if slices.ContainsFunc(other.episodes, func(e episode.Episode) bool { return !f.separates(affected, e.Entity) }) {
 			related = append(related, other)
 		}

@@ -10,6 +10,8 @@ type Graph struct {
 	// components numbers the connected components of the call graph from 1. It lacks the entities whose calls
 	// are unknown.
 	components map[string]int
+	// callees has the edges by caller.
+	callees map[string][]string
 }
 
 // NewGraph returns the graph of the edges and the request ledger of s.
@@ -20,8 +22,11 @@ func NewGraph(s *evidence.Snapshot) Graph {
 		neighbors[b] = append(neighbors[b], a)
 	}
 
+	callees := map[string][]string{}
+
 	for _, e := range s.Edges {
 		connect(e.Caller, e.Callee)
+		callees[e.Caller] = append(callees[e.Caller], e.Callee)
 	}
 
 	for i := range s.Entries {
@@ -30,7 +35,7 @@ func NewGraph(s *evidence.Snapshot) Graph {
 		}
 	}
 
-	g := Graph{components: make(map[string]int, len(neighbors))}
+	g := Graph{components: make(map[string]int, len(neighbors)), callees: callees}
 	for id := range neighbors {
 		component := len(g.components) + 1
 
@@ -42,6 +47,28 @@ func NewGraph(s *evidence.Snapshot) Graph {
 		}
 	}
 	return g
+}
+
+// Has reports whether any call from or to an entity is known.
+func (g Graph) Has(id string) bool { return g.components[id] != 0 }
+
+// Reaches reports whether two entities are the same, or a path of edges leads from the first to the second.
+func (g Graph) Reaches(caller, callee string) bool {
+	visited := map[string]bool{}
+
+	for queue := []string{caller}; len(queue) > 0; queue = queue[1:] {
+		next := queue[0]
+		if next == callee {
+			return true
+		}
+
+		if !visited[next] {
+			visited[next] = true
+			queue = append(queue, g.callees[next]...)
+		}
+	}
+
+	return false
 }
 
 // Affects reports whether k has an entity, or one that is connected to it by calls. If the calls of either
