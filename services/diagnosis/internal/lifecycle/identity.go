@@ -18,6 +18,8 @@ const onsetTolerance = 30 * time.Second
 // track is a stored incident with what a pass has found of it.
 type track struct {
 	old *diagnosisv1.IncidentRecord
+	// sameOnset has the findings in which a harm or symptom of the incident has its stored onset.
+	sameOnset []*diagnosisv1.IncidentRecord
 	// found has the findings that continue the incident. There are several if the explanation now tells its harms apart.
 	found []*diagnosisv1.IncidentRecord
 	// absorbed has the incidents whose successor it is.
@@ -26,14 +28,26 @@ type track struct {
 	joined, successor *diagnosisv1.IncidentRecord
 }
 
+func newTrack(old *diagnosisv1.IncidentRecord, findings []*diagnosisv1.IncidentRecord) *track {
+	t := &track{old: old}
+
+	for _, next := range findings {
+		if shareOnset(old, next) {
+			t.sameOnset = append(t.sameOnset, next)
+		}
+	}
+
+	return t
+}
+
 // assign gives each finding to the stored incident that has some of its harm. If the harm itself was measured anew,
 // as when traces replace metrics, the time and the place decide. It also returns the findings that are new.
 func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentRecord) {
-	for _, old := range st.Stored {
-		tracks = append(tracks, &track{old: old})
-	}
-
 	unclaimed = st.records()
+
+	for _, old := range st.Stored {
+		tracks = append(tracks, newTrack(old, unclaimed))
+	}
 
 	for _, claims := range []func(*track, *diagnosisv1.IncidentRecord) bool{(*track).hasHarmOf, (*track).hasCauseOf, st.beganWith} {
 		var rest []*diagnosisv1.IncidentRecord
@@ -171,7 +185,7 @@ func oneIf(condition bool) int64 {
 
 // hasHarmOf reports whether the incident has one of the harms of a finding.
 func (t *track) hasHarmOf(next *diagnosisv1.IncidentRecord) bool {
-	if !t.overlaps(next) {
+	if !t.overlaps(next) || t.isConcurrentFault(next) {
 		return false
 	}
 
@@ -182,6 +196,16 @@ func (t *track) hasHarmOf(next *diagnosisv1.IncidentRecord) bool {
 	}
 
 	return false
+}
+
+// isConcurrentFault reports whether a finding overlaps that of the incident, but has none of its onsets. A symptom in
+// metrics names no operation or owner, so two faults can have the same one, as in a common caller.
+func (t *track) isConcurrentFault(next *diagnosisv1.IncidentRecord) bool {
+	if slices.Contains(t.sameOnset, next) {
+		return false
+	}
+
+	return slices.ContainsFunc(t.sameOnset, func(own *diagnosisv1.IncidentRecord) bool { return fault(own).Overlaps(fault(next)) })
 }
 
 // hasCauseOf reports whether the incident, of which nothing else was found, has the cause of a finding.
@@ -240,7 +264,7 @@ func (t *track) combined() *diagnosisv1.IncidentRecord {
 // hasSignal reports whether a record has a harm or a symptom. Harm in the request ledger that begins anew is other harm.
 func hasSignal(record *diagnosisv1.IncidentRecord, s *diagnosisv1.IncidentRecord_Signal) bool {
 	for _, own := range record.GetSignals() {
-		isSameOnset := s.GetHarm() == "" || evidence.Time(s.GetStart()).Sub(evidence.Time(own.GetStart())).Abs() <= onsetTolerance
+		isSameOnset := s.GetHarm() == "" || beganTogether(own, s)
 
 		if isSameHarm(own, s) && isSameOnset {
 			return true
@@ -259,6 +283,23 @@ func shareHarm(a, b *diagnosisv1.IncidentRecord) bool {
 	}
 
 	return false
+}
+
+// shareOnset reports whether two records have one harm or symptom with the same onset.
+func shareOnset(a, b *diagnosisv1.IncidentRecord) bool {
+	for _, own := range a.GetSignals() {
+		for _, s := range b.GetSignals() {
+			if isSameHarm(own, s) && beganTogether(own, s) {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
+func beganTogether(a, b *diagnosisv1.IncidentRecord_Signal) bool {
+	return evidence.Time(a.GetStart()).Sub(evidence.Time(b.GetStart())).Abs() <= onsetTolerance
 }
 
 func isSameHarm(a, b *diagnosisv1.IncidentRecord_Signal) bool {
