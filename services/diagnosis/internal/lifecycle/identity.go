@@ -7,7 +7,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -76,7 +75,7 @@ func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentReco
 func (st *step) records() []*diagnosisv1.IncidentRecord {
 	var whole []*diagnosisv1.IncidentRecord
 	for _, f := range st.Found {
-		whole = append(whole, newRecord(st.Snapshot, st.withoutEarlierFault(f)))
+		whole = append(whole, newRecord(st.Snapshot, f))
 	}
 
 	records := slices.Clone(whole)
@@ -359,46 +358,4 @@ func shareService(a, b *diagnosisv1.IncidentRecord) bool {
 // coincide reports whether at least half of the shorter range is within the other.
 func coincide(a, b evidence.Range) bool {
 	return 2*min(a.End, b.End).Sub(max(a.Start, b.Start)) >= min(a.Duration(), b.Duration())
-}
-
-// withoutEarlierFault returns only the later part of a finding that joins a stored incident with a fault that
-// followed it. The harm of that fault is news.
-func (st *step) withoutEarlierFault(f rca.Incident) rca.Incident {
-	if len(f.Diagnosis.Causes) == 0 {
-		return f
-	}
-
-	later := symptomRange(f, f.Diagnosis.Causes[0].Entity)
-
-	for _, old := range st.Stored {
-		start := fault(old).Start
-		isJoined := start.Sub(f.Window.Fault.Start).Abs() <= onsetTolerance && later.Start.Sub(start) > 2*onsetTolerance
-		isExplained := old.GetIncident().GetVerdict() >= diagnosisv1.Verdict_VERDICT_LIKELY
-
-		if isJoined && isExplained && symptomRange(f, causeOf(old)).End < later.End {
-			f.Window.Fault.Start = later.Start
-			f.Episodes = slices.DeleteFunc(slices.Clone(f.Episodes), func(e symptom.Episode) bool { return e.Range.Start < later.Start })
-
-			break
-		}
-	}
-
-	return f
-}
-
-// symptomRange covers the symptoms of an entity and of the calls to it. It is zero if there are none.
-func symptomRange(f rca.Incident, entity string) (r evidence.Range) {
-	for _, e := range f.Episodes {
-		if cmp.Or(e.Peer, e.Entity) != entity {
-			continue
-		}
-
-		if r.Start == 0 || e.Range.Start < r.Start {
-			r.Start = e.Range.Start
-		}
-
-		r.End = max(r.End, e.Range.End)
-	}
-
-	return r
 }

@@ -205,9 +205,9 @@ func TestStep(t *testing.T) {
 			},
 			[]string{"125 opened, 160 cause_changed: b"},
 		},
-		"later fault is news although it is joined": {
+		"cause with a later onset does not split": {
 			[]Pass{first, live(230, joined(ongoing("b", 200, 230), ended("a", 100, 120))), live(240, joined(ongoing("b", 200, 240), ended("a", 100, 120)))},
-			[]string{"125 opened, 240 resolved: a", "230 opened: b"},
+			[]string{"125 opened, 240 cause_changed: b"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, tc.want, apply(tc.passes...)) })
