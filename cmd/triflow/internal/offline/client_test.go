@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -85,4 +86,19 @@ func TestWaitLastsAsLongAsProgress(t *testing.T) {
 			return work, nil
 		}))
 	})
+}
+
+func TestWaitRepeatsACallThatTimedOut(t *testing.T) {
+	calls := 0
+
+	isDone := func() (bool, error) {
+		calls++
+		if calls == 1 {
+			return false, connect.NewError(connect.CodeDeadlineExceeded, nil)
+		}
+		return true, nil
+	}
+
+	require.NoError(t, wait(t.Context(), isDone, nil))
+	require.Equal(t, 2, calls)
 }

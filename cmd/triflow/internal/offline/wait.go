@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"connectrpc.com/connect"
 )
 
 const (
@@ -13,15 +15,17 @@ const (
 	stallTimeout = 10 * time.Minute
 )
 
-// wait calls isDone until it returns true or an error. workDone returns a count that grows while the services
-// make progress. It is called once per stallTimeout, and the wait fails if the count has not grown.
+// wait calls isDone until it returns true or an error other than a timeout. workDone returns a count that grows
+// while the services make progress. It is called once per stallTimeout, and the wait fails if the count has not grown.
 func wait(ctx context.Context, isDone func() (bool, error), workDone func() (int64, error)) error {
 	var previous int64
 
 	deadline := time.Now().Add(stallTimeout)
 
 	for interval := minPollInterval; ; interval = min(2*interval, maxPollInterval) {
-		if ok, err := isDone(); ok || err != nil {
+		// On a busy machine, one call can exceed its time limit while the services make progress.
+		ok, err := isDone()
+		if ok || err != nil && connect.CodeOf(err) != connect.CodeDeadlineExceeded {
 			return err
 		}
 
