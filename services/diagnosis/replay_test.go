@@ -236,7 +236,11 @@ func TestBurstThatBecomesContinuousOpensAnotherIncident(t *testing.T) {
 	h.slowAgain = faults{"cart": minutes(75, 99)}
 	h.send(0, 85)
 
-	h.expect("cart 80-85 OPEN", "cart 70-80 RESOLVED")
+	// Resolving the first would announce a recovery.
+	h.expect("cart 80-85 OPEN", "cart 70-80 OPEN")
+
+	h.send(85, 105)
+	h.expect("cart 80-99 RESOLVED", "cart 70-80 RESOLVED")
 }
 
 func TestHarmThatReturnsWithLateSpansOpensOnce(t *testing.T) {
