@@ -107,7 +107,7 @@ func (st *step) judgeRouted(s Subject) (t Tally) {
 
 	for _, o := range st.byOwner[s.Owner] {
 		if isRouteOf(o.operation, s.Operation.Service) {
-			t.Requests += o.Timed[o.Index] / max(1, o.profile.Weight)
+			t.Requests += o.timedIn(s.Owner) / max(1, o.profile.Weight)
 		}
 	}
 
@@ -115,4 +115,12 @@ func (st *step) judgeRouted(s Subject) (t Tally) {
 	t.expect(usualShare(historyOf(s, p, routed), p.Weight), s.Level)
 
 	return t
+}
+
+// timedIn returns an upper bound of the timed requests of the window that have reached an owner.
+func (o *observation) timedIn(owner string) (requests float64) {
+	for _, c := range o.chargesOf(owner) {
+		requests = max(requests, c.Calls[o.Index])
+	}
+	return min(requests, o.Timed[o.Index])
 }
