@@ -205,7 +205,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 
 	a := st.alert(t.Alert)
 	if a == nil {
-		if !ok && !st.prolongsAlert(s, t) {
+		if !ok && !st.prolongsAlert(s, t) || st.isScan(s, t) {
 			return
 		}
 
@@ -439,7 +439,7 @@ func (st *step) hasEnded(s Subject, t *Test) bool {
 	}
 
 	hasStopped := t.hasStopped(st.End)
-	if hasStopped && t.Idle >= maxIdle {
+	if hasStopped && (t.Idle >= maxIdle || t.Alert != 0 && st.rejectsOnlyAddedRequests(s, t)) {
 		return true
 	}
 
@@ -557,7 +557,9 @@ func (st *step) addMembers(a *Alert) {
 
 		for s, t := range st.Tests {
 			isOwn := a.concerns(s) && s.Level == level && !s.isPooled() && t.Alert == 0
-			if isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start && !st.isChronic(s) {
+			contributes := isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start
+
+			if contributes && !st.isChronic(s) && !st.isScan(s, t) {
 				st.addMember(a, s.Operation, t.Range.Start)
 			}
 		}

@@ -31,6 +31,8 @@ type route struct {
 	// failing is the usual share of failures.
 	failing float64
 	faults  []fault
+	// isUnknown is true if the route has requests only during its faults, and rejects them.
+	isUnknown bool
 }
 
 // fault changes the requests that end in (from, to].
@@ -59,7 +61,7 @@ func (l ledger) window(end time.Duration) detect.Window {
 
 	for i, r := range l.routes {
 		source := rand.NewPCG(l.seed+uint64(i)<<32, uint64(end)*0x9e3779b97f4a7c15)
-		if e := r.entry(source, end, step); e.Requests[0] > 0 {
+		if e := r.entry(source, end, step); harm.Exposed(e, harm.Rejected, 0) > 0 {
 			w.Entries = append(w.Entries, detect.Entry{Entry: e, Owners: harm.ByOwner(e)})
 		}
 	}
@@ -90,6 +92,14 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 
 	random := rand.New(source)
 	requests := distuv.Poisson{Lambda: r.perSecond * cmp.Or(active.traffic, 1) * step.Seconds(), Src: source}.Rand()
+
+	if r.isUnknown {
+		if active.to != 0 {
+			c.Rejected[0] = requests
+		}
+
+		requests = 0
+	}
 
 	var durations []evidence.Bucket
 	for range int(requests) {

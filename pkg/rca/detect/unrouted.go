@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/profile"
@@ -123,4 +124,53 @@ func (o *observation) timedIn(owner string) (requests float64) {
 		requests = max(requests, c.Calls[o.Index])
 	}
 	return min(requests, o.Timed[o.Index])
+}
+
+// isScan reports whether a test has rejections that are due to their callers: they replace no valid requests, and did
+// not begin with an edit.
+func (st *step) isScan(s Subject, t *Test) bool {
+	return st.rejectsOnlyAddedRequests(s, t) && !st.isEdited(s, aroundOnset(t.Range.Start, baseline.Propagation, t.Step))
+}
+
+// rejectsOnlyAddedRequests reports whether a test has rejections in an operation that has never worked, while the other
+// operations have their requests. A route that was removed has such an operation too, but its own requests stop.
+func (st *step) rejectsOnlyAddedRequests(s Subject, t *Test) bool {
+	p := st.Profiles[t.Operation]
+	if s.Kind != harm.Rejected || p == nil || p.Usual.Requests >= minFailures {
+		return false
+	}
+
+	return st.stoppedRequests(t.Operation.Service, t.Range.Start) < max(manyHarmed, t.Total.Harmed/2)
+}
+
+// stoppedRequests returns the number of traces that a service lacks in the operations that stopped at a time. Rare
+// operations pause by chance, so they count only if no operation continues.
+func (st *step) stoppedRequests(service string, at evidence.Time) float64 {
+	var frequent, rare float64
+
+	isServing := false
+
+	for op, p := range st.Profiles {
+		if op.Service != service || op.Kind != otlp.KindServer || op.Metric != "" || p.Usual.Requests < minFailures {
+			continue
+		}
+
+		rate := p.RequestsPerSecond() / max(1, p.Weight)
+		lacking := math.Round(rate * st.End.Sub(max(at, p.Seen)).Seconds())
+
+		switch {
+		case p.Seen.Sub(at) > baseline.Propagation:
+			isServing = true
+		case rate*at.Sub(p.Seen).Seconds() >= manyHarmed: // it had stopped earlier
+		case lacking >= manyHarmed:
+			frequent += lacking
+		default:
+			rare += lacking
+		}
+	}
+
+	if isServing || st.End.Sub(at) <= 2*baseline.Propagation {
+		return frequent
+	}
+	return frequent + rare
 }

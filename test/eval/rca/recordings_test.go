@@ -135,6 +135,22 @@ func TestIntegrationRecordedFaults(t *testing.T) {
 	})
 }
 
+func TestIntegrationHarmlessEventsOpenNoIncident(t *testing.T) {
+	binary := filepath.Join(t.TempDir(), "triflow")
+	require.NoError(t, program.Build(t.Context(), root, binary))
+
+	dirs, err := filepath.Glob("../data/rca/*/ok-*")
+	require.NoError(t, err)
+	require.NotEmpty(t, dirs)
+
+	for _, dir := range dirs {
+		t.Run(strings.TrimPrefix(dir, "../data/rca/"), func(t *testing.T) {
+			t.Parallel()
+			require.Empty(t, diagnoseOffline(t, binary, dir).Incidents)
+		})
+	}
+}
+
 // testExactPerturbations checks that names, units and the order of a snapshot change no answer.
 func (r *replayed) testExactPerturbations(t *testing.T) {
 	snapshot, err := r.tenant.Evidence(t.Context(), r.truth.Start, r.truth.End)
