@@ -438,7 +438,11 @@ func (o *observation) isUsualOutcome(kind harm.Kind, c *evidence.Charge, routed 
 
 // hasUsualCallErrors reports whether the calls of a charge fail behind a success about as often as they always have.
 func (o *observation) hasUsualCallErrors(c *evidence.Charge) bool {
-	if o.profile.Usual.Timed == 0 {
+	// The first requests that reach a client show what is usual for its calls.
+	client := &evidence.Charge{Owner: cmp.Or(c.Client, o.Entity), Part: evidence.PartSelf}
+	isNewClient := client.Owner != o.Entity && o.profile.Calls(client) == 0
+
+	if isNewClient || o.profile.Usual.Timed == 0 {
 		return true
 	}
 
