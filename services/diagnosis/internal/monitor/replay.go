@@ -56,7 +56,10 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 
 		if stops == maxStops {
 			t.task.Range.End = at
-			return true, nil
+
+			// The next task must not resume from the checkpoint at the end of this range, which has seen later data.
+			_, err := t.deps.Checkpoints.Add(t.task.Tenant, detection, detection.Time)
+			return true, err
 		}
 
 		detection.Advance(found.Whole, next.Add(-checkpoint.Lag), incident.Dismissals(found.Known))
