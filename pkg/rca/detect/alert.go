@@ -15,7 +15,7 @@ import (
 //	(pending) → Firing    a test fires, and its harm is more than ordinary
 //	Firing    → Holding   its last test ends on evidence of health
 //	Firing    → Holding   harm that came in bursts has become continuous, and another alert replaces it
-//	Holding   → Resolved  at once or, if the harm is likely to return, when it is overdue
+//	Holding   → Resolved  a milder form of the harm is ruled out and, if the harm is likely to return, it is overdue
 //	Holding   → Firing    the harm returns
 //	Resolved  → Firing    the same harm returns soon, without a change of its owner and unless a user resolved it
 //	Firing    → Resolved  a lasting level that pages nobody is adopted as usual
@@ -44,6 +44,9 @@ const (
 	// which users inject one fault after another and wait for each to resolve. In that time, harm that lasted longer
 	// than a burst continues its alert only after baseline.Recurrence.
 	trialTime = time.Hour
+	// Failures that have paged may only have become rarer. At lastingShare, recoveryRequests include one of them in 99%
+	// of cases. Their alert waits for that many, but at most for maxRecovery.
+	recoveryRequests, maxRecovery = 90, 3 * time.Minute
 	// maxIdle is the time after which a test ends whose requests have stopped while others continue.
 	maxIdle = 30 * time.Minute
 	// A level is adopted after it has lasted as long as the earlier history, within these limits.
@@ -90,6 +93,9 @@ type Alert struct {
 	Unreported bool
 	// Replaced is the time from which the harm belongs to a later alert, or 0.
 	Replaced evidence.Time
+
+	// LaterRequests counts the traces of the members since the end of Range, up to about recoveryRequests.
+	LaterRequests float64
 
 	Shape Shape
 	// Recovered is the last harm before the requests of the whole owner were healthy again, or 0.
@@ -158,8 +164,10 @@ func (st *step) updateAlerts(firing []Subject) {
 			a.Status = Holding
 		}
 
+		st.countLaterRequests(a)
+
 		switch {
-		case a.Status == Holding && !st.mayReturn(a):
+		case a.Status == Holding && !st.mayContinue(a) && !st.mayReturn(a):
 			a.Status = Resolved
 		case a.Status == Firing && st.isNewLevel(a):
 			st.adopt(a)
@@ -462,6 +470,52 @@ func (st *step) endTest(s Subject) {
 	}
 
 	st.addExcursion(s, t)
+}
+
+// hasPagedForFailures reports whether a is open, and users rely on it for the end of some failures.
+func (a *Alert) hasPagedForFailures() bool {
+	return a.Kind == harm.Failed && a.Severity > harm.Info && a.Status != Resolved && a.Replaced == 0
+}
+
+func (st *step) countLaterRequests(a *Alert) {
+	if a.Range.End == st.End {
+		a.LaterRequests = 0
+		return
+	}
+
+	if !a.hasPagedForFailures() || a.LaterRequests >= recoveryRequests {
+		return
+	}
+
+	for _, m := range a.Members {
+		a.LaterRequests += st.judge(a.subject().of(m.Operation, Gross)).Requests
+	}
+}
+
+// mayContinue reports whether failures whose tests have ended may continue at a lower share. A few healthy requests
+// end the test of an outage, and the mild test then needs minutes to find the rest.
+func (st *step) mayContinue(a *Alert) bool {
+	if !a.hasPagedForFailures() {
+		return false
+	}
+
+	pause := st.End.Sub(a.Range.End)
+	if a.LaterRequests < recoveryRequests && pause < maxRecovery {
+		return true
+	}
+
+	for _, m := range a.Members {
+		t := st.Tests[a.subject().of(m.Operation, Mild)]
+		if t != nil && pause < maxPause && t.Total.excess() >= mildShare*t.Total.Requests {
+			return true
+		}
+	}
+	return false
+}
+
+// isHolding reports whether an alert with the harm of a subject waits for more of it.
+func (s *State) isHolding(subject Subject) bool {
+	return slices.ContainsFunc(s.Alerts, func(a *Alert) bool { return a.Status == Holding && a.concerns(subject) })
 }
 
 // mayReturn reports whether harm that has ended may return. Its alert then stays open, so that it does not notify

@@ -268,11 +268,10 @@ func (s *State) IsCalm() bool {
 
 // threshold returns the evidence at which a test fires. Harm that was to be expected needs less.
 func (st *step) threshold(s Subject, t *Test) float64 {
-	isHolding := func(a *Alert) bool { return a.Status == Holding && a.concerns(s) }
 	outlastsWindow := t.Range.Duration() > t.Step
 
 	switch {
-	case s.Level == Gross && slices.ContainsFunc(st.Alerts, isHolding):
+	case s.Level == Gross && st.isHolding(s):
 		return harmEvidence / 2
 	case s.Kind == harm.Failed && outlastsWindow && st.isEdited(s, aroundOnset(t.Range.Start, baseline.Propagation, t.Step)):
 		return editEvidence

@@ -275,7 +275,7 @@ func (st *step) learn() {
 		}
 
 		pooled := st.Tests[subject.pooled()]
-		hasEvidence := t.Evidence >= holdEvidence
+		hasEvidence := t.Evidence >= holdEvidence || subject.Kind == harm.Failed && st.isHolding(subject)
 
 		// A level that has raised no alert in twice the requests of the profile is the more usual one.
 		isEstablished := subject.Kind == harm.Slow && o.profile.Held.Timed >= 2*o.profile.Usual.Timed
