@@ -63,7 +63,7 @@ func Find(s *evidence.Snapshot, f *harm.Finder, state *detect.State) []Fault {
 		faults = append(faults, Fault{Owner: share.Owner, Shares: []Share{share}, Range: h.Window.Fault, Ongoing: h.Ongoing})
 	}
 
-	faults = join(s, joinKinds(faults))
+	faults = join(s, joinKinds(s, faults))
 	for i := range faults {
 		faults[i].sortShares()
 	}
@@ -151,12 +151,12 @@ func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
 
 // joinKinds joins the faults of an owner that overlap or follow each other closely. Detection has kept two alerts of
 // one kind apart on purpose.
-func joinKinds(faults []Fault) (joined []Fault) {
+func joinKinds(s *evidence.Snapshot, faults []Fault) (joined []Fault) {
 	slices.SortStableFunc(faults, byStart)
 
 	for _, f := range faults {
 		earlier := lastContinuedBy(joined, &f)
-		if earlier == nil {
+		if earlier == nil || f.interruptsSlowdown(s, earlier) {
 			joined = append(joined, f)
 			continue
 		}
@@ -182,6 +182,17 @@ func lastContinuedBy(faults []Fault, later *Fault) *Fault {
 		}
 	}
 	return nil
+}
+
+// interruptsSlowdown reports whether f has failures that an established slowdown does not explain: they are no
+// timeouts, or began with an edit.
+func (f *Fault) interruptsSlowdown(s *evidence.Snapshot, earlier *Fault) bool {
+	if !f.hasOnly(harm.Failed) || !earlier.hasOnly(harm.Slow) || f.Range.Start.Sub(earlier.Range.Start) <= maxSpread {
+		return false
+	}
+
+	onset := evidence.Range{Start: f.Range.Start.Add(-baseline.WarmUp), End: f.Range.Start.Add(baseline.Propagation)}
+	return f.failsFast() || isEdited(s, f.Owner, onset)
 }
 
 // sharesOperation reports whether two faults harm one operation.
