@@ -408,7 +408,15 @@ func (o *observation) countHarmed(s Subject, charges []*evidence.Charge, routed 
 
 // historyOf returns the usual requests with which a counted kind of harm is compared.
 func historyOf(s Subject, p *profile.Profile, routed routes) Tally {
-	return Tally{Requests: p.Requests(s.Kind) + routed.requests(), Harmed: p.Usual.Harmed(s.Kind, s.Owner)}
+	history := Tally{Requests: p.Requests(s.Kind) + routed.requests(), Harmed: p.Usual.Harmed(s.Kind, s.Owner)}
+
+	// The usual failures of a route are unrouted too while the spans of its backend are late.
+	if s.Kind == harm.Failed {
+		failures := routed.failures()
+		history.Requests += failures
+		history.Harmed += failures
+	}
+	return history
 }
 
 // expect sets the two hypotheses about a counted kind of harm from its usual share.

@@ -15,10 +15,13 @@ import (
 // as "GET". Nearly all requests of that operation are harmed, whether they are the few ordinary errors of the service
 // or all its traffic. They are therefore judged as a part of the routed requests to the same owner.
 
-// routes has the profiles of the routed operations of one service that reach one owner.
+// routes has the profiles of the routed operations of one service and method that reach one owner, or always fail.
 type routes []*profile.Profile
 
-type routesKey struct{ service, owner string }
+type routesKey struct {
+	unrouted profile.Operation
+	owner    string
+}
 
 // isUnrouted reports whether an operation has no route, and few successful requests of its own.
 func isUnrouted(op profile.Operation, p *profile.Profile) bool {
@@ -41,16 +44,24 @@ func (st *step) routesOf(s Subject) routes {
 		return nil
 	}
 
-	key := routesKey{service: s.Operation.Service, owner: s.Owner}
+	key := routesKey{unrouted: s.Operation, owner: s.Owner}
 	if known, ok := st.routes[key]; ok {
 		return known
 	}
 
 	var found routes
+
+	reachesOwner := false
+
 	for op, p := range st.Profiles {
-		if isRouteOf(op, key.service) && p.Seconds(key.owner) > 0 {
+		if isRouteOf(s.Operation, op) && (p.Seconds(s.Owner) > 0 || isChronic(p)) {
 			found = append(found, p)
+			reachesOwner = reachesOwner || p.Seconds(s.Owner)+p.Usual.Harmed(harm.Failed, s.Owner) > 0
 		}
+	}
+
+	if !reachesOwner {
+		found = nil
 	}
 
 	if st.routes == nil {
@@ -61,14 +72,23 @@ func (st *step) routesOf(s Subject) routes {
 	return found
 }
 
-func isRouteOf(op profile.Operation, service string) bool {
-	return op.Service == service && op.Kind == otlp.KindServer && op.Metric == "" && !spanclass.LacksRoute(op.Name)
+func isRouteOf(unrouted, op profile.Operation) bool {
+	isSameServer := op.Service == unrouted.Service && op.Kind == otlp.KindServer && op.Metric == ""
+	return isSameServer && spanclass.IsRouteOf(unrouted.Name, op.Name)
 }
 
 // requests returns the number of their successful usual requests. Rounding makes the sum independent of the order.
 func (r routes) requests() (n float64) {
 	for _, p := range r {
 		n += math.Round(p.Usual.Timed)
+	}
+	return n
+}
+
+// failures returns the number of their usual failures.
+func (r routes) failures() (n float64) {
+	for _, p := range r {
+		n += math.Round(p.Usual.Harmed(harm.Failed, ""))
 	}
 	return n
 }
@@ -107,7 +127,7 @@ func (st *step) judgeRouted(s Subject) (t Tally) {
 	}
 
 	for _, o := range st.byOwner[s.Owner] {
-		if isRouteOf(o.operation, s.Operation.Service) {
+		if isRouteOf(s.Operation, o.operation) {
 			t.Requests += o.timedIn(s.Owner) / max(1, o.profile.Weight)
 		}
 	}

@@ -38,6 +38,12 @@ func LacksRoute(name string) bool {
 	return ok
 }
 
+// IsRouteOf reports whether a request whose name lacks a route could have had another name, which has one.
+func IsRouteOf(unrouted, name string) bool {
+	method, ok := proxyMethod(unrouted)
+	return ok && hasRoute(name, method)
+}
+
 // proxyMethod reports whether a span name says nothing about the route. It also returns the HTTP method, if
 // the name has one.
 func proxyMethod(name string) (method string, ok bool) {
