@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -48,7 +49,7 @@ func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentReco
 		tracks = append(tracks, newTrack(old, unclaimed))
 	}
 
-	for _, claims := range []func(*track, *diagnosisv1.IncidentRecord) bool{(*track).hasHarmOf, (*track).hasCauseOf, st.beganWith} {
+	for _, claims := range []func(*track, *diagnosisv1.IncidentRecord) bool{(*track).hasHarmOf, (*track).hasCauseOf, (*track).hasReported, st.beganWith} {
 		var rest []*diagnosisv1.IncidentRecord
 
 		for _, next := range unclaimed {
@@ -209,7 +210,27 @@ func (t *track) isConcurrentFault(next *diagnosisv1.IncidentRecord) bool {
 
 // hasCauseOf reports whether the incident, of which nothing else was found, has the cause of a finding.
 func (t *track) hasCauseOf(next *diagnosisv1.IncidentRecord) bool {
-	return len(t.found) == 0 && causeOf(t.old) == causeOf(next) && t.overlaps(next)
+	// A chronic incident overlaps every later one.
+	isSameClass := t.old.GetIncident().GetChronic() == next.GetIncident().GetChronic()
+
+	return len(t.found) == 0 && isSameClass && causeOf(t.old) == causeOf(next) && t.overlaps(next)
+}
+
+// hasReported reports whether an open incident has already reported the start of a slowdown. Late spans can give its
+// earlier part to another owner, and the rest then seems to begin anew.
+func (t *track) hasReported(next *diagnosisv1.IncidentRecord) bool {
+	for _, s := range next.GetSignals() {
+		if s.GetHarm() != string(harm.Slow) {
+			return false
+		}
+	}
+
+	reported := fault(t.old)
+	reported.End = reported.End.Add(-onsetTolerance)
+
+	isSameFault := causeOf(t.old) == causeOf(next) && shareHarm(t.old, next)
+
+	return report.IsOpen(t.old.GetIncident()) && isSameFault && reported.Contains(fault(next).Start)
 }
 
 // beganWith reports whether an incident, of which nothing else was found, began with a finding in one of its services.

@@ -28,3 +28,31 @@ func TestConcurrentFaultsWithACommonSymptomAreTwoIncidents(t *testing.T) {
 	)
 	require.Equal(t, []string{"160 opened, 460 resolved: a", "340 opened, 640 resolved: b"}, got)
 }
+
+func TestSlowdownThatLateSpansDivideOpensOnce(t *testing.T) {
+	slow := func(owner string, from, to int) rca.Incident {
+		f := explainedBy("db", ongoing(owner, from, to))
+		f.Episodes[0].Harm = "slow"
+
+		return f
+	}
+
+	got := apply(live(295, slow("api", 100, 295)), live(300, slow("db", 100, 230), slow("api", 230, 300)))
+	require.Equal(t, []string{"295 opened: db"}, got)
+}
+
+func TestChronicIncidentDoesNotKeepAnotherOpen(t *testing.T) {
+	chronic := func(to int) rca.Incident {
+		f := ongoing("a", 5, to)
+		f.Chronic = true
+		f.Episodes[0].Operation = "POST /beacon"
+
+		return f
+	}
+
+	got := apply(
+		live(150, chronic(150)), live(320, chronic(320), ongoing("a", 300, 320)),
+		live(330, chronic(330)), live(345, chronic(345)),
+	)
+	require.Equal(t, []string{"150 opened: a", "320 opened, 345 resolved: a"}, got)
+}
