@@ -66,6 +66,9 @@ func (st *step) grade(s Subject, t *Test) (severity harm.Severity, ok bool) {
 		return harm.Info, t.Range.Duration() >= minChronic && t.Background == 0 && !st.isBackground(s, t)
 	case s.Kind == harm.Slow:
 		severity, ok = st.gradeSlowdown(s, t)
+		if ok && s.Level == Gross {
+			severity = max(severity, t.gradeAbandoned())
+		}
 	default:
 		severity, ok = st.gradeCount(s, t)
 	}
@@ -150,6 +153,21 @@ func (st *step) gradeCount(s Subject, t *Test) (severity harm.Severity, ok bool)
 		severity = min(severity, harm.Warning)
 	}
 	return severity, true
+}
+
+// gradeAbandoned grades the abandoned requests of a slowdown as failures.
+func (t *Test) gradeAbandoned() harm.Severity {
+	// The usually slow requests may always be abandoned.
+	failed := t.Total.Abandoned - t.Total.Expected
+	share := max(failed/t.Total.Requests, (t.Recent.Abandoned-t.Recent.Expected)/t.Recent.Requests)
+
+	switch {
+	case failed < minPage(share >= harm.CriticalShare):
+		return harm.Info
+	case failed < manyHarmed:
+		return harm.Warning
+	}
+	return harm.CountSeverity(harm.Failed, share, t.Range.Duration())
 }
 
 func minPage(isGross bool) (harmed float64) {

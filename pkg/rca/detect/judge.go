@@ -79,6 +79,8 @@ type Tally struct {
 	UsualSeconds, AddedSeconds float64
 	// Skipped counts the harmed requests that also omit a usual call.
 	Skipped float64
+	// Abandoned counts the slow requests that have failed because their clients gave up.
+	Abandoned float64
 }
 
 func (t *Tally) add(o Tally, factor float64) {
@@ -92,6 +94,7 @@ func (t *Tally) add(o Tally, factor float64) {
 	t.UsualSeconds += factor * o.UsualSeconds
 	t.AddedSeconds += factor * o.AddedSeconds
 	t.Skipped += factor * o.Skipped
+	t.Abandoned += factor * o.Abandoned
 }
 
 func (t *Tally) excess() float64 { return t.Harmed - t.Expected }
@@ -495,6 +498,7 @@ func (o *observation) countSlow(s Subject, charges []*evidence.Charge) (v verdic
 
 	if o.isSlowIn(s.Owner, v.AddedSeconds) {
 		v.Harmed = min(slow.count, v.Requests)
+		v.Abandoned = min(v.Harmed, harm.Abandoned(o.Entry.Entry, o.Index, o.profile.Seconds("")))
 	}
 
 	usual := usualShare(v.history, o.profile.Weight)

@@ -42,6 +42,8 @@ type fault struct {
 	// slower and traffic are factors. With isRamp, slower is reached at the end.
 	slower, traffic float64
 	isRamp          bool
+	// isAbandoned is true if the clients leave before the response.
+	isAbandoned bool
 }
 
 // ledger generates the windows of some routes.
@@ -113,7 +115,7 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 
 		c.Calls[0]++
 		c.Seconds[0] += seconds
-		durations = append(durations, evidence.Bucket{Index: int32(math.Ceil(profile.Position(seconds))), Count: 1})
+		durations = append(durations, evidence.Bucket{Index: int32(math.Ceil(profile.Position(seconds))), Count: 1, Abandoned: active.isAbandoned})
 	}
 
 	return &evidence.Entry{

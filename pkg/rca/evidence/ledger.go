@@ -51,6 +51,8 @@ const (
 type Bucket struct {
 	Index int32   `json:"index"`
 	Count float64 `json:"count"`
+	// Abandoned is true if the clients of these requests left before the response.
+	Abandoned bool `json:"abandoned,omitempty"`
 }
 
 // Charge is the part of an entry that one owner is responsible for.

@@ -88,6 +88,8 @@ type Harm struct {
 	// UsualSeconds is the usual mean duration of a successful request. AddedSeconds is the
 	// total time that the requests took beyond it. It is set for Slow.
 	UsualSeconds, AddedSeconds float64
+	// Abandoned is the part of Harmed for Slow that the clients gave up. These requests have failed.
+	Abandoned float64
 	// Background is true for the calls that a server makes outside its requests. No user waits for them.
 	Background bool
 	// IsScaled is true if a metric has corrected the counts of spans that were sampled upstream.
@@ -180,7 +182,12 @@ func (h Harm) Severity() Severity {
 		doubled := h.AddedSeconds >= (warningSlowdown-1)*h.UsualSeconds*h.Requests
 		hasUnit := h.Metric == nil || h.Metric.Unit == "s"
 		isNoticeable := hasUnit && h.AddedSeconds/h.Harmed >= NoticeableDelay.Seconds()
-		return delaySeverity(duration, doubled, doubled && isNoticeable && share >= CriticalShare)
+		severity := delaySeverity(duration, doubled, doubled && isNoticeable && share >= CriticalShare)
+
+		if h.Abandoned >= minHarmed {
+			return max(severity, CountSeverity(Failed, h.Abandoned/h.Requests, duration))
+		}
+		return severity
 	case Degraded:
 		return Info // a fallback may hide the error from users
 	}
@@ -237,8 +244,13 @@ func (h Harm) String() string {
 	}
 
 	added := h.AddedSeconds / h.Requests
-	return fmt.Sprintf("%.0f %s took %s on average instead of %s.",
+	delay := fmt.Sprintf("%.0f %s took %s on average instead of %s",
 		h.Requests, h.subject(), FormatSeconds(h.UsualSeconds+added), FormatSeconds(h.UsualSeconds))
+
+	if h.Abandoned >= 1 {
+		return fmt.Sprintf("%s, and %.0f failed because the client gave up.", delay, h.Abandoned)
+	}
+	return delay + "."
 }
 
 // subject names the requests of h.

@@ -157,9 +157,27 @@ func (h Harm) measure(charges []*evidence.Charge) Harm {
 	for i, t := range e.Times {
 		if h.Window.Fault.Contains(t) && column[i] > limit*counts[i] {
 			h.Harmed += counts[i]
+			h.Abandoned += Abandoned(e, i, h.UsualSeconds)
 		}
 	}
 	return h
+}
+
+// Abandoned returns the number of requests in a window of e that their clients gave up after an unusual wait: several
+// times the usual seconds, and NoticeableDelay more. Users who leave sooner have not been harmed.
+func Abandoned(e *evidence.Entry, window int, usualSeconds float64) (requests float64) {
+	if len(e.Durations) == 0 {
+		return 0
+	}
+
+	wait := max(baseline.GrossFactor*usualSeconds, usualSeconds+NoticeableDelay.Seconds())
+
+	for _, b := range e.Durations[window] {
+		if b.Abandoned && float64(b.Index) >= evidence.BucketsPerOctave*math.Log2(wait) {
+			requests += b.Count
+		}
+	}
+	return requests
 }
 
 // tally is a number of requests and of their failures.

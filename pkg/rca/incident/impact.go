@@ -53,7 +53,8 @@ func Of(harms []harm.Harm) Incident {
 
 		switch h.Kind {
 		case harm.Slow:
-			impact.Slowed += math.Round(h.Harmed)
+			impact.Slowed += math.Round(h.Harmed - h.Abandoned)
+			impact.Failed += math.Round(h.Abandoned)
 		case harm.Degraded:
 		default:
 			impact.Failed += math.Round(h.Harmed)

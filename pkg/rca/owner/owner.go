@@ -300,8 +300,10 @@ func (f *Fault) Harms() []harm.Harm {
 
 		if isSameTime {
 			h.Requests = max(h.Requests, s.Requests)
+			h.Abandoned = max(h.Abandoned, s.Abandoned)
 		} else {
 			h.Requests += s.Requests
+			h.Abandoned += s.Abandoned
 		}
 
 		h.Harmed = min(h.Harmed+s.Harmed, h.Requests)

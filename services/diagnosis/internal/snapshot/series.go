@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/spanseries"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
@@ -50,16 +51,18 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 		Times: times, Values: in.GetValues(), Counts: in.GetCounts(), P50: in.GetP50(), P90: in.GetP90(),
 	}}
 	out.initialTotal = in.InitialTotal // nil differs from 0
-	out.durations = newDurations(in.GetDurations())
+	out.durations = newDurations(in)
 	return out
 }
 
-func newDurations(in []*evidencev1.Durations) [][]evidence.Bucket {
-	out := make([][]evidence.Bucket, len(in))
-	for i, d := range in {
+func newDurations(in *evidencev1.Series) [][]evidence.Bucket {
+	isAbandoned := in.GetAttributes()[spanseries.Abandoned] != ""
+
+	out := make([][]evidence.Bucket, len(in.GetDurations()))
+	for i, d := range in.GetDurations() {
 		out[i] = make([]evidence.Bucket, len(d.GetIndexes()))
 		for j, index := range d.GetIndexes() {
-			out[i][j] = evidence.Bucket{Index: index, Count: d.GetCounts()[j]}
+			out[i][j] = evidence.Bucket{Index: index, Count: d.GetCounts()[j], Abandoned: isAbandoned}
 		}
 	}
 	return out

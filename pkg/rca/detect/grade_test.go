@@ -1,0 +1,26 @@
+package detect_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/harm"
+)
+
+func TestRequestsThatAreAbandonedAfterAnUnusualWaitHaveFailed(t *testing.T) {
+	const from, to = 10 * minute, 10*minute + 40*time.Second
+
+	pages := func(f fault) []*period {
+		return pagesIn(ledger{routes: []route{{name: "GET /", perSecond: 2, faults: []fault{f}}}}.periods(hour))
+	}
+
+	assert.Empty(t, pages(fault{from: from, to: to, slower: 20}), "a brief stall")
+	assert.Empty(t, pages(fault{from: from, to: to, isAbandoned: true}), "users who leave at the usual time")
+
+	timeouts := pages(fault{from: from, to: to, slower: 20, isAbandoned: true})
+	require.Len(t, timeouts, 1)
+	assert.Equal(t, harm.Critical, timeouts[0].Severity)
+}
