@@ -89,6 +89,8 @@ type Alert struct {
 	Burst evidence.Time
 	// LongestPeriod is the length of the longest period of harm before the latest one.
 	LongestPeriod time.Duration
+	// ReportedShare is the highest share of harmed requests in the periods of which users were notified.
+	ReportedShare float64
 	// Unreported is true if the latest period has neither opened nor escalated the alert.
 	Unreported bool
 	// Replaced is the time from which the harm belongs to a later alert, or 0.
@@ -192,7 +194,10 @@ func (st *step) hasBecomeContinuous(s Subject, t *Test) bool {
 	// A test that has fired throughout a pause does not measure the latest period.
 	isLatestPeriod := t.Range.Start >= a.Burst
 
-	return isLatestPeriod && t.Range.Duration() > max(continuousFactor*a.LongestPeriod, minContinuous)
+	// Much milder harm is what remains after a partial recovery.
+	isAsSevere := 2*t.Total.Harmed >= a.ReportedShare*t.Total.Requests
+
+	return isLatestPeriod && isAsSevere && t.Range.Duration() > max(continuousFactor*a.LongestPeriod, minContinuous)
 }
 
 // replace leaves all further harm of an alert to a later one.
@@ -233,6 +238,10 @@ func (st *step) addHarm(s Subject, t *Test) {
 
 	if severity > a.Severity {
 		a.Unreported = false
+	}
+
+	if !a.Unreported {
+		a.ReportedShare = max(a.ReportedShare, t.Total.Harmed/t.Total.Requests)
 	}
 
 	t.Severity = max(t.Severity, severity)
@@ -506,7 +515,9 @@ func (st *step) mayContinue(a *Alert) bool {
 
 	for _, m := range a.Members {
 		t := st.Tests[a.subject().of(m.Operation, Mild)]
-		if t != nil && pause < maxPause && t.Total.excess() >= mildShare*t.Total.Requests {
+		hasFailedSince := t != nil && t.Range.End > a.Range.End
+
+		if hasFailedSince && pause < maxPause && t.Total.excess() >= mildShare*t.Total.Requests {
 			return true
 		}
 	}

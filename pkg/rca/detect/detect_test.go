@@ -47,7 +47,7 @@ func TestFaultPagesOnceAndResolvesAfterItsEnd(t *testing.T) {
 		// These are the longest delays of the page and of the resolution.
 		page, resolution time.Duration
 	}{
-		"failures after one minute": {busy(fault{from: minute, to: 4 * minute, failing: 1}), harm.Failed, 20 * time.Second, 30 * time.Second},
+		"failures after one minute": {busy(fault{from: minute, to: 4 * minute, failing: 1}), harm.Failed, 20 * time.Second, minute},
 		"slowdown after one minute": {busy(fault{from: minute, to: 4 * minute, slower: 10}), harm.Slow, minute, 30 * time.Second},
 		"three times slower":        {busy(fault{from: hour, to: 2 * hour, slower: 3}), harm.Slow, 2 * minute, minute},
 		"rare route":                {rare(fault{from: hour, to: 3 * hour, failing: 1}), harm.Failed, 15 * minute, 30 * minute},

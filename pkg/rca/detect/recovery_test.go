@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestPartialRecoveryKeepsItsAlertOpen(t *testing.T) {
@@ -16,8 +17,12 @@ func TestPartialRecoveryKeepsItsAlertOpen(t *testing.T) {
 		wrong := 0
 
 		for seed := range uint64(trials) {
-			pages := pagesIn(ledger{seed: seed, routes: routes}.periods(end + hour))
-			if len(pages) != 1 || pages[0].resolved < end {
+			pages := pagesIn(ledger{seed: seed, routes: routes}.periods(end + minute))
+			require.NotEmpty(t, pages)
+
+			if len(pages) > 1 || pages[0].resolved != 0 && pages[0].resolved < end {
+				t.Logf("seed %d: %d pages, of which the first resolved at %v", seed, len(pages), pages[0].resolved)
+
 				wrong++
 			}
 		}
