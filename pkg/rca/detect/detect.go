@@ -120,8 +120,8 @@ type step struct {
 	// byOwner has the observations of the ledger's operations that reach an owner, now or usually.
 	byOwner  map[string][]*observation
 	byMetric map[string][]*observation
-	// routes caches the results of routesOf.
-	routes map[routesKey]routes
+	// byServer is filled on demand by operationsOf.
+	byServer map[string][]profile.Operation
 }
 
 // Step advances s by one window, and returns the resulting events. It is deterministic, and ignores a window that

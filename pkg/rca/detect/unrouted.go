@@ -2,6 +2,7 @@ package detect
 
 import (
 	"math"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -18,63 +19,64 @@ import (
 // routes has the profiles of the routed operations of one service and method that reach one owner, or always fail.
 type routes []*profile.Profile
 
-type routesKey struct {
-	unrouted profile.Operation
-	owner    string
-}
-
-// isUnrouted reports whether an operation has no route, and few successful requests of its own.
-func isUnrouted(op profile.Operation, p *profile.Profile) bool {
-	if op.Kind != otlp.KindServer || op.Metric != "" || !spanclass.LacksRoute(op.Name) {
-		return false
-	}
-
-	answered := p.Usual.Timed - p.Usual.Harmed(harm.Unanswered, "")
-	return answered < max(minTimed, p.Usual.Requests/2)
-}
-
-// routesOf returns those to which the harmed requests of a subject would have belonged. It returns nil unless the
-// operation of the subject is unrouted.
-func (st *step) routesOf(s Subject) routes {
-	if s.Kind != harm.Failed && s.Kind != harm.Unanswered {
+// routesOf returns those to which the harmed requests of a subject would have belonged. It returns nil if its operation
+// has a route, or enough successful requests of its own.
+func (st *step) routesOf(s Subject) (found routes) {
+	isUndelivered := s.Kind == harm.Failed || s.Kind == harm.Unanswered
+	if !isUndelivered || !isServed(s.Operation) || !spanclass.LacksRoute(s.Operation.Name) {
 		return nil
 	}
-
-	if p := st.Profiles[s.Operation]; p == nil || !isUnrouted(s.Operation, p) {
-		return nil
-	}
-
-	key := routesKey{unrouted: s.Operation, owner: s.Owner}
-	if known, ok := st.routes[key]; ok {
-		return known
-	}
-
-	var found routes
 
 	reachesOwner := false
 
-	for op, p := range st.Profiles {
-		if isRouteOf(s.Operation, op) && (p.Seconds(s.Owner) > 0 || isChronic(p)) {
+	for _, op := range st.operationsOf(s.Operation.Service) {
+		if p := st.Profiles[op]; isRouteOf(s.Operation, op) && (p.Seconds(s.Owner) > 0 || isChronic(p)) {
 			found = append(found, p)
 			reachesOwner = reachesOwner || p.Seconds(s.Owner)+p.Usual.Harmed(harm.Failed, s.Owner) > 0
 		}
 	}
 
-	if !reachesOwner {
-		found = nil
+	own := st.Profiles[s.Operation]
+	if own == nil || !reachesOwner || found.answered(own) >= max(minTimed, own.Usual.Requests/2) {
+		return nil
 	}
-
-	if st.routes == nil {
-		st.routes = map[routesKey]routes{}
-	}
-
-	st.routes[key] = found
 	return found
 }
 
+// operationsOf returns those in which a service serves requests of the ledger, in no particular order.
+func (st *step) operationsOf(service string) []profile.Operation {
+	if st.byServer == nil {
+		st.byServer = map[string][]profile.Operation{}
+
+		for op := range st.Profiles {
+			if isServed(op) {
+				st.byServer[op.Service] = append(st.byServer[op.Service], op)
+			}
+		}
+	}
+	return st.byServer[service]
+}
+
+func isServed(op profile.Operation) bool { return op.Kind == otlp.KindServer && op.Metric == "" }
+
 func isRouteOf(unrouted, op profile.Operation) bool {
-	isSameServer := op.Service == unrouted.Service && op.Kind == otlp.KindServer && op.Metric == ""
-	return isSameServer && spanclass.IsRouteOf(unrouted.Name, op.Name)
+	return op.Service == unrouted.Service && isServed(op) && spanclass.IsRouteOf(unrouted.Name, op.Name)
+}
+
+// answered returns the successful requests of an unrouted operation, except those that lack the span of a service
+// on the routes. They would have had a route.
+func (r routes) answered(unrouted *profile.Profile) float64 {
+	requests := unrouted.Usual.Timed
+
+	for _, c := range unrouted.Usual.Charges {
+		ownWork := &evidence.Charge{Owner: c.Owner, Part: evidence.PartSelf}
+		hasSpans := func(p *profile.Profile) bool { return p.Calls(ownWork) > 0 }
+
+		if c.Part == evidence.PartDependency && slices.ContainsFunc(r, hasSpans) {
+			requests -= c.Calls
+		}
+	}
+	return requests
 }
 
 // requests returns the number of their successful usual requests. Rounding makes the sum independent of the order.
@@ -170,8 +172,9 @@ func (st *step) stoppedRequests(service string, at evidence.Time) float64 {
 
 	isServing := false
 
-	for op, p := range st.Profiles {
-		if op.Service != service || op.Kind != otlp.KindServer || op.Metric != "" || p.Usual.Requests < minFailures {
+	for _, op := range st.operationsOf(service) {
+		p := st.Profiles[op]
+		if p.Usual.Requests < minFailures {
 			continue
 		}
 
