@@ -96,8 +96,8 @@ type Alert struct {
 	// Replaced is the time from which the harm belongs to a later alert, or 0.
 	Replaced evidence.Time
 
-	// LaterRequests counts the traces of the members since the end of Range, up to about recoveryRequests.
-	LaterRequests float64
+	// Later has the requests of the members since the end of Range, if the alert has paged for failures.
+	Later Tally
 
 	Shape Shape
 	// Recovered is the last harm before the requests of the whole owner were healthy again, or 0.
@@ -488,16 +488,16 @@ func (a *Alert) hasPagedForFailures() bool {
 
 func (st *step) countLaterRequests(a *Alert) {
 	if a.Range.End == st.End {
-		a.LaterRequests = 0
+		a.Later = Tally{}
 		return
 	}
 
-	if !a.hasPagedForFailures() || a.LaterRequests >= recoveryRequests {
+	if !a.hasPagedForFailures() {
 		return
 	}
 
 	for _, m := range a.Members {
-		a.LaterRequests += st.judge(a.subject().of(m.Operation, Gross)).Requests
+		a.Later.add(st.judge(a.subject().of(m.Operation, Gross)).Tally, 1)
 	}
 }
 
@@ -509,19 +509,10 @@ func (st *step) mayContinue(a *Alert) bool {
 	}
 
 	pause := st.End.Sub(a.Range.End)
-	if a.LaterRequests < recoveryRequests && pause < maxRecovery {
-		return true
-	}
+	lacksRequests := a.Later.Requests < recoveryRequests && pause < maxRecovery
+	stillFails := a.Later.excess() > mildShare*a.Later.Requests && pause < maxPause
 
-	for _, m := range a.Members {
-		t := st.Tests[a.subject().of(m.Operation, Mild)]
-		hasFailedSince := t != nil && t.Range.End > a.Range.End
-
-		if hasFailedSince && pause < maxPause && t.Total.excess() >= mildShare*t.Total.Requests {
-			return true
-		}
-	}
-	return false
+	return lacksRequests || stillFails
 }
 
 // isHolding reports whether an alert with the harm of a subject waits for more of it.
