@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -55,4 +56,15 @@ func TestChronicIncidentDoesNotKeepAnotherOpen(t *testing.T) {
 		live(330, chronic(330)), live(345, chronic(345)),
 	)
 	require.Equal(t, []string{"150 opened: a", "320 opened, 345 resolved: a"}, got)
+}
+
+func TestChangedCodePathDoesNotReopenAPage(t *testing.T) {
+	codePath := withSeverity(incident.Info, ongoing("web", 110, 600))
+	codePath.Episodes = []symptom.Episode{{Kind: symptom.CodePath, Entity: "web", Range: codePath.Window.Fault}}
+
+	later := live(800, codePath)
+	later.Snapshot.Range = seconds(500, 800)
+
+	got := apply(live(125, ongoing("a", 100, 125)), live(220, ended("a", 100, 190)), later)
+	require.Equal(t, []string{"125 opened, 220 resolved: a"}, got)
 }
