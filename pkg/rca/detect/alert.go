@@ -510,7 +510,7 @@ func (st *step) mayContinue(a *Alert) bool {
 
 	pause := st.End.Sub(a.Range.End)
 	lacksRequests := a.Later.Requests < recoveryRequests && pause < maxRecovery
-	stillFails := a.Later.excess() > mildShare*a.Later.Requests && pause < maxPause
+	stillFails := a.Later.excess() > mildShare/2*a.Later.Requests && pause < maxPause
 
 	return lacksRequests || stillFails
 }
