@@ -417,8 +417,11 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 		return !st.isDismissed(a) || st.returnOf(t, a) == a.Range.End
 	}
 
+	// Messages that waited briefly, as in a rebalance, are not the first burst of a later fault.
+	wasBriefBacklog := a.Kind == harm.Unfinished && a.Severity == harm.Info
+
 	longestPause := maxPause
-	if st.isTrial(t.Range.Start) && !a.isBurst() {
+	if wasBriefBacklog || st.isTrial(t.Range.Start) && !a.isBurst() {
 		longestPause = baseline.Recurrence
 	}
 
