@@ -158,7 +158,13 @@ func (st *step) isScan(s Subject, t *Test) bool {
 // operations have their requests. A route that was removed has such an operation too, but its own requests stop.
 func (st *step) rejectsOnlyAddedRequests(s Subject, t *Test) bool {
 	p := st.Profiles[t.Operation]
-	if s.Kind != harm.Rejected || p == nil || p.Usual.Requests >= minFailures {
+	if s.Kind != harm.Rejected || p == nil {
+		return false
+	}
+
+	// The earlier requests of an unrouted operation have failed, or have lost the span of their backend.
+	isUnrouted := len(st.routesOf(Subject{Owner: s.Owner, Kind: harm.Failed, Operation: t.Operation})) > 0
+	if p.Usual.Requests >= minFailures && !isUnrouted {
 		return false
 	}
 
@@ -174,7 +180,7 @@ func (st *step) stoppedRequests(service string, at evidence.Time) float64 {
 
 	for _, op := range st.operationsOf(service) {
 		p := st.Profiles[op]
-		if p.Usual.Requests < minFailures {
+		if p.Usual.Timed < minFailures {
 			continue
 		}
 

@@ -2,9 +2,12 @@ package detect_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/detect"
 )
 
 func TestScanRaisesNoAlert(t *testing.T) {
@@ -37,4 +40,14 @@ func TestRejectionsThatReplaceARoutePage(t *testing.T) {
 		assert.Greater(t, pages[0].resolved, to, "seed %d", seed)
 		assert.Less(t, pages[0].resolved, to+5*minute, "seed %d", seed)
 	}
+}
+
+func TestScanAfterUnroutedFailuresRaisesNoAlert(t *testing.T) {
+	state := detect.NewState()
+
+	starting := ledger{routes: []route{busy(), {name: "GET", perSecond: 2, failing: 1}}}
+	starting.fold(state, 0, 20*time.Second)
+
+	scanned := ledger{routes: []route{busy(), {name: "GET", perSecond: 4, isUnknown: true, faults: []fault{{from: 10 * minute, to: hour}}}}}
+	assert.Empty(t, scanned.fold(state, 20*time.Second, 20*minute))
 }
