@@ -192,7 +192,17 @@ func (f *Fault) interruptsSlowdown(s *evidence.Snapshot, earlier *Fault) bool {
 	}
 
 	onset := evidence.Range{Start: f.Range.Start.Add(-baseline.WarmUp), End: f.Range.Start.Add(baseline.Propagation)}
-	return f.failsFast() || isEdited(s, f.Owner, onset)
+	if f.failsFast() || isEdited(s, f.Owner, onset) {
+		return true
+	}
+
+	// The first failures of an outage include the slow requests that were in progress.
+	var failed, seconds float64
+	for _, share := range f.Shares {
+		failed += share.Harmed
+		seconds += share.Entry.Sum(share.LargestCharge().FailedSeconds, share.Window.Fault)
+	}
+	return 2*seconds < failed*earlier.delay()
 }
 
 // sharesOperation reports whether two faults harm one operation.
