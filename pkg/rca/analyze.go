@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/detect"
+	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -19,8 +20,8 @@ type Incident = fallback.Diagnosed
 // Analyze returns the incidents that overlap s.Range, sorted by start. known has the incidents that
 // earlier calls returned for the same tenant.
 //
-// Incidents and their owners come from the request ledger. Package fallback adds those for whose harm
-// the ledger does not account.
+// Incidents and their owners come from the request ledger. Package fallback adds those of the entities without
+// charges. A bad state that neither explains is an incident of its own.
 func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident {
 	s = change.WithEdits(s)
 	all := findStates(s, m)
@@ -29,18 +30,26 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 	detection := detectHarm(s, known)
 	charged := findInLedger(s, detection, prepared, m, all, known, evidence.Range{})
 
-	ranked := fallback.Find(fallback.Input{
-		Snapshot: s, Prepared: prepared, Detection: detection, Model: m, Known: known, Charged: charged,
+	episodes := episode.Find(episode.Input{
+		Snapshot: s, Prepared: prepared, Known: knownTimes(s, known),
 		Stopped: func(entity string, r evidence.Range) bool { return all.wasStopped(s, entity, r) },
-		Observe: func(w symptom.Window, ignored []string) []symptom.Observation {
-			symptoms := slices.DeleteFunc(observe(s, prepared, w, m), func(o symptom.Observation) bool {
-				return slices.Contains(ignored, cmp.Or(o.Peer, o.Entity))
-			})
-			return append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...)
-		},
-	})
+	}, detection)
 
-	incidents := withChanges(s, all.addIncidents(s, append(charged, ranked...), m))
+	observeExcept := func(w symptom.Window, ignored []string) []symptom.Observation {
+		symptoms := slices.DeleteFunc(observe(s, prepared, w, m), func(o symptom.Observation) bool {
+			return slices.Contains(ignored, cmp.Or(o.Peer, o.Entity))
+		})
+		return append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...)
+	}
+
+	ranked := fallback.Find(fallback.Input{Snapshot: s, Episodes: episodes.Uncharged, Model: m, Known: known, Charged: charged, Observe: observeExcept})
+	incidents := slices.Concat(charged, ranked)
+
+	conditions := conditionFinder{snapshot: s, graph: incident.NewGraph(s), known: known, model: m, observe: observeExcept}
+	incidents = conditions.addIncidents(incidents, episodes.Conditions)
+	incidents = append(incidents, conditions.lostTelemetry(episodes.Lost, incidents)...)
+
+	incidents = withChanges(s, all.addIncidents(s, incidents, m))
 	for i := range incidents {
 		incidents[i].Diagnosis = limitToEvidence(s, incidents[i].Diagnosis)
 		describeChronic(&incidents[i])

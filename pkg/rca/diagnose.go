@@ -11,7 +11,7 @@
 //	state                                     why telemetry stopped; bad states
 //	mechanism, cohort, change, fallback,      how; which requests; what changed; incidents without a ledger;
 //	recovery                                  the end of the harm
-//	rca                                       incidents and their story
+//	rca                                       incidents, conditions and their story
 package rca
 
 import (

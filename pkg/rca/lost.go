@@ -1,9 +1,15 @@
 package rca
 
 import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/silence"
 )
@@ -17,4 +23,37 @@ func isLostTelemetry(s *evidence.Snapshot, prepared []series.Prepared, f owner.F
 		}
 	}
 	return true
+}
+
+// lostTelemetry returns an incident without a cause for each set of silences that began together and that none of the
+// other incidents explains.
+func (f *conditionFinder) lostTelemetry(lost []episode.Episode, others []Incident) (incidents []Incident) {
+	var unexplained []episode.Episode
+
+	for _, e := range lost {
+		if !slices.ContainsFunc(others, func(i Incident) bool { return f.explainsSilence(i, e) }) {
+			unexplained = append(unexplained, e)
+		}
+	}
+
+	// Systems without calls between them may share a Collector.
+	for _, i := range f.group(unexplained, others, episode.BeganTogether) {
+		i.Severity = incident.Info
+		i.TelemetryLost = true
+		incidents = append(incidents, Incident{Incident: i, Diagnosis: Diagnosis{Window: i.Window, Verdict: rank.Inconclusive}})
+	}
+	return incidents
+}
+
+// explainsSilence reports whether the cause of an incident affects a silent entity, or is called by it.
+func (f *conditionFinder) explainsSilence(i Incident, e episode.Episode) bool {
+	if len(i.Diagnosis.Causes) == 0 || !i.Window.Fault.Overlaps(e.Range) {
+		return false
+	}
+
+	cause := i.Diagnosis.Causes[0]
+	callsCause := slices.ContainsFunc(f.snapshot.Edges, func(c evidence.Edge) bool { return c.Caller == e.Entity && c.Callee == cause.Entity })
+	stoppedWithCallee := callsCause && e.Range.Start.Sub(i.Window.Fault.Start).Abs() <= baseline.Propagation
+
+	return stoppedWithCallee || slices.Contains(cause.Affected, e.Entity)
 }

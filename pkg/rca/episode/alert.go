@@ -18,8 +18,8 @@ type metricAlert struct {
 	metric *meter.Metric
 }
 
-// InAlerts returns an episode for each harmed operation in the alerts of request metrics.
-func InAlerts(s *evidence.Snapshot, state *detect.State) (episodes []Episode) {
+// inAlerts returns an episode for each harmed operation in the alerts of request metrics.
+func inAlerts(s *evidence.Snapshot, state *detect.State) (episodes []Episode) {
 	var alerts []metricAlert
 
 	entities := map[string]bool{}
@@ -85,8 +85,8 @@ func (a metricAlert) measure(state *detect.State, entries []meter.Entry) (harms 
 	return harms
 }
 
-// InDailyRuns returns the usual episodes of request metrics in the range of s.
-func InDailyRuns(s *evidence.Snapshot, state *detect.State) (episodes []Episode) {
+// inDailyRuns returns the usual episodes of request metrics in the range of s.
+func inDailyRuns(s *evidence.Snapshot, state *detect.State) (episodes []Episode) {
 	for _, run := range state.DailyRuns(s.Range) {
 		if m := state.Meter.Metrics[run.Metric]; m != nil {
 			e := detected(s, m, run.Kind, run.Range)

@@ -6,6 +6,7 @@
 package episode
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/silence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -57,12 +59,66 @@ type finder struct {
 	coverage
 }
 
-// Find returns the episodes in the prepared series that are not counted, and in the error logs and traces of s. That
-// includes those below baseline.Threshold, which can corroborate each other. known gives the times of the earlier
-// incidents of an entity. While the ledger has the charges of an entity, only its memory usage, its lag and its code
-// paths are examined.
-func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) []Episode {
-	f := finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
+// Input holds the arguments of Find. Known must be set.
+type Input = silence.Input
+
+// Found is the result of Find. It includes the episodes below baseline.Threshold, which can corroborate each other.
+type Found struct {
+	// Uncharged has the episodes of the entities that had no charges at their time.
+	Uncharged []Episode
+	// Conditions has the unusual harm in the other entities that no request shows: their memory usage, their lag,
+	// their silence and their code paths.
+	Conditions []Episode
+	// Lost has the silences that may mean lost telemetry.
+	Lost []Episode
+}
+
+// Find returns the episodes in the alerts of request metrics, in other series, in error logs and in traces. state has
+// seen all windows of the snapshot.
+func Find(in Input, state *detect.State) (found Found) {
+	s := in.Snapshot
+	f := newFinder(s, in.Prepared, in.Known)
+
+	silences, lost := inSilences(in)
+	found.Lost = lost
+
+	all := slices.Concat(inAlerts(s, state), inDailyRuns(s, state), f.inSeries(in.Prepared), f.inLogs(), f.inTraces(), silences)
+
+	for _, e := range all {
+		switch {
+		case e.Sampled && f.beganWithUsual(e, all):
+		case !f.isCondition(e):
+			found.Uncharged = append(found.Uncharged, e)
+		case !e.Usual && !e.Evidence:
+			found.Conditions = append(found.Conditions, e)
+		}
+	}
+	return found
+}
+
+// isCondition reports whether the entity of e has charges, which cannot show its symptom.
+func (f *finder) isCondition(e Episode) bool {
+	_, isCharged := f.charged[e.Entity]
+
+	return isCharged && (e.Sampled || e.Kind == symptom.Silence || precedesHarm(e.Kind))
+}
+
+// beganWithUsual reports whether e began with a significant episode of its entity that earlier days had too.
+func (f *finder) beganWithUsual(e Episode, all []Episode) bool {
+	return slices.ContainsFunc(all, func(other Episode) bool {
+		isSignificant := other.Significance >= baseline.Threshold(len(f.snapshot.Series))
+
+		return other.Usual && isSignificant && cmp.Or(other.Peer, other.Entity) == e.Entity && BeganTogether(other, e)
+	})
+}
+
+// BeganTogether reports whether two episodes overlap, and their starts differ by no more than their uncertainty.
+func BeganTogether(a, b Episode) bool {
+	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= max(baseline.Propagation, max(a.Step, b.Step)*3/2)
+}
+
+func newFinder(s *evidence.Snapshot, prepared []series.Prepared, known func(entity string) []evidence.Range) *finder {
+	f := &finder{snapshot: s, prepared: prepared, known: known, senders: baseline.NewSenders(s), traffic: trafficByEntity(prepared)}
 	f.coverage = newCoverage(s, prepared)
 
 	f.charged = s.Owners()
@@ -80,7 +136,7 @@ func Find(s *evidence.Snapshot, prepared []series.Prepared, known func(entity st
 	for i := range s.Earlier {
 		f.earlier = append(f.earlier, newEarlierDay(&s.Earlier[i]))
 	}
-	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.inTraces())
+	return f
 }
 
 // inTraces returns the episodes in the sampled traces. No request is known to be harmed in them.

@@ -60,7 +60,7 @@ func (f *finder) isInLedger(p *series.Prepared) bool {
 
 	startsEarlier := describesRequests(p) && charged.Start.Sub(p.Times[0]) > baseline.Smoothing
 	endsLater := p.Times[len(p.Times)-1].Sub(charged.End) > baseline.Smoothing
-	return !precedesHarm(p) && !startsEarlier && !endsLater
+	return !precedesHarm(p.Kind) && !startsEarlier && !endsLater
 }
 
 // beginsInLedger reports whether the ledger can judge the requests of the entity of p from the start of r. It cannot
@@ -68,12 +68,12 @@ func (f *finder) isInLedger(p *series.Prepared) bool {
 func (f *finder) beginsInLedger(p *series.Prepared, r evidence.Range) bool {
 	charged, ok := f.charged[p.Entity]
 	hasBaseline := r.Start.Sub(charged.Start) >= baseline.MinHistory
-	return ok && !precedesHarm(p) && hasBaseline && r.Start.Sub(charged.End) <= baseline.Smoothing
+	return ok && !precedesHarm(p.Kind) && hasBaseline && r.Start.Sub(charged.End) <= baseline.Smoothing
 }
 
-// precedesHarm reports whether p can show a bad state while all requests are normal.
-func precedesHarm(p *series.Prepared) bool {
-	return p.Kind == symptom.Memory || p.Kind == symptom.Lag
+// precedesHarm reports whether a kind of series can show a bad state while all requests are normal.
+func precedesHarm(kind symptom.Kind) bool {
+	return kind == symptom.Memory || kind == symptom.Lag
 }
 
 func describesRequests(p *series.Prepared) bool {

@@ -1,5 +1,4 @@
-// Package fallback finds the incidents for whose harm the request ledger does not account, such as those
-// of systems without traces.
+// Package fallback finds the incidents of the entities without charges, such as those of systems without traces.
 //
 // It groups the alerts of request metrics and the episodes of other series by time, and ranks the causes of each
 // group once. The ranking does not change the groups, and confirms no cause.
@@ -12,28 +11,22 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
-	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Input holds the arguments of Find.
 type Input struct {
 	Snapshot *evidence.Snapshot
-	// Prepared is the result of series.Prepare for Snapshot.
-	Prepared []series.Prepared
-	// Detection has seen all windows of Snapshot.
-	Detection *detect.State
-	Model     rank.Model
-	Known     []incident.Known
+	// Episodes is episode.Found.Uncharged.
+	Episodes []episode.Episode
+	Model    rank.Model
+	Known    []incident.Known
 	// Charged has the incidents in the request ledger.
 	Charged []Diagnosed
-	// Stopped reports whether an entity was stopped on purpose in a range.
-	Stopped func(entity string, r evidence.Range) bool
 	// Observe returns the deviations and bad states in a window, without those of some entities.
 	Observe func(w symptom.Window, ignored []string) []symptom.Observation
 }
@@ -52,8 +45,8 @@ type finder struct {
 	threshold float64
 	calls     map[call]bool
 	graph     incident.Graph
-	// knownTimes gives the times of the known incidents of an entity.
-	knownTimes func(entity string) []evidence.Range
+	// owners has the entities with charges at any time.
+	owners map[string]evidence.Range
 	// usual has the significant episodes that earlier days had too.
 	usual episodes
 	// first precedes all data of the snapshot.
@@ -64,9 +57,12 @@ type finder struct {
 
 // Find returns the incidents that overlap the range of the snapshot, sorted by start.
 func Find(in Input) []Diagnosed {
+	if len(in.Episodes) == 0 {
+		return nil
+	}
+
 	f := newFinder(in)
-	all, lost := f.findEpisodes()
-	all = slices.DeleteFunc(all, f.inLedger())
+	all := episodes(in.Episodes).filter(func(e episode.Episode) bool { return !e.Usual && !f.followsFromCharged(e) })
 
 	// Chronic failures have no healthy time from which to rank causes. They neither explain another fault nor hide it.
 	chronic := f.groupByOnset(all.filter(isChronic), f.areConnected)
@@ -93,7 +89,6 @@ func Find(in Input) []Diagnosed {
 		}
 	}
 
-	incidents = append(incidents, f.lostTelemetry(lost, slices.Concat(incidents, in.Charged))...)
 	slices.SortStableFunc(incidents, func(a, b Diagnosed) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
 	return incidents
 }
@@ -102,7 +97,8 @@ func newFinder(in Input) *finder {
 	s := in.Snapshot
 	f := &finder{Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End, calls: map[call]bool{}}
 	f.graph = incident.NewGraph(s)
-	f.knownTimes = f.graph.Times(in.Known, s.Range.Start)
+	f.owners = s.Owners()
+	f.usual = episodes(in.Episodes).filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
 
 	for _, e := range s.Edges {
 		f.calls[call{e.Caller, e.Callee}] = e.Caller != e.Callee
@@ -119,29 +115,27 @@ func newFinder(in Input) *finder {
 
 	f.abnormal = slices.Clone(in.Known)
 	for _, c := range in.Charged {
-		f.abnormal = append(f.abnormal, incident.Known{Window: c.Window, Entities: c.Impact.Entities})
+		if !c.Chronic {
+			f.abnormal = append(f.abnormal, incident.Known{Window: c.Window, Entities: c.Impact.Entities})
+		}
 	}
 	return f
 }
 
-// findEpisodes returns the unusual episodes in series and traces, and the silences that mean lost telemetry.
-func (f *finder) findEpisodes() (all, lost episodes) {
-	found, lost := f.findSilences()
-	found = slices.Concat(
-		episode.InAlerts(f.Snapshot, f.Detection), episode.InDailyRuns(f.Snapshot, f.Detection),
-		episode.Find(f.Snapshot, f.Prepared, f.knownTimes), found,
-	)
+// followsFromCharged reports whether a fault in the request ledger explains an episode. Such a fault disturbs the
+// traffic and the resources around it.
+func (f *finder) followsFromCharged(e episode.Episode) bool {
+	for _, c := range f.Charged {
+		if c.Chronic || !c.Window.Fault.Overlaps(e.Range) || f.separates(c.Impact.Entities, e.Entity) {
+			continue
+		}
 
-	f.usual = found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
-	return found.filter(f.isUnusual), lost
-}
-
-// isUnusual reports whether earlier days did not have e. For traces, the series of the entity decide that.
-func (f *finder) isUnusual(e episode.Episode) bool {
-	if !e.Sampled {
-		return !e.Usual
+		_, wasCharged := f.owners[e.Entity]
+		if wasCharged || e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= baseline.Smoothing {
+			return true
+		}
 	}
-	return !slices.ContainsFunc(f.usual.at(location(e)), func(usual episode.Episode) bool { return beganTogether(usual, e) })
+	return false
 }
 
 // isHarmless reports whether g has no significant harm.

@@ -210,7 +210,7 @@ func (f *finder) groupByOnset(all episodes, belongTogether func(a, b episode.Epi
 func byStart(a, b *group) int { return cmp.Compare(a.fault.Start, b.fault.Start) }
 
 func (f *finder) mayBeOneFault(a, b episode.Episode) bool {
-	return beganTogether(a, b) && !f.areApart(a, b)
+	return episode.BeganTogether(a, b) && !f.areApart(a, b)
 }
 
 // areApart reports whether two episodes cannot be one fault. The alerts of two namespaces need a known call, because
@@ -226,10 +226,6 @@ func (f *finder) areApart(a, b episode.Episode) bool {
 // areConnected reports whether two episodes are in one entity, or in a caller and its callee.
 func (f *finder) areConnected(a, b episode.Episode) bool {
 	return a.Entity == b.Entity || location(a) == location(b) || f.calls[call{a.Entity, b.Entity}] || f.calls[call{b.Entity, a.Entity}]
-}
-
-func beganTogether(a, b episode.Episode) bool {
-	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= max(propagation, max(a.Step, b.Step)*3/2)
 }
 
 // significance combines the strongest episode with the strongest other symptom of the same or an

@@ -159,7 +159,7 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 	// Two analyses may place the end of the same harm one window apart.
 	hasContinued := fault(next).End.Sub(fault(old).End) > eventtime.Step
 
-	// Reopening pages again. A side effect that outlasts the harm, such as a changed code path, must not do that.
+	// Reopening pages again. Minor harm or a condition that outlasts the fault must not do that.
 	isSideEffect := after.GetSeverity() == diagnosisv1.Severity_SEVERITY_INFO && before.GetSeverity() > after.GetSeverity()
 	staysResolved := !report.IsOpen(before) && (!hasContinued || isSideEffect)
 

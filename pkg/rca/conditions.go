@@ -1,0 +1,279 @@
+package rca
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/episode"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// A condition is a bad state of an entity with charges that has no fixed limit: growing memory, a backlog, stopped work
+// or a changed code path. It never grades an incident about requests, and only a backlog extends one.
+
+// maxSpread is the time in which a fault fills the queues and pools around it.
+const maxSpread = 3 * time.Minute
+
+// conditionFinder turns conditions and lost telemetry into incidents.
+type conditionFinder struct {
+	snapshot *evidence.Snapshot
+	graph    incident.Graph
+	known    []incident.Known
+	model    Model
+	observe  func(w symptom.Window, ignored []string) []symptom.Observation
+}
+
+// addIncidents returns the incidents with a further one for each group of conditions that none of them explains.
+func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episode.Episode) []Incident {
+	var unexplained []episode.Episode
+
+	for _, c := range conditions {
+		switch at := slices.IndexFunc(incidents, func(i Incident) bool { return f.explains(i, c) }); {
+		case at < 0:
+			unexplained = append(unexplained, c)
+		case f.isBacklogOf(incidents[at], c):
+			extend(&incidents[at], c.Episode)
+		}
+	}
+
+	for _, i := range f.group(unexplained, incidents, f.areOneFault) {
+		incidents = append(incidents, Incident{Incident: i, Diagnosis: f.diagnose(i)})
+	}
+	return incidents
+}
+
+// isBacklogOf reports whether a fault that has paged has built up a backlog. That must have been visible before the
+// fault ended, because it would otherwise reopen the incident.
+func (f *conditionFinder) isBacklogOf(i Incident, c episode.Episode) bool {
+	wasVisible := i.Window.Fault.End.Sub(c.Range.Start) >= baseline.MinDuration+2*c.Step
+
+	return c.Kind == symptom.Lag && i.Severity != incident.Info && wasVisible && f.isSignificant(c) && f.dependsOnFault(i, c)
+}
+
+// extend makes an incident last as long as its backlog, which would otherwise page after the recovery.
+func extend(i *Incident, backlog symptom.Episode) {
+	backlog.Evidence = true // the verification of a fix does not wait for it
+
+	i.Episodes = append(i.Episodes, backlog)
+	i.Impact.Add(backlog.Entity)
+	i.Window.Fault.End = max(i.Window.Fault.End, backlog.Range.End)
+	i.Ongoing = i.Ongoing || backlog.Ongoing
+}
+
+func (f *conditionFinder) isSignificant(e episode.Episode) bool {
+	return e.Significance >= baseline.Threshold(len(f.snapshot.Series))
+}
+
+// explains reports whether a condition is a cause or an effect of the fault of an incident.
+func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
+	isConnected := slices.ContainsFunc(i.Impact.Entities, func(id string) bool { return !f.graph.Separates(id, c.Entity) })
+	if i.Chronic || !isConnected || !i.Window.Fault.Overlaps(c.Range) {
+		return false
+	}
+
+	// A fault disturbs the code paths and the memory of everything around it.
+	mayFollow := severityOf(c) == incident.Info || f.dependsOnFault(i, c)
+
+	switch delay := c.Range.Start.Sub(i.Window.Fault.Start); {
+	case delay.Abs() <= baseline.Smoothing:
+		return true
+	case delay.Abs() <= maxSpread:
+		return mayFollow
+	case delay < 0:
+		return slices.Contains(f.responsibleFor(c.Entity), causeOf(i))
+	}
+
+	return mayFollow && i.Severity != incident.Info
+}
+
+// dependsOnFault reports whether an entity that is responsible for a condition is harmed in an incident, or needs its cause.
+func (f *conditionFinder) dependsOnFault(i Incident, c episode.Episode) bool {
+	return slices.ContainsFunc(f.responsibleFor(c.Entity), func(id string) bool {
+		return slices.Contains(i.Impact.Entities, id) || f.graph.Reaches(id, causeOf(i))
+	})
+}
+
+// causeOf returns the entity of the first cause of an incident, or "".
+func causeOf(i Incident) string {
+	if len(i.Diagnosis.Causes) == 0 {
+		return ""
+	}
+	return i.Diagnosis.Causes[0].Entity
+}
+
+func severityOf(c episode.Episode) incident.Severity {
+	return incident.Severity(c.Shows.Severity().String())
+}
+
+// responsibleFor returns an entity and, if it is a queue or a broker, its queues and their consumers.
+func (f *conditionFinder) responsibleFor(id string) []string {
+	ids := []string{id}
+
+	for _, e := range f.snapshot.Entities {
+		isOnBroker := e.Kind == evidence.Queue && slices.Contains(f.snapshot.Edges, evidence.Edge{Caller: e.ID, Callee: id})
+		if isQueue := e.Kind == evidence.Queue && e.ID == id; !isQueue && !isOnBroker {
+			continue
+		}
+
+		for _, delivery := range f.snapshot.Edges {
+			if delivery.Async && delivery.Caller == e.ID {
+				ids = append(ids, e.ID, delivery.Callee)
+			}
+		}
+	}
+	return ids
+}
+
+// areOneFault reports whether a later condition continues an earlier one, or began with it.
+func (f *conditionFinder) areOneFault(earlier, later episode.Episode) bool {
+	pause := later.Range.Start.Sub(earlier.Range.End)
+
+	if earlier.Entity == later.Entity && earlier.Kind == later.Kind {
+		return pause <= baseline.Recurrence && !f.wasDismissed(earlier, later.Range.Start)
+	}
+
+	mayHaveSpread := pause <= baseline.Propagation && later.Range.Start.Sub(earlier.Range.Start) <= maxSpread
+
+	return mayHaveSpread && !f.graph.Separates(earlier.Entity, later.Entity)
+}
+
+// wasDismissed reports whether a user resolved the incident of a condition that had ended by a time.
+func (f *conditionFinder) wasDismissed(c episode.Episode, by evidence.Time) bool {
+	return slices.ContainsFunc(f.known, func(k incident.Known) bool {
+		return k.Has(c.Entity) && c.Range.End < by && c.Range.Start < k.Dismissed && k.Dismissed <= by
+	})
+}
+
+// group returns an incident for each set of significant episodes that belong together and concern the range of the
+// snapshot. The other incidents are left out of its baseline.
+func (f *conditionFinder) group(all []episode.Episode, others []Incident, belong func(earlier, later episode.Episode) bool) (incidents []incident.Incident) {
+	s := f.snapshot
+	slices.SortStableFunc(all, func(a, b episode.Episode) int { return cmp.Compare(a.Range.Start, b.Range.Start) })
+
+	var sets [][]episode.Episode
+
+	for _, e := range all {
+		if !f.isSignificant(e) {
+			continue
+		}
+
+		precedes := func(earlier episode.Episode) bool { return belong(earlier, e) }
+
+		at := slices.IndexFunc(sets, func(set []episode.Episode) bool { return slices.ContainsFunc(set, precedes) })
+		if at < 0 {
+			sets = append(sets, []episode.Episode{e})
+		} else {
+			sets[at] = append(sets[at], e)
+		}
+	}
+
+	abnormal := slices.Clone(f.known)
+	for _, i := range others {
+		if !i.Chronic {
+			abnormal = append(abnormal, incident.Known{Window: i.Window, Entities: i.Impact.Entities})
+		}
+	}
+
+	for _, set := range sets {
+		i := combine(set, s.Range.End)
+
+		excluded := f.graph.Times(abnormal, 0)(set[0].Entity)
+		i.Window.Baseline = baseline.Before(i.Window.Fault, firstTime(s), excluded)
+		abnormal = append(abnormal, incident.Known{Window: i.Window, Entities: i.Impact.Entities})
+
+		awaitsPoint := i.Ongoing && s.Range.Start.Sub(i.Window.Fault.End) < set[0].Step
+		if i.Window.Fault.Overlaps(s.Range) || awaitsPoint {
+			incidents = append(incidents, i)
+		}
+	}
+	return incidents
+}
+
+// combine returns the incident that some episodes, which are sorted by start, form at a time. It has no baseline.
+func combine(set []episode.Episode, now evidence.Time) (i incident.Incident) {
+	fault := set[0].Range
+
+	var longestPause time.Duration
+
+	for _, e := range set {
+		i.Severity = incident.MaxSeverity(i.Severity, severityOf(e))
+		i.Impact.Add(e.Entity)
+		i.Episodes = append(i.Episodes, e.Episode)
+	}
+
+	// A minor condition does not prolong a page.
+	fault.End = 0
+
+	for _, e := range set {
+		if severityOf(e) != i.Severity {
+			continue
+		}
+
+		if fault.End != 0 {
+			longestPause = max(longestPause, e.Range.Start.Sub(fault.End))
+		}
+
+		fault.End = max(fault.End, e.Range.End)
+		i.Ongoing = i.Ongoing || e.Ongoing
+	}
+
+	i.Window.Fault = fault
+	i.Ongoing = i.Ongoing || baseline.MayRecur(longestPause, now.Sub(fault.End))
+	i.Episodes = distinctEpisodes(i.Episodes)
+
+	return i
+}
+
+// distinctEpisodes joins the episodes of one kind and entity, such as those of several instances. It puts the most
+// significant first.
+func distinctEpisodes(all []symptom.Episode) (distinct []symptom.Episode) {
+	slices.SortStableFunc(all, func(a, b symptom.Episode) int { return cmp.Compare(b.Significance, a.Significance) })
+
+	for _, e := range all {
+		at := slices.IndexFunc(distinct, func(d symptom.Episode) bool { return d.Kind == e.Kind && d.Entity == e.Entity })
+		if at < 0 {
+			distinct = append(distinct, e)
+			continue
+		}
+
+		d := &distinct[at]
+		d.Range.Start = min(d.Range.Start, e.Range.Start)
+		d.Range.End = max(d.Range.End, e.Range.End)
+		d.Ongoing = d.Ongoing || e.Ongoing
+	}
+	return distinct
+}
+
+// diagnose explains the conditions of an incident by the symptoms of their entities and of the callees of those.
+func (f *conditionFinder) diagnose(i incident.Incident) Diagnosis {
+	var own, ignored []string
+
+	for _, id := range i.Impact.Entities {
+		own = append(own, f.responsibleFor(id)...)
+	}
+
+	// An entity may only react to what it calls.
+	suspects := slices.Clone(own)
+
+	for _, e := range f.snapshot.Edges {
+		if !e.Async && slices.Contains(own, e.Caller) {
+			suspects = append(suspects, e.Callee)
+		}
+	}
+
+	for _, e := range f.snapshot.Entities {
+		if !slices.Contains(suspects, e.ID) {
+			ignored = append(ignored, e.ID)
+		}
+	}
+
+	d := rank.Rank(f.snapshot, i.Window, f.observe(i.Window, ignored), own, f.model)
+	d.Concurrent = nil
+
+	return d.Unconfirmed()
+}
