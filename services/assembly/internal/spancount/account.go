@@ -1,6 +1,8 @@
 package spancount
 
 import (
+	"slices"
+
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
@@ -29,11 +31,13 @@ const (
 	// succeeded and failed accounts have the time and the calls of such entries.
 	succeeded outcome = iota
 	failed
-	// The remaining accounts count the entries for whose outcome the owner is responsible.
+	// These four count the entries for whose outcome the owner is responsible.
 	causedFailure
 	causedRejection
 	leftUnfinished
 	causedDegradation
+	// awaitedRevision has the time for which entries were provisional.
+	awaitedRevision
 )
 
 var (
@@ -62,6 +66,7 @@ type accountFields struct {
 	OwnerKind             spanclass.PeerKind
 	Part                  part
 	Outcome               outcome
+	Stage                 stage `json:",omitempty"`
 }
 
 // account is one line of the request ledger.
@@ -77,9 +82,15 @@ type account struct {
 func newAccount(f accountFields) *account {
 	a := &account{accountFields: f}
 	labels := []string{spanseries.Service, f.Service, spanseries.SpanName, f.Name, spanseries.SpanKind, "SPAN_KIND_" + spanKinds[f.Kind]}
+
+	if f.Outcome == awaitedRevision {
+		a.seconds = increments.NewSeries(f.Tenant, spanseries.ProvisionalSeconds, labels...)
+		return a
+	}
+
 	if f.Part == wholeEntry {
 		labels = append(labels, spanseries.Failed, flag(f.Outcome == failed))
-		a.seconds = increments.NewSeries(f.Tenant, spanseries.Entries, withMarks(f.Marks, labels...)...)
+		a.seconds = f.newSeries(spanseries.Entries, withMarks(f.Marks, labels...)...)
 		return a
 	}
 
@@ -87,14 +98,25 @@ func newAccount(f accountFields) *account {
 		spanseries.Owner, f.Owner, spanseries.OwnerKind, nodeKinds[f.OwnerKind],
 		spanseries.Part, partLabels[f.Part], spanseries.Client, f.Client)
 	if f.Outcome >= causedFailure {
-		a.count = increments.NewSeries(f.Tenant, spanseries.ChargedEntries, append(labels, spanseries.Outcome, outcomeLabels[f.Outcome])...)
+		a.count = f.newSeries(spanseries.ChargedEntries, append(labels, spanseries.Outcome, outcomeLabels[f.Outcome])...)
 		return a
 	}
 
 	labels = append(labels, spanseries.Failed, flag(f.Outcome == failed))
-	a.seconds = increments.NewSeries(f.Tenant, spanseries.ChargedSeconds, labels...)
-	a.count = increments.NewSeries(f.Tenant, spanseries.ChargedCalls, labels...)
+	a.seconds = f.newSeries(spanseries.ChargedSeconds, labels...)
+	a.count = f.newSeries(spanseries.ChargedCalls, labels...)
 	return a
+}
+
+// newSeries returns a series of the ledger for the stage of the account.
+func (f *accountFields) newSeries(name string, labels ...string) *increments.Series {
+	switch f.Stage {
+	case provisional:
+		name = spanseries.Provisional(name)
+	case revised:
+		labels = append(slices.Clip(labels), spanseries.Revised, spanseries.True)
+	}
+	return increments.NewSeries(f.Tenant, name, labels...)
 }
 
 // posting is the contribution of one entry to one account.
@@ -109,7 +131,7 @@ type posting struct {
 func (c *Counter) countPostings(postings []posting, sign float64) {
 	for _, p := range postings {
 		a, weight := p.account, sign*p.weight
-		if a.Part == wholeEntry {
+		if a.Part == wholeEntry && a.Outcome != awaitedRevision {
 			c.sums.Observe(a.seconds, p.window, p.nanos, weight)
 			continue
 		}
@@ -126,7 +148,7 @@ func (c *Counter) countPostings(postings []posting, sign float64) {
 // accountKey consists of words without padding, which a map hashes fastest.
 type accountKey struct {
 	entry, owner, client uint64
-	// traits has the period, the part, the outcome and the marks.
+	// traits has the period, the stage, the part, the outcome and the marks.
 	traits uint64
 }
 
@@ -141,8 +163,9 @@ type accountTable struct {
 // namedEntry is an entry with the name and the key of its operation.
 type namedEntry struct {
 	*span
-	name string
-	key  uint64
+	name  string
+	key   uint64
+	stage stage
 }
 
 // name gives an entry the name of an operation, which is its own or that of its backend. A proxy keeps its own
@@ -165,7 +188,7 @@ func (t *accountTable) get(entry *namedEntry, marks spanclass.Marks, s subject, 
 	op := entry.op
 	key := accountKey{
 		entry:  entry.key,
-		traits: entry.end>>periodBits<<24 | uint64(s.part)<<16 | uint64(o)<<8 | uint64(marks),
+		traits: entry.end>>periodBits<<24 | uint64(entry.stage)<<20 | uint64(s.part)<<16 | uint64(o)<<8 | uint64(marks),
 	}
 	if s.owner != nil {
 		key.owner = s.owner.key
@@ -177,7 +200,7 @@ func (t *accountTable) get(entry *namedEntry, marks spanclass.Marks, s subject, 
 		return a
 	}
 
-	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: entry.name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o}
+	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: entry.name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o, Stage: entry.stage}
 	switch {
 	case s.owner == nil:
 	case !t.admit(entry.span, key, s.part):

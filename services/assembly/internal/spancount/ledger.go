@@ -23,11 +23,36 @@ type ledgerBuilder struct {
 	first int
 }
 
-// post returns the postings of the trace that was built last. They are valid until the next call.
-// See docs/decisions/0097-request-ledger.md.
+// post returns the postings of the trace that was built last. They are valid until the next call, and may
+// invalidate its results. See docs/decisions/0097-request-ledger.md.
 func (g *graphBuilder) post() []posting {
 	l := &g.ledger
 	l.postings = l.postings[:0]
+
+	if !g.divide() {
+		return nil
+	}
+
+	late := g.findRevision()
+
+	for _, i := range g.topDown {
+		switch {
+		case i == late.entry:
+			g.postEntry(i, revised)
+		case l.spans[i].Entry:
+			g.postEntry(i, unrevised)
+		}
+	}
+
+	if late.entry != tree.None {
+		g.postProvisional(late)
+	}
+	return l.postings
+}
+
+// divide computes the share of each span in its entry. It reports whether the trace has an entry.
+func (g *graphBuilder) divide() bool {
+	l := &g.ledger
 	l.spans = l.spans[:0]
 	l.next = l.next[:0]
 
@@ -39,7 +64,7 @@ func (g *graphBuilder) post() []posting {
 		hasEntry = hasEntry || l.spans[i].Entry
 	}
 	if !hasEntry {
-		return nil
+		return false
 	}
 
 	l.shares = l.divider.Divide(g.tree, g.topDown, l.spans)
@@ -49,13 +74,7 @@ func (g *graphBuilder) post() []posting {
 			l.next[entry] = i
 		}
 	}
-
-	for _, i := range g.topDown {
-		if l.spans[i].Entry {
-			g.postEntry(i)
-		}
-	}
-	return l.postings
+	return true
 }
 
 // learnUsual records the relation of span i to its parent and its peer.
@@ -130,9 +149,10 @@ func (g *graphBuilder) isEntry(i int32) bool {
 	return true
 }
 
-func (g *graphBuilder) postEntry(entry int32) {
+func (g *graphBuilder) postEntry(entry int32, version stage) {
 	l := &g.ledger
 	l.entry = l.accounts.name(&g.spans[entry], g.spans[spanclass.NamingSpan(g.tree, g.nodes, entry)].op)
+	l.entry.stage = version
 	l.first = len(l.postings)
 
 	share, marks := &l.shares[entry], g.nodes[entry].Marks
