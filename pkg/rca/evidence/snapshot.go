@@ -67,6 +67,9 @@ type Snapshot struct {
 	Series []Series `json:"series,omitempty"`
 	// Entries is the request ledger, sorted by entity and operation. It is empty without spans.
 	Entries []Entry `json:"entries,omitempty"`
+	// Revisions has a range for each window of a service whose charges were provisional, sorted by start. It extends
+	// from the end of that window to the end of the late spans that revised them.
+	Revisions []Range `json:"revisions,omitempty"`
 	// Checkpoint is the encoded state of detection from before Range. Without it, the profiles of the operations
 	// are learned from Entries alone.
 	Checkpoint []byte `json:"checkpoint,omitempty"`

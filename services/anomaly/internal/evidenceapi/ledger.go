@@ -27,7 +27,7 @@ func (r *reader) readLedger(ctx context.Context) error {
 
 	var out []*evidencev1.Series
 	points := 0
-	for _, name := range []string{spanseries.Entries, spanseries.ChargedEntries, spanseries.ChargedSeconds, spanseries.ChargedCalls} {
+	for _, name := range ledgerNames() {
 		err := r.store.ViewDerived(ctx, r.ledgerSelector(name), func(stored []metricstore.DerivedSeries) error {
 			slices.SortFunc(stored, metricstore.InStorageOrder)
 
@@ -56,6 +56,15 @@ func (r *reader) readLedger(ctx context.Context) error {
 	return nil
 }
 
+// ledgerNames returns the names of the series in the request ledger and in the provisional one.
+func ledgerNames() []string {
+	names := []string{spanseries.ProvisionalSeconds}
+	for _, name := range []string{spanseries.Entries, spanseries.ChargedEntries, spanseries.ChargedSeconds, spanseries.ChargedCalls} {
+		names = append(names, name, spanseries.Provisional(name))
+	}
+	return names
+}
+
 // ledgerSelector selects the series with a name that belong to the entries that the request needs.
 func (r *reader) ledgerSelector(name string) selector {
 	all := selector(metricstore.Selector(name))
@@ -74,8 +83,10 @@ func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidenc
 	}
 	delete(out.Attributes, model.MetricNameLabel)
 
+	name, _ := spanseries.CutProvisional(out.GetName())
 	class := spanseries.Classify(s.Labels.Get)
-	if isTimed := !class.Failed && !class.Excluded && !class.LongRunning; isTimed && out.GetName() == spanseries.Entries {
+
+	if isTimed := !class.Failed && !class.Excluded && !class.LongRunning; isTimed && name == spanseries.Entries {
 		for t, h := range s.Histograms(start, r.end) {
 			if h.Count > 0 {
 				out.Times = append(out.Times, t)

@@ -33,6 +33,13 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 	resp := &evidencev1.SampleTracesResponse{More: more}
 	attributes := tracesample.NewAttributeReader()
 	_, err = srv.querier.Visit(ctx, selected, func(i int, tv *model.TraceView) {
+		if until := req.GetUntil(); until > 0 && tv.Truncate(time.UnixMilli(until)) {
+			resp.Truncated = true
+		}
+		if len(tv.Entries) == 0 {
+			return
+		}
+
 		trace := tracesample.Convert(selected[i].ID, selected[i].Weight, tv, srv.facts)
 		if req.GetWithAttributes() {
 			attributes.AddTo(trace, tv)

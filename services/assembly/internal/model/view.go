@@ -88,6 +88,28 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 	}
 }
 
+// Truncate removes the spans that end after a time, and reports whether there were any. The others keep the times
+// that Align gave them. The view may become empty.
+func (tv *TraceView) Truncate(until time.Time) bool {
+	isLater := func(s tree.Span) bool { return Time(s.End).After(until) }
+	if !slices.ContainsFunc(tv.Tree.Spans, isLater) {
+		return false
+	}
+
+	var ended []Entry
+
+	for i, s := range tv.Tree.Spans {
+		if e := tv.Entries[i]; !isLater(s) {
+			e.Start = s.Start
+			e.End = s.End
+			ended = append(ended, e)
+		}
+	}
+
+	tv.Reset(tv.Sources, ended)
+	return true
+}
+
 // Request returns the OTLP request that contains span i.
 func (tv *TraceView) Request(i int32) *otlp.Traces { return &tv.Sources[tv.Entries[i].Part].View }
 

@@ -58,6 +58,10 @@ const AllTraces evidence.Time = 1
 type Request struct {
 	// Range is the time to analyze. The latest earlier data is added as history, whatever its age.
 	Range evidence.Range
+	// Replay hides the spans that end after Range, which a live analysis would not have had.
+	Replay bool
+	// Unrevised selects all provisional charges, whenever they were revised.
+	Unrevised bool
 	// Baselines lists further ranges to include, such as the time before a long incident.
 	Baselines []evidence.Range
 	// Causes and Services list the IDs of the entities that must not be omitted, most important first. Causes are
@@ -161,6 +165,13 @@ func (c *Collector) newCollection(ctx context.Context, req Request) (*collection
 	run.Causes = c.withAliases(req.Causes)
 	run.Services = c.withAliases(req.Services)
 	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}
+
+	switch {
+	case req.Unrevised:
+		run.input.AsOf = 1 // precedes all revisions
+	case req.Replay:
+		run.input.AsOf = req.Range.End
+	}
 
 	if req.Fresh {
 		run.cache = newCache(0, c.now)

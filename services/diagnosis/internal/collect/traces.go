@@ -33,6 +33,8 @@ const (
 type stratum struct {
 	traces []snapshot.Trace
 	quota  int
+	// until, if set, is the time after which spans and logs were omitted.
+	until evidence.Time
 	// logRange is the range that was searched for the logs of the traces.
 	logRange evidence.Range
 }
@@ -61,10 +63,20 @@ func planSample(active map[evidence.Time]bool, limit int) (starts []evidence.Tim
 	return starts, quota
 }
 
+// isValidAt reports whether st has the spans that had ended at a time. The time 0 stands for all spans.
+func (st stratum) isValidAt(t evidence.Time) bool {
+	if st.until != 0 {
+		return st.until == t
+	}
+	return t == 0 || st.logRange.End <= t
+}
+
 // sampler reads strata. It stops calling a service after its first error.
 type sampler struct {
 	*collection
-	quota            int
+	quota int
+	// until, if set, omits the spans that end later.
+	until            evidence.Time
 	traceErr, logErr error
 }
 
@@ -83,6 +95,10 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 
 	starts, quota := planSample(active, c.limit(limit))
 	s := sampler{collection: c, quota: quota}
+
+	if c.Replay {
+		s.until = c.Range.End
+	}
 
 	// If the strata exceed the cache, each put would otherwise evict the one that is needed next.
 	entries := make([]cacheEntry, len(starts))
@@ -112,7 +128,7 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 	st, _ := entry.value.(stratum)
 
 	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) || s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision)
-	isRead := st.quota != s.quota || hasChanged
+	isRead := st.quota != s.quota || hasChanged || !st.isValidAt(s.until)
 
 	if isRead {
 		st = s.read(ctx, r)
@@ -137,7 +153,7 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 
 // withAttributes returns traces, or a copy in which the relevant ones have their attributes.
 func (s *sampler) withAttributes(ctx context.Context, traces []snapshot.Trace) []snapshot.Trace {
-	req := &evidencev1.SampleTracesRequest{Limit: int32(s.quota), WithAttributes: true}
+	req := &evidencev1.SampleTracesRequest{Limit: int32(s.quota), WithAttributes: true, Until: int64(s.until)}
 
 	for i := range traces {
 		if t := &traces[i]; !t.HasAttributes && len(t.Spans) > 0 && s.isRelevant(t) {
@@ -194,7 +210,7 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 
 	var sample *evidencev1.SampleTracesResponse
 	if s.traceErr == nil {
-		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota), WithAttributes: withAttributes}
+		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota), WithAttributes: withAttributes, Until: int64(s.until)}
 		sample, s.traceErr = call(ctx, "sample traces", s.clients.Traces.SampleTraces, req)
 	}
 
@@ -210,6 +226,13 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	}
 
 	logRange := evidence.Range{Start: r.Start.Add(-logMargin), End: end.Add(logMargin)}
+
+	var until evidence.Time
+	if s.until != 0 && (sample.GetTruncated() || logRange.End > s.until) {
+		until = s.until
+		logRange.End = max(logRange.Start+1, min(logRange.End, until))
+	}
+
 	req.Range = toProto(logRange)
 	var logs *evidencev1.ReadTraceLogsResponse
 	if hasLogs := s.changed(evidencev1.Source_SOURCE_LOGS, logRange, 0); hasLogs && s.logErr == nil {
@@ -220,5 +243,5 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	for i := range traces {
 		traces[i].HasAttributes = withAttributes
 	}
-	return stratum{traces: traces, quota: s.quota, logRange: logRange}
+	return stratum{traces: traces, quota: s.quota, until: until, logRange: logRange}
 }

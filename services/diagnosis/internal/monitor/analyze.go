@@ -94,6 +94,8 @@ type taskRun struct {
 	resumed       checkpoint.Checkpoint
 	// isReduced is collect.Request.Reduced.
 	isReduced bool
+	// isStop is true for a stop of a replay.
+	isStop bool
 }
 
 // findings is the result of analyzing one snapshot.
@@ -139,7 +141,9 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 
 // request returns the request for a range that follows the checkpoint.
 func (t *taskRun) request(r evidence.Range) collect.Request {
-	return collect.Request{Range: r, Checkpoint: t.resumed.State, CheckpointTime: t.resumed.Time, Reduced: t.isReduced}
+	return collect.Request{
+		Range: r, Replay: t.isStop || t.isReplay(), Checkpoint: t.resumed.State, CheckpointTime: t.resumed.Time, Reduced: t.isReduced,
+	}
 }
 
 // find reads and analyzes a snapshot.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -40,6 +42,10 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 		return false, err
 	}
 
+	if events, err = t.withProvisionalEvents(ctx, found.Whole, events); err != nil {
+		return false, err
+	}
+
 	detection := detect.Resume(found.Whole)
 	at := t.task.Range.Start
 	isDeferred := false
@@ -62,7 +68,7 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 			return true, err
 		}
 
-		detection.Advance(found.Whole, next.Add(-checkpoint.Lag), incident.Dismissals(found.Known))
+		detection.Advance(found.Whole, settledAt(found.Whole, next), incident.Dismissals(found.Known))
 
 		if isDeferred, err = t.stopAt(ctx, next, detection); err != nil {
 			return false, err
@@ -71,6 +77,49 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 		at = next
 		t.task.Written.Start = max(t.task.Written.Start, at)
 	}
+}
+
+// withProvisionalEvents returns the events of s and those that its ledger had before late spans revised it. An event in
+// a revised window is repeated at the time of that revision.
+func (t *taskRun) withProvisionalEvents(ctx context.Context, s *evidence.Snapshot, events []detect.Event) ([]detect.Event, error) {
+	if !slices.ContainsFunc(s.Revisions, t.task.Range.Overlaps) {
+		return events, nil
+	}
+
+	req := t.request(t.snapshotRange)
+	req.Unrevised = true
+
+	in, err := t.deps.Source.Read(ctx, req, t.view)
+	if err != nil {
+		return nil, err
+	}
+
+	all := slices.Concat(events, detect.Resume(in.Whole).Advance(in.Whole, s.Range.End, incident.Dismissals(in.Known)))
+
+	for _, e := range events {
+		for _, r := range s.Revisions {
+			if r.Start == e.Time {
+				at := evidence.TimeOf(r.End.UTC().Truncate(eventtime.Step)).Add(eventtime.Step)
+				all = append(all, detect.Event{Time: at, Settled: at, Alert: e.Alert})
+			}
+		}
+	}
+
+	return all, nil
+}
+
+// settledAt returns the end of the windows of s that a checkpoint can have at a time. It leaves out provisional windows
+// for as long as every snapshot has them, because a replay cannot rewind when they are revised.
+func settledAt(s *evidence.Snapshot, at evidence.Time) evidence.Time {
+	settled := at.Add(-checkpoint.Lag)
+
+	for _, r := range s.Revisions {
+		if r.End > at {
+			settled = min(settled, r.Start.Add(-eventtime.Step))
+		}
+	}
+
+	return max(settled, at.Add(-evidence.History))
 }
 
 // replayEnd returns the time up to which a replay must continue after the task, although that data may have been
@@ -121,6 +170,7 @@ func (t *taskRun) setAsideRewritten(s *evidence.Snapshot) error {
 // stopAt updates the draft with the telemetry up to a time. It reports whether a decision was deferred.
 func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, detection *detect.State) (isDeferred bool, err error) {
 	stop := *t
+	stop.isStop = true
 	stop.task.Range = evidence.Range{Start: at.Add(-lifecycle.HoldTime), End: at}
 	stop.task.Written = evidence.Range{Start: min(t.task.Written.Start, at), End: at}
 	stop.task.Provisional = true
@@ -148,14 +198,15 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 	var times []evidence.Time
 
 	for _, e := range events {
-		if e.Time <= recordedUntil(recorded, e.Alert.Range.Start) {
+		owner := entity.Identified(e.Alert.Owner)
+		if e.Settled <= recordedUntil(recorded, e.Alert.Range.Start, owner) {
 			continue
 		}
 
 		times = append(times, e.Settled)
 
 		// With few requests, the ledger may not show by then that the spans are overdue.
-		isUnrecorded := e.Alert.Status != detect.Resolved && !isRecorded(recorded, e.Alert.Range, e.Alert.Owner)
+		isUnrecorded := e.Alert.Status != detect.Resolved && !isRecorded(recorded, e.Alert.Range, owner)
 		if isUnrecorded || e.Settled > e.Time {
 			times = append(times, e.Settled.Add(firstLook))
 		}
@@ -189,7 +240,7 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (times []evidence.Time) {
 	fault := f.Window.Fault
 
-	if end := fault.End.Add(firstLook); !f.Ongoing && end > recordedUntil(recorded, fault.Start) {
+	if end := fault.End.Add(firstLook); !f.Ongoing && end > recordedUntil(recorded, fault.Start, f.Episodes[0].Entity) {
 		times = append(times, end)
 	}
 
@@ -203,14 +254,16 @@ func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (ti
 
 // hasEvent reports whether an incident began with the alert of an event.
 func hasEvent(events []detect.Event, f rca.Incident) bool {
-	return slices.ContainsFunc(events, func(e detect.Event) bool { return e.Alert.Range.Start == f.Window.Fault.Start })
+	return slices.ContainsFunc(events, func(e detect.Event) bool {
+		return e.Alert.Range.Start == f.Window.Fault.Start && slices.Contains(f.Impact.Entities, entity.Identified(e.Alert.Owner))
+	})
 }
 
-// recordedUntil returns the time up to which the incident with a start already reflects the telemetry, or 0.
-func recordedUntil(recorded []store.Entry, start evidence.Time) (until evidence.Time) {
+// recordedUntil returns the time up to which the incident with a start and an entity already reflects the telemetry, or 0.
+func recordedUntil(recorded []store.Entry, start evidence.Time, id string) (until evidence.Time) {
 	for _, e := range recorded {
 		switch fault := e.Window.Fault; {
-		case fault.Start != start:
+		case fault.Start != start, !slices.Contains(e.Services, id):
 		case e.Ongoing:
 			until = max(until, fault.End)
 		default:
@@ -222,9 +275,9 @@ func recordedUntil(recorded []store.Entry, start evidence.Time) (until evidence.
 }
 
 // isRecorded reports whether an incident affects an entity in r.
-func isRecorded(recorded []store.Entry, r evidence.Range, entity string) bool {
+func isRecorded(recorded []store.Entry, r evidence.Range, id string) bool {
 	for _, e := range recorded {
-		if e.Window.Fault.Overlaps(r) && slices.Contains(e.Services, entity) {
+		if e.Window.Fault.Overlaps(r) && slices.Contains(e.Services, id) {
 			return true
 		}
 	}

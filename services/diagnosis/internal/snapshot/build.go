@@ -24,6 +24,8 @@ type Input struct {
 	Series   []Series
 	// Ledger has the series with the signal evidence.Ledger. They are not modified.
 	Ledger []*Series
+	// AsOf, if set, selects the charges that the ledger had at that time.
+	AsOf   evidence.Time
 	Traces []Trace
 	// OtherTraces are not part of the snapshot. They only show which service answers at an address.
 	OtherTraces []Trace
@@ -82,7 +84,10 @@ func Build(in *Input) *evidence.Snapshot {
 	}
 	out.Traces, out.Edges = buildTraces(in, entities, templates)
 	out.Edges = edges(in.Series, entities, out.Edges)
-	out.Entries = buildEntries(in.Ledger, entities)
+
+	revisions := findRevisions(in.Ledger)
+	out.Revisions = revisions.ranges()
+	out.Entries = buildEntries(revisions.ledgerAsOf(in.Ledger, in.AsOf), entities)
 
 	// A problem can make its workload an entity, whose edits and events then count.
 	watched := newLocator(in, entities)

@@ -1233,7 +1233,9 @@ type SampleTracesRequest struct {
 	WithAttributes bool `protobuf:"varint,3,opt,name=with_attributes,json=withAttributes,proto3" json:"with_attributes,omitempty"`
 	// If set, these traces are returned instead of a sample, each with the weight 1. At most limit IDs of 16
 	// bytes each. A trace that is no longer stored is omitted.
-	TraceIds      [][]byte `protobuf:"bytes,4,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
+	TraceIds [][]byte `protobuf:"bytes,4,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
+	// If set, spans that end after this time, in Unix milliseconds, are omitted.
+	Until         int64 `protobuf:"varint,5,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1296,12 +1298,21 @@ func (x *SampleTracesRequest) GetTraceIds() [][]byte {
 	return nil
 }
 
+func (x *SampleTracesRequest) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 // SampleTracesResponse contains the sample.
 type SampleTracesResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Traces []*Trace               `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
 	// Whether the range has further traces.
-	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// Whether any span was omitted because of until.
+	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1346,6 +1357,13 @@ func (x *SampleTracesResponse) GetTraces() []*Trace {
 func (x *SampleTracesResponse) GetMore() bool {
 	if x != nil {
 		return x.More
+	}
+	return false
+}
+
+func (x *SampleTracesResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
 	}
 	return false
 }
@@ -2304,15 +2322,17 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\"O\n" +
 	"\x19ReportStoredTracesRequest\x122\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\"\x1c\n" +
-	"\x1aReportStoredTracesResponse\"\xa3\x01\n" +
+	"\x1aReportStoredTracesResponse\"\xb9\x01\n" +
 	"\x13SampleTracesRequest\x120\n" +
 	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12'\n" +
 	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\x12\x1b\n" +
-	"\ttrace_ids\x18\x04 \x03(\fR\btraceIds\"^\n" +
+	"\ttrace_ids\x18\x04 \x03(\fR\btraceIds\x12\x14\n" +
+	"\x05until\x18\x05 \x01(\x03R\x05until\"|\n" +
 	"\x14SampleTracesResponse\x122\n" +
 	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06traces\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"v\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"v\n" +
 	"\x05Trace\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x16\n" +
