@@ -513,9 +513,9 @@ func (st *step) mayContinue(a *Alert) bool {
 
 	pause := st.End.Sub(a.Range.End)
 	lacksRequests := a.Later.Requests < recoveryRequests && pause < maxRecovery
-	stillFails := a.Later.excess() > mildShare/2*a.Later.Requests && pause < maxPause
+	hasFailedSince := a.Later.excess() > mildShare/2*a.Later.Requests
 
-	return lacksRequests || stillFails
+	return lacksRequests || hasFailedSince && (pause < maxPause || st.harmsMember(a, Mild))
 }
 
 // isHolding reports whether an alert with the harm of a subject waits for more of it.
