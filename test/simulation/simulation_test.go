@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -71,6 +72,19 @@ func TestIntegrationScenarios(t *testing.T) {
 		scenarios = append(scenarios, s)
 	}
 
+	// prefixOf has the index of a run that ends during the fault of each scenario in testdata/hangs.
+	prefixOf := map[string]int{}
+
+	for i, path := range paths {
+		if filepath.Base(filepath.Dir(path)) == "hangs" {
+			prefix := *scenarios[i]
+			prefix.Duration = prefix.Changes[0].At + prefix.Changes[0].For - time.Second
+
+			prefixOf[path] = len(scenarios)
+			scenarios = append(scenarios, &prefix)
+		}
+	}
+
 	// Subtests cannot run as many at once as this does.
 	results, err := judge.RunAll(t.Context(), binary, scenarios)
 	require.NoError(t, err)
@@ -78,10 +92,23 @@ func TestIntegrationScenarios(t *testing.T) {
 	for i, path := range paths {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
 			assert.Empty(t, results[i].Violations(), "%s\n%s%s", path, scenarios[i], results[i])
+
+			if prefix, ok := prefixOf[path]; ok {
+				assert.Equal(t, pagesOf(results[prefix]), pagesOf(results[i]), "later telemetry has changed the pages")
+			}
 		})
 	}
 
-	t.Run("seeds", func(t *testing.T) { checkSeeds(t, results[len(paths):]) })
+	t.Run("seeds", func(t *testing.T) { checkSeeds(t, results[len(paths):][:fixedSeeds]) })
+}
+
+func pagesOf(r *judge.Result) (pages []judge.Message) {
+	for _, m := range r.Messages {
+		if m.IsPage {
+			pages = append(pages, m)
+		}
+	}
+	return pages
 }
 
 // checkSeeds compares the defects of generated systems with the known ones.

@@ -437,6 +437,8 @@ func (t *Tally) expect(usual float64, level Level) {
 // usually do. One route can serve several features, so their share alone says nothing.
 func (o *observation) isUsualOutcome(kind harm.Kind, c *evidence.Charge, routed routes) bool {
 	switch {
+	case kind == harm.Unanswered && len(routed) == 0:
+		return c.Unfinished[o.Index] == 0 // the operation has its own durations, with which abandoned requests are compared
 	case kind == harm.Unanswered:
 		return routed.tookUsualTime(c, o.Index)
 	case kind == harm.Degraded:

@@ -137,7 +137,7 @@ func (h Harm) lacksCalls(n float64) bool {
 func (h Harm) changesDuration() bool {
 	var seconds, calls float64
 	for _, c := range AllCharges(h.Entry) {
-		if isBackend(c) && h.Entry.Sum(c.Unfinished, h.Window.Fault) > 0 {
+		if unanswered := Column(h.Entry, Unanswered, []*evidence.Charge{c}); h.Entry.Sum(unanswered, h.Window.Fault) > 0 {
 			seconds += h.Entry.Sum(c.Seconds, h.Window.Fault)
 			calls += h.Entry.Sum(c.Calls, h.Window.Fault)
 		}

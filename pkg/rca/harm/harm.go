@@ -25,8 +25,8 @@ const (
 	Failed Kind = "failed"
 	// Degraded requests report success although one of their calls failed.
 	Degraded Kind = "degraded"
-	// Unanswered requests passed a proxy and did not reach its usual backend. Some proxies report
-	// them as successful.
+	// Unanswered requests passed a proxy and got no answer from its usual backend, but have no error. Their
+	// clients gave up, or the proxy reports them as successful.
 	Unanswered Kind = "unanswered"
 	// Rejected requests were refused as the caller's mistake, and took the place of successful ones.
 	Rejected Kind = "rejected"
@@ -268,7 +268,7 @@ func (h Harm) subject() string {
 func (h Harm) outcome() string {
 	switch {
 	case h.Kind == Unanswered:
-		return "did not reach their usual backend"
+		return "got no answer from their usual backend"
 	case h.Kind == Degraded && h.Metric != nil && h.Metric.Outgoing:
 		return "failed, although its own requests succeeded"
 	case h.Kind == Degraded && h.Metric != nil:

@@ -7,6 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // AllCharges returns pointers to the charges of e.
@@ -41,13 +42,24 @@ func Amount(e *evidence.Entry, kind Kind, c *evidence.Charge, window int) float6
 		return c.Rejected[window]
 	case kind == Slow:
 		return c.Seconds[window]
-	case kind == Unanswered && isBackend(c), kind == Unfinished && c.Part == evidence.PartQueue:
+	case kind == Unanswered && isBackend(c):
+		return max(c.Unfinished[window], abandonedAtProxy(e, c, window))
+	case kind == Unfinished && c.Part == evidence.PartQueue:
 		return c.Unfinished[window]
 	case kind == Unfinished && c.OwnerKind == evidence.Queue && c.Part == evidence.PartDependency:
 		// A client that buffers messages does not end their spans while the broker is down.
 		return max(0, tracedIn(e, c.Client, window)-c.Calls[window])
 	}
 	return 0
+}
+
+// abandonedAtProxy returns the requests of a window whose clients gave up while a proxy waited for the backend of c.
+// They lack the span of that backend, and so have no route with whose durations they could be compared.
+func abandonedAtProxy(e *evidence.Entry, c *evidence.Charge, window int) float64 {
+	if c.Client != e.Entity || c.Calls[window] == 0 || !spanclass.LacksRoute(e.Operation) {
+		return 0
+	}
+	return min(c.Calls[window], Abandoned(e, window, 0))
 }
 
 // tracedIn returns the number of timed requests of a window that have the spans of a service. Only those can

@@ -61,6 +61,9 @@ func Of(harms []harm.Harm) Incident {
 		}
 	}
 
+	// An abandoned request can be both slow and unanswered.
+	impact.Failed = min(impact.Failed, impact.Requests)
+
 	if len(measured) > 0 {
 		impact.Summary = summarize(measured)
 		impact.Series = measured[0].Series(harm.AllCharges(measured[0].Entry))

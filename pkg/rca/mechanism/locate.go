@@ -29,6 +29,8 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 		return a.resolver(charged)
 	case a.Fault.Owner != "" && a.respondsWithoutSpans:
 		return a.ownerWithoutSpans(charged)
+	case a.Fault.Owner != "" && a.main.Kind == harm.Unanswered && a.mayHangInOwner():
+		return a.hangingBackend(charged)
 	case a.retriesOverloadOwner():
 		return a.retryingClient(charged)
 	case a.repeatsCalls():

@@ -18,6 +18,9 @@ import (
 // an export in the OpenTelemetry SDKs.
 const maxExportDelay = time.Minute
 
+// lastReachedShare is the share of an owner that is only the last service to which the traces lead.
+const lastReachedShare = 0.4
+
 // isUnanswered reports whether the calls of the main charge have neither a span nor a response of their callee.
 func (a *analysis) isUnanswered() bool { return a.lacksSpans() && !a.respondsWithoutSpans }
 
@@ -97,9 +100,6 @@ func hasResponse(call *evidence.Span) bool {
 
 // ownerWithoutSpans returns the cause of harm that is charged to a service only because its spans are missing.
 func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
-	// The owner is only the last service to which the traces lead.
-	const share = 0.4
-
 	id := a.main.Owner
 	doubt := "The spans of " + entity.ServiceName(id) + " are late or lost, so the traces of the harmed requests are incomplete. Check its span export."
 
@@ -119,7 +119,26 @@ func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
 	if a.isDelay() {
 		title = "Requests are slow in {entity} or its dependencies"
 	}
-	return rank.Located{Entity: id, Kind: evidence.Service, Share: share, Title: title, Observations: []symptom.Observation{charged}, Doubt: doubt}
+	return rank.Located{Entity: id, Kind: evidence.Service, Share: lastReachedShare, Title: title, Observations: []symptom.Observation{charged}, Doubt: doubt}
+}
+
+// mayHangInOwner reports whether callers give up waiting for the owner, and nothing shows that it has stopped.
+func (a *analysis) mayHangInOwner() bool {
+	hasWaited := a.usage.during.secondsPerCall() >= minTimeoutSeconds && !a.failsAtOnce()
+
+	return a.isUnanswered() && hasWaited && !a.showsStop()
+}
+
+// hangingBackend returns the cause of requests that have not ended in the owner. A frozen process and a blocked call look
+// alike until then.
+func (a *analysis) hangingBackend(charged symptom.Observation) rank.Located {
+	charged.Kind = symptom.CallLatency
+
+	return rank.Located{
+		Entity: a.main.Owner, Kind: evidence.Service, Share: lastReachedShare, Observations: []symptom.Observation{charged},
+		Title: "Requests hang in {entity} or its dependencies",
+		Doubt: "A request has no span until it ends. Check whether {entity} is frozen, or waits for a lock, a pool or a dependency.",
+	}
 }
 
 // showsOwnFault reports whether the owner has a bad state, a shortage or a change.
@@ -128,12 +147,28 @@ func (a *analysis) showsOwnFault() bool { return a.hasBadState(a.main.Owner) || 
 // possibleOwners returns the entities that the missing spans of the owner may lead to, given the cause.
 func (a *analysis) possibleOwners(cause string) []string {
 	switch {
+	case a.mayHangInOwner():
+		return a.behindOwner()
 	case !a.respondsWithoutSpans && !a.spansMayArrive():
 		return nil
 	case cause != a.main.Owner, a.showsOwnFault():
 		return []string{cause}
 	}
-	return a.main.Entry.Reached(a.main.Owner)
+	return a.behindOwner()
+}
+
+// behindOwner returns the owner and all that it waits for in the requests of the main entry. Those without a route may
+// belong to any route of their proxy.
+func (a *analysis) behindOwner() []string {
+	own := a.main.Entry
+	reached := own.Reached(a.main.Owner)
+
+	for i := range a.Snapshot.Entries {
+		if e := &a.Snapshot.Entries[i]; e.Entity == own.Entity && spanclass.IsRouteOf(own.Operation, e.Operation) {
+			reached = append(reached, e.Reached(a.main.Owner)...)
+		}
+	}
+	return reached
 }
 
 // MayBelongTo reports whether the harm may be charged to another owner once late spans have arrived.

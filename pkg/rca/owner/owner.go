@@ -230,13 +230,25 @@ func (f *Fault) Absorb(effect *Fault) bool {
 
 // Extend adds the shares of another fault if that began during f or as f ended. It reports whether it did.
 func (f *Fault) Extend(later *Fault) bool {
-	if later.Range.Start < f.Range.Start || later.Range.Start.Sub(f.Range.End) > baseline.Resolution {
+	if later.Range.Start < f.Range.Start || !f.reaches(later.Range.Start) {
 		return false
 	}
 
 	f.add(later.Shares...)
 	f.sortShares()
 	return true
+}
+
+// reaches reports whether f lasted until a time, or its operations had no request in the short time between the two.
+func (f *Fault) reaches(t evidence.Time) bool {
+	pause := evidence.Range{Start: f.Range.End, End: t}
+	if pause.Duration() <= baseline.Resolution {
+		return true
+	}
+
+	hasRequests := func(s Share) bool { return s.Entry.Sum(s.Entry.Requests, pause) > 0 }
+
+	return pause.Duration() <= maxSpread && !slices.ContainsFunc(f.Shares, hasRequests)
 }
 
 // During returns the part of f whose shares overlap r, or f if there is none.

@@ -14,8 +14,6 @@ const (
 	// A visit has requestsPerVisit on average, which are meanPause apart.
 	requestsPerVisit, meanPause = 2.5, 5 * time.Second
 	loadDeviation, loadMemory   = 0.1, 10 * time.Minute
-	// patience is the time after which a user gives up.
-	patience = 30 * time.Second
 )
 
 const (
@@ -141,7 +139,8 @@ func (w *world) sendRequest(route *scenario.Route, seed uint64, agent string) {
 
 	p, f := t.connect(t.pick(w.components[route.Call.Component]))
 	if f == nil {
-		f = t.send(p, w.loop.Now()+patience, func(remote *task) *failure { return remote.serve(&route.Call) })
+		patience := w.value(scenario.Patience, scope{instance: p.instance, release: p.instance.deployed, path: route.Path})
+		f = t.send(p, w.deadlineAfter(patience), func(remote *task) *failure { return remote.serve(&route.Call) })
 	}
 
 	w.finish(t.request, f)

@@ -43,6 +43,7 @@ const (
 	NeedsCache  Parameter = "needs-cache"
 	Traffic     Parameter = "traffic"
 	Crawler     Parameter = "crawler"
+	Patience    Parameter = "patience"
 
 	Consumers Parameter = "consumers"
 	Consuming Parameter = "consuming"
@@ -150,6 +151,7 @@ func defineParameters() []definition {
 		{Parameter: NeedsCache, kinds: services, unit: integer, high: 1, isFixed: true},
 		{Parameter: Traffic, kinds: callers, initial: 1, high: 100, phrase: "gets traffic", faulty: 2},
 		{Parameter: Crawler, kinds: callers, high: 100, phrase: "is crawled", faulty: 15},
+		{Parameter: Patience, kinds: callers, unit: seconds, initial: 30, low: 0.001, high: 30},
 
 		{Parameter: Consumers, kinds: services, unit: integer, initial: 4, low: 1, high: 1000},
 		{Parameter: Consuming, kinds: services, unit: integer, initial: 1, high: 1, phrase: "stops consuming"},

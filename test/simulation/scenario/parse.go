@@ -577,7 +577,7 @@ const (
 
 func placeOf(p Parameter) place {
 	switch p {
-	case Traffic, Crawler:
+	case Traffic, Crawler, Patience:
 		return entry
 	case Consumers, Consuming, Panics:
 		return consumer
