@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -11,12 +12,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -59,6 +62,29 @@ func TestStreamIsLiveDespiteClockSkew(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, live, len(out.GetTenants()) == 1, lag)
 	}
+}
+
+func TestSenderFromTheFutureDoesNotMoveTheLiveAnalysis(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(5, 99)})
+	h.stream(0, 3, 0)
+
+	var analyzed evidence.Time
+
+	h.beforeCollect = func(_ context.Context, req collect.Request) error {
+		analyzed = max(analyzed, req.Range.End)
+		return nil
+	}
+
+	for minute := 3.0; minute < 8; minute++ {
+		h.written = append(h.written, minutes(minute+5, minute+6))
+		h.stream(minute, minute+1, 0)
+		require.Equal(t, at(minute+1), analyzed)
+	}
+
+	require.True(t, h.latest().GetLive())
+
+	h.run(2 * time.Minute)
+	require.Equal(t, at(13), analyzed, "the rest is analyzed once the other senders stop")
 }
 
 func TestStreamIsLiveWhileAnalysisFallsBehind(t *testing.T) {

@@ -94,6 +94,7 @@ type Monitor struct {
 // tenantState is written only by Step, except for invalidated.
 type tenantState struct {
 	coverage schedule.Coverage
+	future   futureFilter
 	health   HealthReport
 	// written is the wall-clock time of the last poll that found new telemetry.
 	written time.Time
@@ -258,12 +259,18 @@ func (m *Monitor) poll(ctx context.Context) error {
 	}
 
 	for name, state := range m.tenants {
-		for _, r := range written[name] {
+		due := state.future.filter(written[name], now)
+		state.coverage = state.future.clip(state.coverage, now)
+
+		if len(written[name]) > 0 {
 			if now.Sub(state.written) > maxPause {
 				state.steadySince = now
 			}
 
 			state.written = now
+		}
+
+		for _, r := range due {
 			add(name, r, m.polled, now)
 			if next, ok := state.coverage.Affected(r.End, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
 				add(name, next, m.polled, now)
