@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -33,8 +34,8 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 	resp := &evidencev1.SampleTracesResponse{More: more}
 	attributes := tracesample.NewAttributeReader()
 	_, err = srv.querier.Visit(ctx, selected, func(i int, tv *model.TraceView) {
-		if until := req.GetUntil(); until > 0 && tv.Truncate(time.UnixMilli(until)) {
-			resp.Truncated = true
+		if next := truncateTrace(tv, req.GetUntil()); next != 0 {
+			resp.NextEnd = min(cmp.Or(resp.GetNextEnd(), next), next)
 		}
 		if len(tv.Entries) == 0 {
 			return
@@ -51,6 +52,16 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 		return nil, toStatus(err)
 	}
 	return resp, nil
+}
+
+// truncateTrace is like TraceView.Truncate in Unix milliseconds. The time 0 keeps all spans.
+func truncateTrace(tv *model.TraceView, until int64) (nextEnd int64) {
+	const nanosPerMilli = uint64(time.Millisecond)
+
+	if until <= 0 {
+		return 0
+	}
+	return int64(tv.Truncate(uint64(until)*nanosPerMilli) / nanosPerMilli)
 }
 
 // selectSample returns the traces that a request names, or else a sample, and whether there are more.

@@ -88,18 +88,23 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 	}
 }
 
-// Truncate removes the spans that end after a time, and reports whether there were any. The others keep the times
-// that Align gave them. The view may become empty.
-func (tv *TraceView) Truncate(until time.Time) bool {
-	isLater := func(s tree.Span) bool { return Time(s.End).After(until) }
-	if !slices.ContainsFunc(tv.Tree.Spans, isLater) {
-		return false
+// Truncate removes the spans that end after a time in Unix nanoseconds. It returns the earliest of their ends, or 0. The
+// other spans keep the times that Align gave them. The view may become empty.
+func (tv *TraceView) Truncate(until uint64) (nextEnd uint64) {
+	for _, s := range tv.Tree.Spans {
+		if s.End > until {
+			nextEnd = min(cmp.Or(nextEnd, s.End), s.End)
+		}
+	}
+
+	if nextEnd == 0 {
+		return 0
 	}
 
 	var ended []Entry
 
 	for i, s := range tv.Tree.Spans {
-		if e := tv.Entries[i]; !isLater(s) {
+		if e := tv.Entries[i]; s.End <= until {
 			e.Start = s.Start
 			e.End = s.End
 			ended = append(ended, e)
@@ -107,7 +112,7 @@ func (tv *TraceView) Truncate(until time.Time) bool {
 	}
 
 	tv.Reset(tv.Sources, ended)
-	return true
+	return nextEnd
 }
 
 // Request returns the OTLP request that contains span i.

@@ -33,8 +33,8 @@ const (
 type stratum struct {
 	traces []snapshot.Trace
 	quota  int
-	// until, if set, is the time after which spans and logs were omitted.
-	until evidence.Time
+	// validUntil, if set, is the latest time at which the spans and logs that were omitted did not exist yet.
+	validUntil evidence.Time
 	// logRange is the range that was searched for the logs of the traces.
 	logRange evidence.Range
 }
@@ -65,10 +65,10 @@ func planSample(active map[evidence.Time]bool, limit int) (starts []evidence.Tim
 
 // isValidAt reports whether st has the spans that had ended at a time. The time 0 stands for all spans.
 func (st stratum) isValidAt(t evidence.Time) bool {
-	if st.until != 0 {
-		return st.until == t
+	if t == 0 {
+		return st.validUntil == 0
 	}
-	return t == 0 || st.logRange.End <= t
+	return st.logRange.End <= t && (st.validUntil == 0 || t <= st.validUntil)
 }
 
 // sampler reads strata. It stops calling a service after its first error.
@@ -227,10 +227,10 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 
 	logRange := evidence.Range{Start: r.Start.Add(-logMargin), End: end.Add(logMargin)}
 
-	var until evidence.Time
-	if s.until != 0 && (sample.GetTruncated() || logRange.End > s.until) {
-		until = s.until
-		logRange.End = max(logRange.Start+1, min(logRange.End, until))
+	validUntil := evidence.Time(sample.GetNextEnd())
+	if s.until != 0 && logRange.End > s.until {
+		validUntil = s.until
+		logRange.End = max(logRange.Start+1, s.until)
 	}
 
 	req.Range = toProto(logRange)
@@ -243,5 +243,5 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	for i := range traces {
 		traces[i].HasAttributes = withAttributes
 	}
-	return stratum{traces: traces, quota: s.quota, until: until, logRange: logRange}
+	return stratum{traces: traces, quota: s.quota, validUntil: validUntil, logRange: logRange}
 }

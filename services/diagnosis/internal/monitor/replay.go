@@ -53,7 +53,7 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 	for stops := 0; ; stops++ {
 		next := nextStop(at, events, found.incidents, t.view.Entries)
 		if isDeferred {
-			next = min(next, at.Add(lifecycle.HoldTime))
+			next = min(next, at.Add(eventtime.Step))
 		}
 
 		if next >= t.task.Range.End {
@@ -79,8 +79,8 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 	}
 }
 
-// withProvisionalEvents returns the events of s and those that its ledger had before late spans revised it. An event in
-// a revised window is repeated at the time of that revision.
+// withProvisionalEvents returns the events of s and those that its ledger had before late spans revised it. An event that
+// is due to a revision is repeated at the time of that.
 func (t *taskRun) withProvisionalEvents(ctx context.Context, s *evidence.Snapshot, events []detect.Event) ([]detect.Event, error) {
 	if !slices.ContainsFunc(s.Revisions, t.task.Range.Overlaps) {
 		return events, nil
@@ -94,9 +94,15 @@ func (t *taskRun) withProvisionalEvents(ctx context.Context, s *evidence.Snapsho
 		return nil, err
 	}
 
-	all := slices.Concat(events, detect.Resume(in.Whole).Advance(in.Whole, s.Range.End, incident.Dismissals(in.Known)))
+	provisional := detect.Resume(in.Whole).Advance(in.Whole, s.Range.End, incident.Dismissals(in.Known))
+	all := slices.Concat(events, provisional)
 
 	for _, e := range events {
+		isSame := func(p detect.Event) bool { return p.Time == e.Time && p.Alert.Owner == e.Alert.Owner }
+		if slices.ContainsFunc(provisional, isSame) {
+			continue
+		}
+
 		for _, r := range s.Revisions {
 			if r.Start == e.Time {
 				at := evidence.TimeOf(r.End.UTC().Truncate(eventtime.Step)).Add(eventtime.Step)

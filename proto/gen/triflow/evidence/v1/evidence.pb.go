@@ -1311,8 +1311,8 @@ type SampleTracesResponse struct {
 	Traces []*Trace               `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
 	// Whether the range has further traces.
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	// Whether any span was omitted because of until.
-	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// The earliest end of a span that was omitted because of until, in Unix milliseconds, or 0.
+	NextEnd       int64 `protobuf:"varint,3,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1361,11 +1361,11 @@ func (x *SampleTracesResponse) GetMore() bool {
 	return false
 }
 
-func (x *SampleTracesResponse) GetTruncated() bool {
+func (x *SampleTracesResponse) GetNextEnd() int64 {
 	if x != nil {
-		return x.Truncated
+		return x.NextEnd
 	}
-	return false
+	return 0
 }
 
 // Trace is a stored trace.
@@ -2328,11 +2328,11 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12'\n" +
 	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\x12\x1b\n" +
 	"\ttrace_ids\x18\x04 \x03(\fR\btraceIds\x12\x14\n" +
-	"\x05until\x18\x05 \x01(\x03R\x05until\"|\n" +
+	"\x05until\x18\x05 \x01(\x03R\x05until\"y\n" +
 	"\x14SampleTracesResponse\x122\n" +
 	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06traces\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"v\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x19\n" +
+	"\bnext_end\x18\x03 \x01(\x03R\anextEnd\"v\n" +
 	"\x05Trace\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x16\n" +
