@@ -175,7 +175,7 @@ func lastContinuedBy(faults []Fault, later *Fault) *Fault {
 		isAdjacent := f.Owner == later.Owner && later.Range.Start.Sub(f.Range.End) <= baseline.Propagation
 		isNews := kind != harm.Missing && f.Size(kind, "") > 0 && (kind == harm.Failed || !f.Range.Overlaps(later.Range))
 
-		isElsewhere := later.Range.Start.Sub(f.Range.Start) > maxSpread && kind != harm.Missing && !f.sharesOperation(later)
+		isElsewhere := later.Range.Start.Sub(f.Range.Start) > maxSpread && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
 
 		if isAdjacent && !isNews && !isElsewhere && !later.Chronic && !f.IsBackgroundOf(later) {
 			return f
@@ -203,6 +203,11 @@ func (f *Fault) interruptsSlowdown(s *evidence.Snapshot, earlier *Fault) bool {
 		seconds += share.Entry.Sum(share.LargestCharge().FailedSeconds, share.Window.Fault)
 	}
 	return 2*seconds < failed*earlier.delay()
+}
+
+// drainsBacklogOf reports whether f is the wait of the messages that an earlier fault left unhandled.
+func (f *Fault) drainsBacklogOf(earlier *Fault) bool {
+	return earlier.Size(harm.Unfinished, "") > 0 && f.isMostly(func(c *evidence.Charge) bool { return c.Part == evidence.PartQueue })
 }
 
 // sharesOperation reports whether two faults harm one operation.
