@@ -143,6 +143,15 @@ func (v *verdict) isOutage() bool {
 	return share >= 0.5 && share*windowsIn(v.step)*windowEvidence >= harmEvidence
 }
 
+// endsHang reports whether most requests of one window had waited for longer than a stall. Their harm began many
+// windows earlier, but they ended together, as when a lock is released.
+func (v *verdict) endsHang(s Subject) bool {
+	isMost := v.excess() >= max(fewHarmed, v.Requests/2)
+	hasWaited := v.AddedSeconds >= v.Harmed*harm.MaxStall.Seconds()/2 // the mean of requests that arrive throughout a stall
+
+	return s.Kind == harm.Slow && s.Level == Gross && v.part != evidence.PartQueue && isMost && hasWaited
+}
+
 func (v *verdict) evidence() float64 {
 	if v.Requests <= 0 {
 		return 0
@@ -233,6 +242,10 @@ func (st *step) updateTests() (firing []Subject) {
 			}
 
 			st.Bursts[s] = st.End
+		}
+
+		if v.endsHang(s) {
+			t.Evidence = threshold
 		}
 
 		if t.Evidence == threshold && t.differsFromHistory(s) {
