@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -33,6 +34,8 @@ func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episod
 	var unexplained []episode.Episode
 
 	for _, c := range conditions {
+		c = f.afterEndedFaults(c, incidents)
+
 		switch at := slices.IndexFunc(incidents, func(i Incident) bool { return f.explains(i, c) }); {
 		case at < 0:
 			unexplained = append(unexplained, c)
@@ -42,9 +45,30 @@ func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episod
 	}
 
 	for _, i := range f.group(unexplained, incidents, f.areOneFault) {
-		incidents = append(incidents, Incident{Incident: i, Diagnosis: f.diagnose(i)})
+		incidents = append(incidents, Incident{Incident: i, Diagnosis: f.diagnose(i, incidents)})
 	}
 	return incidents
+}
+
+// afterEndedFaults returns the part of a condition that follows the faults that it has long outlasted. It is then a
+// fault of its own.
+func (f *conditionFinder) afterEndedFaults(c episode.Episode, found []Incident) episode.Episode {
+	all := slices.Clone(found)
+	for _, k := range f.known {
+		all = append(all, Incident{Incident: incident.Incident{Window: k.Window, Ongoing: k.Ongoing, Impact: incident.Impact{Entities: k.Entities}}})
+	}
+
+	whole := c
+
+	for n, i := range all {
+		isExtended := n < len(found) && f.isBacklogOf(i, whole)
+		isOutlasted := !i.Ongoing && !isExtended && whole.Range.End.Sub(i.Window.Fault.End) > maxSpread
+
+		if isOutlasted && f.explains(i, whole) {
+			c.Range.Start = max(c.Range.Start, i.Window.Fault.End)
+		}
+	}
+	return c
 }
 
 // isBacklogOf reports whether a fault that has paged has built up a backlog. That must have been visible before the
@@ -85,10 +109,18 @@ func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
 	case delay.Abs() <= maxSpread:
 		return mayFollow
 	case delay < 0:
-		return slices.Contains(f.responsibleFor(c.Entity), causeOf(i))
+		return f.hasLedTo(c, i)
 	}
 
 	return mayFollow && i.Severity != incident.Info
+}
+
+// hasLedTo reports whether a condition that long precedes an incident is its cause, as a leak is that of a crash.
+func (f *conditionFinder) hasLedTo(c episode.Episode, i Incident) bool {
+	if c.Sampled || !slices.Contains(f.responsibleFor(c.Entity), causeOf(i)) {
+		return false
+	}
+	return c.Kind != symptom.Memory || !c.Ongoing || i.Diagnosis.Causes[0].Mechanism == knowledge.Memory
 }
 
 // dependsOnFault reports whether an entity that is responsible for a condition is harmed in an incident, or needs its cause.
@@ -250,7 +282,7 @@ func distinctEpisodes(all []symptom.Episode) (distinct []symptom.Episode) {
 }
 
 // diagnose explains the conditions of an incident by the symptoms of their entities and of the callees of those.
-func (f *conditionFinder) diagnose(i incident.Incident) Diagnosis {
+func (f *conditionFinder) diagnose(i incident.Incident, others []Incident) Diagnosis {
 	var own, ignored []string
 
 	for _, id := range i.Impact.Entities {
@@ -272,7 +304,16 @@ func (f *conditionFinder) diagnose(i incident.Incident) Diagnosis {
 		}
 	}
 
-	d := rank.Rank(f.snapshot, i.Window, f.observe(i.Window, ignored), own, f.model)
+	// The symptoms of a later fault are no evidence.
+	w := i.Window
+
+	for _, later := range others {
+		if w.Fault.Contains(later.Window.Fault.Start) && slices.Contains(suspects, causeOf(later)) {
+			w.Fault.End = later.Window.Fault.Start
+		}
+	}
+
+	d := rank.Rank(f.snapshot, w, f.observe(w, ignored), own, f.model)
 	d.Concurrent = nil
 
 	return d.Unconfirmed()

@@ -47,11 +47,16 @@ func TestIncidentLastsAsLongAsItsBacklog(t *testing.T) {
 	assert.True(t, incidents[0].Ongoing)
 }
 
-func TestMemoryDoesNotExtendTheFaultThatExplainsIt(t *testing.T) {
+func TestConditionThatOutlastsItsFaultIsAnIncidentOfItsOwn(t *testing.T) {
 	s := loadUntil(t, "pay-fails", 290)
 	addStep(s, evidence.Series{Entity: "pay", Source: evidence.Metrics, Name: "process.memory.usage", Unit: "By"}, 100e6, 900e6)
 
 	incidents := rca.Analyze(s, rca.Model{})
-	require.Len(t, incidents, 1, causesOf(incidents))
-	assert.False(t, incidents[0].Ongoing)
+	require.Len(t, incidents, 2, causesOf(incidents))
+
+	fault, leak := incidents[0], incidents[1]
+	assert.False(t, fault.Ongoing)
+	assert.Equal(t, "pay memory", causeOf(leak))
+	assert.Equal(t, incident.Info, leak.Severity)
+	assert.Equal(t, fault.Window.Fault.End, leak.Window.Fault.Start)
 }
