@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp"
 )
 
 // Part is the way in which an owner takes part in a request. See package spanseries.
@@ -113,6 +114,14 @@ func (e *Entry) OwnWork(service string) *Charge {
 		}
 	}
 	return nil
+}
+
+// Forwards reports whether the service of e passes all its time on to other services, as a proxy without client spans
+// does. It counts as charged, because the ledger has its requests.
+func (e *Entry) Forwards() bool {
+	isOwnCall := func(c Charge) bool { return c.Client == e.Entity && c.OwnerKind == Service }
+
+	return e.Kind == otlp.KindServer && e.OwnWork(e.Entity) == nil && slices.ContainsFunc(e.Charges, isOwnCall)
 }
 
 // Reached returns an owner and everything that it waits for in e, directly or through others.

@@ -129,6 +129,10 @@ func (s *Snapshot) Owners() map[string]Range {
 				owners[c.Owner] = r
 			}
 		}
+
+		if r := owners[e.Entity]; len(e.Times) > 0 && e.Forwards() {
+			owners[e.Entity] = Range{Start: min(cmp.Or(r.Start, e.Times[0]), e.Times[0]), End: max(r.End, e.Times[len(e.Times)-1])}
+		}
 	}
 	return owners
 }

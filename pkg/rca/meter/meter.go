@@ -270,6 +270,10 @@ func chargedWindows(snapshot *evidence.Snapshot, r evidence.Range) map[string][]
 		e := &snapshot.Entries[i]
 		from, to := (&evidence.Series{Times: e.Times}).Bounds(r)
 
+		if from < to && e.Forwards() {
+			windows[e.Entity] = evidence.Union(windows[e.Entity], e.Times[from:to])
+		}
+
 		for j := range e.Charges {
 			c := &e.Charges[j]
 			used = used[:0]
