@@ -29,7 +29,7 @@ func (a *analysis) locate(charged symptom.Observation) rank.Located {
 		return a.resolver(charged)
 	case a.Fault.Owner != "" && a.respondsWithoutSpans:
 		return a.ownerWithoutSpans(charged)
-	case a.Fault.Owner != "" && a.main.Kind == harm.Unanswered && a.mayHangInOwner():
+	case a.Fault.Owner != "" && a.hangsAtProxy():
 		return a.hangingBackend(charged)
 	case a.retriesOverloadOwner():
 		return a.retryingClient(charged)

@@ -124,9 +124,26 @@ func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
 
 // mayHangInOwner reports whether callers give up waiting for the owner, and nothing shows that it has stopped.
 func (a *analysis) mayHangInOwner() bool {
-	hasWaited := a.usage.during.secondsPerCall() >= minTimeoutSeconds && !a.failsAtOnce()
+	if !a.isUnanswered() || a.failsAtOnce() || a.showsStop() {
+		return false
+	}
 
-	return a.isUnanswered() && hasWaited && !a.showsStop()
+	// The first failures of an outage include the slow calls that were in progress.
+	e, c, later := a.main.Entry, a.charge, a.main.Window.Fault
+	later.Start = later.Start.Add(later.Duration() / 2)
+
+	calls := e.Sum(c.Calls, later) + e.Sum(c.FailedCalls, later)
+	seconds := e.Sum(c.Seconds, later) + e.Sum(c.FailedSeconds, later)
+
+	return seconds > minTimeoutSeconds*calls
+}
+
+// hangsAtProxy reports whether the only evidence against the owner is that clients give up while a proxy waits for it.
+func (a *analysis) hangsAtProxy() bool {
+	if a.main.Kind != harm.Unanswered || !a.mayHangInOwner() {
+		return false
+	}
+	return !baseline.NewSenders(a.Snapshot).FailsScrapes(a.main.Owner, a.Fault.Range)
 }
 
 // hangingBackend returns the cause of requests that have not ended in the owner. A frozen process and a blocked call look
