@@ -53,6 +53,11 @@ func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episod
 // afterEndedFaults returns the part of a condition that follows the faults that it has long outlasted. It is then a
 // fault of its own.
 func (f *conditionFinder) afterEndedFaults(c episode.Episode, found []Incident) episode.Episode {
+	// A runtime may keep the memory that it needed during a fault.
+	if c.Kind == symptom.Memory && !c.Rising {
+		return c
+	}
+
 	all := slices.Clone(found)
 	for _, k := range f.known {
 		all = append(all, Incident{Incident: incident.Incident{Window: k.Window, Ongoing: k.Ongoing, Impact: incident.Impact{Entities: k.Entities}}})
@@ -97,6 +102,11 @@ func (f *conditionFinder) isSignificant(e episode.Episode) bool {
 func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
 	isConnected := slices.ContainsFunc(i.Impact.Entities, func(id string) bool { return !f.graph.Separates(id, c.Entity) })
 	if i.Chronic || !isConnected || !i.Window.Fault.Overlaps(c.Range) {
+		return false
+	}
+
+	// Minor harm has had time to become a page, and must not hide one.
+	if i.Severity == incident.Info && severityOf(c) != incident.Info && c.Range.Duration() > maxSpread {
 		return false
 	}
 

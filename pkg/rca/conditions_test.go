@@ -38,6 +38,24 @@ func TestUnrelatedFaultHidesNoLaterBacklog(t *testing.T) {
 	assert.Equal(t, incident.Warning, incidentIn(t, incidents, "ads").Severity)
 }
 
+func TestMinorHarmHidesNoBacklog(t *testing.T) {
+	s := loadHealthy(t)
+
+	checkout := entryOf(t, s, "POST /checkout")
+	for i, at := range checkout.Times {
+		if at >= windowTime(120) {
+			checkout.OwnWork("pay").Degraded[i] = checkout.Requests[i] / 2
+		}
+	}
+
+	minor := rca.Analyze(s, rca.Model{})
+	require.Len(t, minor, 1)
+	require.Equal(t, incident.Info, minor[0].Severity)
+
+	addBacklog(s, "indexer", 120)
+	assert.Equal(t, incident.Warning, incidentIn(t, rca.Analyze(s, rca.Model{}), "indexer").Severity)
+}
+
 func TestIncidentLastsAsLongAsItsBacklog(t *testing.T) {
 	s := loadUntil(t, "pay-fails", 290)
 	addBacklog(s, "pay", 122)
@@ -49,7 +67,12 @@ func TestIncidentLastsAsLongAsItsBacklog(t *testing.T) {
 
 func TestConditionThatOutlastsItsFaultIsAnIncidentOfItsOwn(t *testing.T) {
 	s := loadUntil(t, "pay-fails", 290)
-	addStep(s, evidence.Series{Entity: "pay", Source: evidence.Metrics, Name: "process.memory.usage", Unit: "By"}, 100e6, 900e6)
+	memory := addStep(s, evidence.Series{Entity: "pay", Source: evidence.Metrics, Name: "process.memory.usage", Unit: "By"}, 100e6, 900e6)
+	require.Len(t, rca.Analyze(s, rca.Model{}), 1, "a runtime may keep its memory")
+
+	for i := range memory.Values[120:] {
+		memory.Values[120+i] += 10e6 * float64(i)
+	}
 
 	incidents := rca.Analyze(s, rca.Model{})
 	require.Len(t, incidents, 2, causesOf(incidents))

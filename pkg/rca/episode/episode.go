@@ -39,6 +39,8 @@ type Episode struct {
 	Sampled bool
 	// Gross is true if the series reached several times its normal level.
 	Gross bool
+	// Rising is true if the series still rose in the second half of the period.
+	Rising bool
 	// Usual is true if the same happened at the same time on earlier days.
 	Usual bool
 }
@@ -162,11 +164,21 @@ func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []base
 		e.Episode = symptom.Episode{Kind: q.kind, Entity: q.entity, Peer: q.peer}
 		e.Range, e.Significance = t.Range(r), r.Significance
 		e.Gross = slices.Max(t.Values[r.From:r.To]) >= baseline.GrossFactor*r.Before
+		e.Rising = keepsRising(t.Values[r.From:r.To])
 		e.Range.Start = f.onset(q.entity, t, r)
 		e.Ongoing = r.Open && !f.hasStopped(source, t)
 		episodes = append(episodes, e)
 	}
 	return episodes
+}
+
+// keepsRising reports whether the last quarter of some values is clearly above the quarter before it.
+func keepsRising(values []float64) bool {
+	const minGrowth = 1.05
+
+	n, quarter := len(values), len(values)/4
+
+	return quarter > 0 && baseline.Median(values[n-quarter:]) > minGrowth*baseline.Median(values[n-2*quarter:n-quarter])
 }
 
 // received returns the windows in which any entity sent one of the sources.

@@ -80,7 +80,7 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 }
 
 // withProvisionalEvents returns the events of s and those that its ledger had before late spans revised it. An event that
-// is due to a revision is repeated at the time of that.
+// is due to a revision is repeated at the time of the revision.
 func (t *taskRun) withProvisionalEvents(ctx context.Context, s *evidence.Snapshot, events []detect.Event) ([]detect.Event, error) {
 	if !slices.ContainsFunc(s.Revisions, t.task.Range.Overlaps) {
 		return events, nil
