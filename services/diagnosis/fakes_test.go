@@ -216,6 +216,8 @@ type harness struct {
 	log    bytes.Buffer
 	// memory has a limit of 1,000 bytes.
 	memory *membudget.Budget
+	// inputEnd is Deps.InputEnd.
+	inputEnd chan struct{}
 }
 
 func newHarness(t *testing.T, slow map[string]evidence.Range, knowledgeFiles ...string) *harness {
@@ -231,7 +233,7 @@ func (h *harness) open() {
 	var err error
 	h.Service, err = newService(h.cfg, Deps{
 		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir, Anomaly: h,
-		Memory: h.memory, Shared: h.shared,
+		Memory: h.memory, Shared: h.shared, InputEnd: h.inputEnd,
 	}, func(*knowledge.Base) source.Collector { return h })
 	require.NoError(h.t, err)
 }

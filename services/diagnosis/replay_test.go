@@ -93,6 +93,24 @@ func TestReplayAndRestartsSendTheLiveMessages(t *testing.T) {
 	require.Equal(t, want[:4], prefix.messages())
 }
 
+func TestRecordingThatHasJustEndedIsReplayed(t *testing.T) {
+	slow := faults{"cart": minutes(2, 3.5)}
+
+	old := newLedgerHarness(t, slow)
+	old.send(0, 4.5)
+	require.NotEmpty(t, old.messages())
+
+	recent := newLedgerHarness(t, slow)
+	recent.now = at(4.5).UTC()
+	recent.inputEnd = make(chan struct{})
+	close(recent.inputEnd)
+	recent.crash()
+
+	recent.send(0, 4.5)
+	recent.run(30 * time.Second)
+	require.Equal(t, old.messages(), recent.messages())
+}
+
 // Each successor has an empty disk.
 func TestIntegrationFailoversSendTheLiveMessages(t *testing.T) {
 	t.Parallel()

@@ -259,8 +259,11 @@ func (m *Monitor) poll(ctx context.Context) error {
 	}
 
 	for name, state := range m.tenants {
-		due := state.future.filter(written[name], now)
-		state.coverage = state.future.clip(state.coverage, now)
+		due := written[name]
+		if m.deps.InputEnd == nil {
+			due = state.future.filter(due, now)
+			state.coverage = state.future.clip(state.coverage, now)
+		}
 
 		if len(written[name]) > 0 {
 			if now.Sub(state.written) > maxPause {

@@ -27,11 +27,12 @@ const (
 	maxStops = 16
 )
 
-// isReplay reports whether the task has more than the latest live data.
+// isReplay reports whether the task has more than the latest live data. A finite input is never live, however recent
+// it is.
 func (t *taskRun) isReplay() bool {
 	r := t.task.Range
 
-	return r.Duration() > schedule.MaxLive || t.started.Sub(r.End.UTC()).Abs() > lifecycle.MaxLiveLag
+	return t.deps.InputEnd != nil || r.Duration() > schedule.MaxLive || t.started.Sub(r.End.UTC()).Abs() > lifecycle.MaxLiveLag
 }
 
 // replay analyzes the range of the task as if it were live, up to its last stop. It stops wherever an incident may
