@@ -11,6 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -251,12 +252,27 @@ func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (ti
 		times = append(times, end)
 	}
 
+	// An incident that has not paged must not hide the time at which this one does.
+	if f.Severity != incident.Info {
+		recorded = withoutInfo(recorded)
+	}
+
 	if previous < fault.End && !isRecorded(recorded, fault, f.Episodes[0].Entity) {
 		age := previous.Sub(fault.Start)
 		times = append(times, max(previous, fault.Start).Add(max(firstLook, age/2)))
 	}
 
 	return times
+}
+
+func withoutInfo(recorded []store.Entry) (paged []store.Entry) {
+	for _, e := range recorded {
+		if e.Severity > diagnosisv1.Severity_SEVERITY_INFO {
+			paged = append(paged, e)
+		}
+	}
+
+	return paged
 }
 
 // hasEvent reports whether an incident began with the alert of an event.

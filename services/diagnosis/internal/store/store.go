@@ -41,6 +41,7 @@ type Entry struct {
 	ID       string
 	Services []string
 	Cause    string
+	Severity diagnosisv1.Severity
 	Live     bool
 	Updated  time.Time
 	// Example is set if the incident has feedback that names an entity with telemetry.
@@ -126,7 +127,7 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	i := r.GetIncident()
 	e := Entry{
 		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
-		Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
+		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
 	}
 
 	switch f := i.GetFeedback(); {
