@@ -53,8 +53,8 @@ func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episod
 // afterEndedFaults returns the part of a condition that follows the faults that it has long outlasted. It is then a
 // fault of its own.
 func (f *conditionFinder) afterEndedFaults(c episode.Episode, found []Incident) episode.Episode {
-	// A runtime may keep the memory that it needed during a fault.
-	if c.Kind == symptom.Memory && !c.Rising {
+	// A runtime may keep the memory that it needed during a fault, and sampled traces show the end of one late.
+	if c.Sampled || c.Kind == symptom.Memory && !c.Rising {
 		return c
 	}
 
