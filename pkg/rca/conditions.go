@@ -105,8 +105,11 @@ func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
 		return false
 	}
 
-	// Minor harm has had time to become a page, and must not hide one.
-	if i.Severity == incident.Info && severityOf(c) != incident.Info && c.Range.Duration() > maxSpread {
+	// Minor harm that has had time to become a page must not hide one. The silence of its own cause adds no harm.
+	isSameOutage := c.Kind == symptom.Silence && c.Entity == causeOf(i)
+	isWorse := i.Severity == incident.Info && severityOf(c) != incident.Info && !isSameOutage
+
+	if isWorse && c.Range.Duration() > maxSpread {
 		return false
 	}
 
