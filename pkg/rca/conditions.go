@@ -53,8 +53,8 @@ func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episod
 // afterEndedFaults returns the part of a condition that follows the faults that it has long outlasted. It is then a
 // fault of its own.
 func (f *conditionFinder) afterEndedFaults(c episode.Episode, found []Incident) episode.Episode {
-	// A runtime may keep the memory that it needed during a fault, and sampled traces show the end of one late.
-	if c.Sampled || c.Kind == symptom.Memory && !c.Rising {
+	// A runtime may keep the memory that it needed during a fault.
+	if c.Kind == symptom.Memory && !c.Rising {
 		return c
 	}
 
@@ -101,7 +101,14 @@ func (f *conditionFinder) isSignificant(e episode.Episode) bool {
 // explains reports whether a condition is a cause or an effect of the fault of an incident.
 func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
 	isConnected := slices.ContainsFunc(i.Impact.Entities, func(id string) bool { return !f.graph.Separates(id, c.Entity) })
-	if i.Chronic || !isConnected || !i.Window.Fault.Overlaps(c.Range) {
+
+	// A trace has the time of its start, and the ledger counts a request when it ends.
+	reach := c.Range
+	if c.Sampled {
+		reach.End = reach.End.Add(baseline.Smoothing)
+	}
+
+	if i.Chronic || !isConnected || !i.Window.Fault.Overlaps(reach) {
 		return false
 	}
 
@@ -232,11 +239,20 @@ func (f *conditionFinder) group(all []episode.Episode, others []Incident, belong
 		abnormal = append(abnormal, incident.Known{Window: i.Window, Entities: i.Impact.Entities})
 
 		awaitsPoint := i.Ongoing && s.Range.Start.Sub(i.Window.Fault.End) < set[0].Step
-		if i.Window.Fault.Overlaps(s.Range) || awaitsPoint {
+		awaitsRequest := set[0].Sampled && f.isOpen(set[0])
+
+		if i.Window.Fault.Overlaps(s.Range) || awaitsPoint || awaitsRequest {
 			incidents = append(incidents, i)
 		}
 	}
 	return incidents
+}
+
+// isOpen reports whether an ongoing known incident began with a condition.
+func (f *conditionFinder) isOpen(c episode.Episode) bool {
+	return slices.ContainsFunc(f.known, func(k incident.Known) bool {
+		return k.Ongoing && k.Has(c.Entity) && k.Window.Fault.Start.Sub(c.Range.Start).Abs() <= c.Step
+	})
 }
 
 // combine returns the incident that some episodes, which are sorted by start, form at a time. It has no baseline.
@@ -265,10 +281,12 @@ func combine(set []episode.Episode, now evidence.Time) (i incident.Incident) {
 
 		fault.End = max(fault.End, e.Range.End)
 		i.Ongoing = i.Ongoing || e.Ongoing
+		i.Adopted = i.Adopted || e.Adopted
 	}
 
 	i.Window.Fault = fault
 	i.Ongoing = i.Ongoing || baseline.MayRecur(longestPause, now.Sub(fault.End))
+	i.Adopted = i.Adopted && !i.Ongoing
 	i.Episodes = distinctEpisodes(i.Episodes)
 
 	return i

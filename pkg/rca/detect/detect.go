@@ -16,6 +16,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/meter"
@@ -27,8 +28,6 @@ const (
 	coldStart = 2 * baseline.Resolution
 	// maxProfiles limits the profiles of a tenant. At the limit, the tenth that was seen least recently is removed.
 	maxProfiles = 10_000
-	// profileLifetime is how long an operation without requests keeps its profile. It covers monthly jobs.
-	profileLifetime = 35 * 24 * time.Hour
 	// changeLifetime and maxChanges limit State.Changes.
 	changeLifetime, maxChanges = 3 * baseline.MaxRollout, 1000
 )
@@ -45,6 +44,8 @@ type State struct {
 	Pauses []Excursion
 	// Meter converts request metrics to entries.
 	Meter meter.State
+	// Paths judges the code paths in the sampled traces. A change of those is no harm, and raises no alert.
+	Paths flow.State
 
 	Profiles map[profile.Operation]*profile.Profile
 	// Services has those with entry operations. Each request metric counts as a service of its own.
@@ -224,7 +225,7 @@ func (st *step) advanceClock() {
 }
 
 func (s *State) expire(now evidence.Time) {
-	maps.DeleteFunc(s.Profiles, func(_ profile.Operation, p *profile.Profile) bool { return now.Sub(p.Seen) > profileLifetime })
+	maps.DeleteFunc(s.Profiles, func(_ profile.Operation, p *profile.Profile) bool { return now.Sub(p.Seen) > profile.Lifetime })
 
 	used := map[string]bool{}
 	for op := range s.Profiles {

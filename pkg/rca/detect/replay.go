@@ -25,6 +25,8 @@ func Resume(snapshot *evidence.Snapshot) *State {
 // Advance steps through the windows of a snapshot that follow s.Time and end by a time. It returns their events.
 // dismissed is as in Window.
 func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []incident.Known) (events []Event) {
+	s.Paths.Advance(snapshot, until)
+
 	entries := make([]Entry, len(snapshot.Entries))
 
 	var times []evidence.Time

@@ -37,6 +37,8 @@ type Episode struct {
 	Gauge bool
 	// Sampled is true for an episode in sampled traces. Those of earlier days are not read.
 	Sampled bool
+	// Adopted is true if the episode ended because it became usual.
+	Adopted bool
 	// Gross is true if the series reached several times its normal level.
 	Gross bool
 	// Rising is true if the series still rose in the second half of the period.
@@ -84,7 +86,7 @@ func Find(in Input, state *detect.State) (found Found) {
 	silences, lost := inSilences(in)
 	found.Lost = lost
 
-	all := slices.Concat(inAlerts(s, state), inDailyRuns(s, state), f.inSeries(in.Prepared), f.inLogs(), f.inTraces(), silences)
+	all := slices.Concat(inAlerts(s, state), inDailyRuns(s, state), f.inSeries(in.Prepared), f.inLogs(), f.inTraces(state), silences)
 
 	for _, e := range all {
 		switch {
@@ -142,15 +144,15 @@ func newFinder(s *evidence.Snapshot, prepared []series.Prepared, known func(enti
 }
 
 // inTraces returns the episodes in the sampled traces. No request is known to be harmed in them.
-func (f *finder) inTraces() (episodes []Episode) {
+func (f *finder) inTraces(state *detect.State) (episodes []Episode) {
 	// Traces are a sample, so their times are less precise than those of series.
 	const step = 3 * Resolution
 
-	for _, e := range flow.Episodes(f.snapshot) {
+	for _, e := range state.Paths.Changes() {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
 
-		traced := Episode{Episode: e, Step: step, Sampled: true}
+		traced := Episode{Episode: e.Episode, Step: step, Sampled: true, Adopted: e.Adopted}
 		episodes = append(episodes, f.withHarm(traced, f.unmeasured(harm.BadState, e.Entity), nil))
 	}
 	return episodes

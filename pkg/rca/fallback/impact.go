@@ -49,6 +49,7 @@ func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
 
 	for _, e := range g.episodes {
 		found.Impact.Add(e.Entity, location(e))
+		found.Adopted = found.Adopted || e.Adopted && !g.ongoing && !g.hasAlert()
 	}
 	return found
 }

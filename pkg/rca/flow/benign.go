@@ -2,72 +2,99 @@ package flow
 
 import (
 	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
-// violationsGrew is false if the ratio rose only because conforming requests stopped arriving.
-func (c pathChange) violationsGrew() bool {
-	extent := c.extent()
-	before, _ := slices.BinarySearch(c.starts, extent.Start+1)
-	until, _ := slices.BinarySearch(c.starts, extent.End+1)
-	return c.during.hits*before >= minShareGrowth*c.before.hits*(until-before)
+// deviation is a request that violates a rule, with the usual paths of its operation.
+type deviation struct {
+	rule
+	usual   *profile.Paths
+	request *request
 }
 
-// recovery reports whether the skipped step is the handling of a problem: it usually follows one that
-// the violating requests do not have. A request that is cut short also omits the usual problems, but
+// skippedCalls returns the calls of a conforming request that the violating one does not make.
+func (d deviation) skippedCalls() []profile.Step {
+	if !d.isOmission() {
+		return nil
+	}
+
+	return filter(d.example(d.usual).Steps, func(s profile.Step) bool {
+		return s.Peer != 0 && 2*s.Share > 1 && d.request.path.Index(s.ID) < 0
+	})
+}
+
+// makesFewerCalls reports whether the request skips calls without making others instead.
+func (d deviation) makesFewerCalls() bool {
+	example := d.example(d.usual)
+	return len(d.skippedCalls()) > 0 && d.request.path.Calls() < example.Calls()
+}
+
+// isBenign reports whether a step is skipped for a reason other than a fault. c has all violations of the rule.
+func (x *index) isBenign(d deviation, c comparison) bool {
+	if !d.isOmission() {
+		return false
+	}
+
+	isReplaced := c.during.Hits == c.during.N && c.significance() >= branchSignificance
+
+	return x.isCacheHit(d) || d.isRecovery() || d.takesOtherBranch() && !isReplaced
+}
+
+// isRecovery reports whether the skipped step is the handling of a problem: it usually follows one that
+// the violating request does not have. A request that is cut short also omits the usual problems, but
 // only those after the first skipped step.
-func (c pathChange) recovery() bool {
-	typical := c.typical()
-	conforming := c.trials.misses()
-	handling := filter(conforming, func(t trial) bool {
-		return slices.ContainsFunc(t.steps[:t.position(c.step)], func(o occurrence) bool { return o.problem && typical.position(o.step) < 0 })
-	})
-	return 2*len(handling) > len(conforming)
+func (d deviation) isRecovery() bool {
+	hasEnded := func(s profile.Step) bool { return s.IsProblem && 2*s.Share > 1 && d.request.path.Index(s.ID) < 0 }
+
+	var conforming, handling float64
+
+	for i := range d.usual.Usual {
+		u := &d.usual.Usual[i]
+
+		n := d.conforming(u)
+		conforming += n
+
+		if n > 0 && slices.ContainsFunc(u.Steps[:max(0, u.Index(d.Step))], hasEnded) {
+			handling += n
+		}
+	}
+	return 2*handling > conforming
 }
 
-// otherBranch reports whether violating requests have other spans or logs in place of the skipped
+// takesOtherBranch reports whether the request has other spans or logs in place of the skipped
 // step. Related requests often take the same branch several times in a row.
-func (c pathChange) otherBranch() bool {
-	return slices.ContainsFunc(c.typical().steps, func(o occurrence) bool {
-		return o.isLog() == c.step.isLog() && c.example.position(o.step) < 0
-	})
+func (d deviation) takesOtherBranch() bool {
+	example := d.example(d.usual)
+	isLog := example.Step(d.Step).IsLog
+
+	return slices.ContainsFunc(d.request.path.Steps, func(s profile.Step) bool { return s.IsLog == isLog && example.Index(s.ID) < 0 })
 }
 
-// addedTraffic reports whether the violating requests came in addition to the conforming ones, as
-// when a new route has the span name of an old one.
-func (c pathChange) addedTraffic() bool {
-	replaced, _ := c.trials.replacedIn(c.extent())
-	return c.during.ratio() < switchRatio && replaced < minAffected
-}
-
-// benignSkip reports whether a step is skipped for a reason other than a fault.
-func (c pathChange) benignSkip() bool {
-	replaced := c.during.hits == c.during.n && c.significance() >= branchSignificance
-	return c.cacheHit() || c.recovery() || c.addedTraffic() || c.otherBranch() && !replaced
-}
-
-// cacheHit recognizes the cache-aside pattern: requests still read one store, but skip a call to
+// isCacheHit recognizes the cache-aside pattern: the request still reads one store, but skips a call to
 // another peer and the write to that store that follows.
-func (c pathChange) cacheHit() bool {
-	skipped := c.skippedCalls()
+func (x *index) isCacheHit(d deviation) bool {
+	skipped := d.skippedCalls()
 	if len(skipped) < 2 {
 		return false
 	}
 
-	store := skipped[len(skipped)-1].peer
-	return !c.traced[store] && skipped[0].peer != store &&
-		slices.ContainsFunc(c.typical().calls, func(read *call) bool { return read.peer == store && cacheReadPattern.MatchString(read.Name) })
+	store := skipped[len(skipped)-1].Peer
+
+	return skipped[0].Peer != store && slices.ContainsFunc(d.request.calls, func(read *call) bool {
+		return hashOf(read.peer) == store && !x.traced[read.peer] && cacheReadPattern.MatchString(read.Name)
+	})
 }
 
-// harmful reports whether a change justifies an incident without other symptoms. New versions
-// routinely rename spans and reword logs, so they must make fewer calls or log a problem.
-func (c pathChange) harmful() bool {
-	if c.example == nil {
-		return true
-	}
+// breaksInvariant reports whether violations were exceptions, and have become far more common.
+func (c comparison) breaksInvariant() bool {
+	return c.before.isInvariant() && c.during.ratio() >= minAffected && c.grewBy(minPathGrowth)
+}
 
-	m := c.typical()
-	if len(c.skippedCalls()) > 0 && len(m.calls) < len(c.example.calls) {
-		return true
-	}
-	return slices.ContainsFunc(c.trials, func(t trial) bool { return !t.hit && t.Instance == m.Instance })
+func (c tally) isInvariant() bool { return c.N-c.Hits >= minTrials && c.ratio() <= maxExceptions }
+
+// isAddedTraffic reports whether the violating requests came in addition to the conforming ones, as when a new route
+// has the span name of an old one. replaced is the decrease of the conforming requests, relative to the violating ones.
+func (c comparison) isAddedTraffic(replaced float64) bool {
+	return c.during.ratio() < switchRatio && replaced < minAffected
 }

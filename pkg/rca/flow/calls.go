@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -25,24 +26,13 @@ func (x *index) observeCalls(w symptom.Window) (observations []symptom.Observati
 			o.ErrorText = mostCommon(unanswered, func(c *call) string { return c.Error })
 			observations = append(observations, o)
 		}
-		if c := callTrials(calls, x.detached).compare(w.Fault); c.measured() && x.startsTraces(e.callee, c) {
+		if c := callTrials(calls, x.detached).compare(w.Fault); c.measured() && c.strength() >= presentStrength && x.startsTraces(e.callee, c.extent()) {
 			o := c.observation(symptom.LostContext, e.caller, "")
 			o.Statement, o.Instances = c.sentence(subjects, "continue in a new trace"), c.confinedTo()
 			observations = append(observations, o)
 		}
 	}
 	return observations
-}
-
-func (x *index) lostContextEpisodes() (episodes []symptom.Episode) {
-	for e, calls := range x.calls.all() {
-		for _, r := range callTrials(calls, x.detached).runs() {
-			if r.lasting() && x.startsTraces(e.callee, r) {
-				episodes = append(episodes, r.episode(symptom.LostContext, e.caller, ""))
-			}
-		}
-	}
-	return episodes
 }
 
 // unanswered reports whether a call failed before its peer started to process it. A call for a request
@@ -61,18 +51,18 @@ func (x *index) detached(c *call) bool { return !c.Failed && x.lacksCallee(c) }
 
 // startsTraces reports whether more requests of an entity are trace roots while calls to it are
 // detached. This distinguishes lost context from spans that are late or were dropped.
-func (x *index) startsTraces(entity string, detached comparison) bool {
-	return detached.strength() >= presentStrength && slices.ContainsFunc(x.requests.keys, func(op operation) bool {
+func (x *index) startsTraces(entity string, detached evidence.Range) bool {
+	return slices.ContainsFunc(x.requests.keys, func(op operation) bool {
 		if op.entity != entity {
 			return false
 		}
 
-		roots := requestTrials(x.requests.get(op), func(r *request) bool { return r.caller == nil && !r.Orphan && !r.logsOnly })
-		return roots.compare(detached.extent()).strength() >= presentStrength
+		requests := filter(x.requests.get(op), func(r *request) bool { return r.trace.Start <= detached.End })
+		roots := requestTrials(requests, func(r *request) bool { return r.caller == nil && !r.Orphan && !r.logsOnly })
+
+		return roots.compare(detached).strength() >= presentStrength
 	})
 }
-
-func (c *call) sameSite(o *call) bool { return c.peer == o.peer && c.Name == o.Name }
 
 // retryTrials tests for requests that repeat a failed call. A loop that continues after a failure
 // does not count, because it makes no more calls than it does without failures.

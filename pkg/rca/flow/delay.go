@@ -143,9 +143,9 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
-		shortBaseline := d.before.n < minTrials || fault.Start.Sub(ss[0].time()) < onsetError
+		shortBaseline := d.before.N < minTrials || fault.Start.Sub(ss[0].time()) < onsetError
 		if c.kind == symptom.Transit && !d.present() && shortBaseline {
-			if p := testAgainstPeers(c, ss, transits, fault); p.switched() || d.before.n == 0 {
+			if p := testAgainstPeers(c, ss, transits, fault); p.switched() || d.before.N == 0 {
 				d = p
 			}
 		}
@@ -192,7 +192,7 @@ func (d *delay) onlySlowCaller(incoming []*delay) bool {
 // also cause queueing in front of their caller.
 func delaysAllEdges(incoming, outgoing []*delay) bool {
 	delayed := filter(outgoing, (*delay).present)
-	normal := filter(outgoing, func(d *delay) bool { return !d.present() && d.during.n >= minTrials && d.during.ratio() < minAffected })
+	normal := filter(outgoing, func(d *delay) bool { return !d.present() && d.during.N >= minTrials && d.during.ratio() < minAffected })
 	if len(delayed) == 0 || float64(len(delayed)) < commonShare*float64(len(delayed)+len(normal)) {
 		return false
 	}
@@ -244,7 +244,7 @@ func (d *delay) observe() symptom.Observation {
 	}
 
 	o.Statement = fmt.Sprintf("The %s is about %s in %d of %d sampled traces, compared with %s %s.",
-		d.component, formatDuration(d.slow), d.during.hits, d.during.n, formatDuration(d.usual), reference)
+		d.component, formatDuration(d.slow), d.during.Hits, d.during.N, formatDuration(d.usual), reference)
 	o.Query = d.query
 	if d.period[0].Entity == d.owner {
 		o.Instances = d.confinedTo()

@@ -2,7 +2,8 @@
 // their errors originate and where they first leave their usual code path.
 //
 // Every symptom is reduced to a sequence of trials, one per trace, that either show it or do not.
-// Two parts of a sequence are compared with Fisher's exact test, which is valid for a few requests.
+// State detects changed code paths by comparing the trials with profiles. Observe explains a given fault by
+// comparing its trials with earlier ones. Both use Fisher's exact test, which is valid for a few requests.
 // See docs/decisions/0065-request-flow-analysis.md.
 //
 // The functions are deterministic, do not modify the snapshot and are safe for concurrent use.
@@ -25,7 +26,11 @@ const minBaselineTraces, maxBaselineTraces = 30, 1500
 // Observe compares the traces and logs of w.Fault with those of w.Baseline. The result includes
 // symptoms that were measured and are absent, and may have several observations of one symptom.
 func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
-	x := newIndex(s, selectTraces(s, w))
+	isSelected := selectTraces(s, w)
+
+	x := newIndex(s)
+	x.with(filter(x.includeRejections(s.Traces), func(t evidence.Trace) bool { return isSelected(t.Start) }))
+
 	return slices.Concat(
 		x.observeDelays(w),
 		x.observeErrorOrigins(w),
@@ -33,13 +38,6 @@ func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
 		x.observePaths(w),
 		observeErrorLogs(s, w),
 	)
-}
-
-// Episodes returns the periods in which requests changed their code path or lost their trace context. It
-// needs only a few earlier requests as a baseline. Delays and errors are detected in the request ledger.
-func Episodes(s *evidence.Snapshot) []symptom.Episode {
-	x := newIndex(s, func(evidence.Time) bool { return true })
-	return slices.Concat(x.lostContextEpisodes(), x.pathEpisodes())
 }
 
 // selectTraces returns a filter for the start times of the traces to compare.

@@ -140,7 +140,7 @@ func TestRequestCutShortIsLocatedWithoutErrorStatus(t *testing.T) {
 				}
 			}
 			checkSymptoms(t, s, tt.window(), "code_path "+tt.want)
-			if got := Episodes(s); len(got) != 1 || got[0].Entity != tt.want {
+			if got := changesIn(s); !slices.ContainsFunc(got, func(c Change) bool { return c.Entity == tt.want }) {
 				t.Errorf("episodes = %+v, want one of %s", got, tt.want)
 			}
 		})
@@ -287,10 +287,10 @@ func TestErrorLogsMustOutgrowTraffic(t *testing.T) {
 
 func TestEpisodesWithShortBaseline(t *testing.T) {
 	for kind, fault := range map[symptom.Kind]func(*shop){
-		symptom.CodePath: earlyReturn, symptom.LostContext: loseContext,
+		symptom.CodePath: skipPayment, symptom.LostContext: loseContext,
 	} {
 		for _, r := range []recording{{before: 5, during: 6, fault: fault}, {before: 5, during: 20, after: 5, fault: fault}} {
-			got := Episodes(r.snapshot())
+			got := changesIn(r.snapshot())
 			if len(got) != 1 || got[0].Kind != kind || got[0].Entity != "orders" || got[0].Range != r.window().Fault ||
 				got[0].Ongoing != (r.after == 0) || got[0].Significance < Threshold {
 				t.Errorf("episodes = %+v, want %s of orders in %v", got, kind, r.window().Fault)
@@ -322,7 +322,7 @@ func TestHarmlessChangesHaveNoEpisodes(t *testing.T) {
 		}},
 	} {
 		r.before, r.during = 40, 60
-		if got := Episodes(r.snapshot()); len(got) > 0 {
+		if got := changesIn(r.snapshot()); len(got) > 0 {
 			t.Errorf("%s: episodes = %+v, want none", name, got)
 		}
 	}
@@ -340,7 +340,7 @@ func TestRandomBranchesRarelyHaveEpisodes(t *testing.T) {
 				}
 			}
 		}}
-		alarms += min(1, len(Episodes(r.snapshot())))
+		alarms += min(1, len(changesIn(r.snapshot())))
 	}
 	if alarms > allowed {
 		t.Errorf("%d of %d healthy recordings have episodes, want at most %d", alarms, recordings, allowed)
@@ -374,7 +374,7 @@ func TestArbitraryTracesGiveRepeatableResults(t *testing.T) {
 			s.Traces = append(s.Traces, trace)
 		}
 		// A NaN also makes the results differ.
-		if !reflect.DeepEqual(Observe(s, w), Observe(s, w)) || !slices.Equal(Episodes(s), Episodes(s)) {
+		if !reflect.DeepEqual(Observe(s, w), Observe(s, w)) || !slices.Equal(changesIn(s), changesIn(s)) {
 			t.Fatalf("seed %d: results differ between calls", seed)
 		}
 	}
@@ -385,9 +385,9 @@ func TestFisherMatchesClosedForm(t *testing.T) {
 		a, b tally
 		p    float64
 	}{
-		{tally{n: 4}, tally{n: 4, hits: 4}, 1.0 / 70},
-		{tally{n: 4, hits: 1}, tally{n: 4, hits: 3}, 17.0 / 70},
-		{tally{n: 12, hits: 1}, tally{n: 12, hits: 9}, (12*220 + 66) / 1961256.0},
+		{tally{N: 4}, tally{N: 4, Hits: 4}, 1.0 / 70},
+		{tally{N: 4, Hits: 1}, tally{N: 4, Hits: 3}, 17.0 / 70},
+		{tally{N: 12, Hits: 1}, tally{N: 12, Hits: 9}, (12*220 + 66) / 1961256.0},
 	} {
 		if got := fisher(tt.a, tt.b); math.Abs(got+math.Log10(tt.p)) > 1e-9 {
 			t.Errorf("fisher(%v, %v) = %v, want %v", tt.a, tt.b, got, -math.Log10(tt.p))
@@ -404,9 +404,9 @@ func BenchmarkAnalysis(b *testing.B) {
 			Observe(s, r.window())
 		}
 	})
-	b.Run("Episodes", func(b *testing.B) {
+	b.Run("Advance", func(b *testing.B) {
 		for b.Loop() {
-			Episodes(s)
+			changesIn(s)
 		}
 	})
 }

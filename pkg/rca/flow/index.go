@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/profile"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
@@ -34,6 +35,8 @@ type request struct {
 	critical time.Duration
 	// failure is the deepest of the failed spans outside calls that have the most specific error.
 	failure *evidence.Span
+	// path is set by pathOf.
+	path *profile.Path
 	// origin is set by errorTests.
 	origin            origin
 	hasLogs, logsOnly bool
@@ -63,15 +66,15 @@ func (c *call) async() bool {
 
 func (c *call) failed() bool { return c.Failed || c.callee != nil && c.callee.Failed }
 
+// isCounted reports whether c is an ordinary call to a known peer.
+func (c *call) isCounted() bool { return !c.Connect && c.peer != "" && c.Marks&spanclass.Excluded == 0 }
+
 // step is a child span or a log template. Equal steps have the same address.
 type step struct {
+	profile.Step
 	name, peer string
 	template   *evidence.Template
-	// problem is true for the template of a warning or an error, and for the span of an error handler.
-	problem bool
 }
-
-func (s *step) isLog() bool { return s.template != nil }
 
 type occurrence struct {
 	*step
@@ -103,24 +106,34 @@ type index struct {
 	usualDurations map[edge]time.Duration
 }
 
-func newIndex(s *evidence.Snapshot, include func(evidence.Time) bool) *index {
+// newIndex returns an index that knows the entities and templates of a snapshot, and has no requests.
+func newIndex(s *evidence.Snapshot) *index {
 	x := &index{
 		spanSteps: map[operation]*step{}, traced: map[string]bool{},
 		rejects: map[string]bool{}, unrouted: map[string]bool{},
 		callSites: map[operation]string{}, lastLog: map[string]evidence.Time{}, usualDurations: map[edge]time.Duration{},
 	}
 	for i := range s.Templates {
-		x.logSteps = append(x.logSteps, step{template: &s.Templates[i], problem: isProblem(&s.Templates[i])})
+		t := &s.Templates[i]
+		id := profile.StepID(hashOf(cmp.Or(t.ID, t.Text)))
+
+		x.logSteps = append(x.logSteps, step{Step: profile.Step{ID: id, Count: 1, Share: 1, IsLog: true, IsProblem: isProblem(t)}, template: t})
 	}
 
 	for i := range s.Traces {
 		x.survey(&s.Traces[i])
 	}
 
-	traces := x.includeRejections(s.Traces)
+	return x
+}
+
+// with adds the requests of some traces, and returns x.
+func (x *index) with(traces []evidence.Trace) *index {
 	for i := range traces {
-		if include(traces[i].Start) {
-			x.addTrace(&traces[i])
+		x.starts = append(x.starts, traces[i].Start)
+
+		for _, r := range x.requestsOf(&traces[i]) {
+			x.addRequest(r)
 		}
 	}
 	return x
@@ -172,9 +185,8 @@ type placement struct {
 	call    *call
 }
 
-func (x *index) addTrace(t *evidence.Trace) {
-	x.starts = append(x.starts, t.Start)
-	var requests []*request
+// requestsOf returns the requests of a trace that are not excluded.
+func (x *index) requestsOf(t *evidence.Trace) (requests []*request) {
 	places := make([]placement, len(t.Spans))
 	for i := range t.Spans {
 		s := &t.Spans[i]
@@ -207,11 +219,11 @@ func (x *index) addTrace(t *evidence.Trace) {
 		}
 	}
 
+	requests = slices.DeleteFunc(requests, func(r *request) bool { return r.Marks&spanclass.Excluded != 0 })
 	for _, r := range requests {
-		if r.Marks&spanclass.Excluded == 0 {
-			x.addRequest(r)
-		}
+		x.addCallSteps(r)
 	}
+	return requests
 }
 
 // link makes r the callee of the span at p.
@@ -276,10 +288,20 @@ func (x *index) peerOf(s *evidence.Span) (peer string, isCall bool) {
 
 func (x *index) spanStep(name, peer string) *step {
 	key := operation{peer, name}
-	if x.spanSteps[key] == nil {
-		x.spanSteps[key] = &step{name: name, peer: peer, problem: peer == "" && errorHandlerPattern.MatchString(name)}
+	if s := x.spanSteps[key]; s != nil {
+		return s
 	}
-	return x.spanSteps[key]
+
+	s := &step{Step: profile.Step{ID: profile.StepID(hashOf(peer + "\x00" + name)), Count: 1, Share: 1}, name: name, peer: peer}
+	if peer == "" {
+		s.IsProblem = errorHandlerPattern.MatchString(name)
+	} else {
+		s.Peer = hashOf(peer)
+	}
+
+	x.spanSteps[key] = s
+
+	return s
 }
 
 // requestOfLog returns the request of the record's span, or else the entity's request that is
@@ -298,7 +320,8 @@ func requestOfLog(l evidence.Log, entity string, places []placement, requests []
 	return closest
 }
 
-func (x *index) addRequest(r *request) {
+// addCallSteps adds the calls of r to its steps, and sorts both.
+func (x *index) addCallSteps(r *request) {
 	slices.SortStableFunc(r.calls, func(a, b *call) int { return cmp.Compare(a.Offset, b.Offset) })
 
 	for _, c := range r.calls {
@@ -306,15 +329,22 @@ func (x *index) addRequest(r *request) {
 		if c.Connect {
 			continue
 		}
-		if c.peer != "" && c.Marks&spanclass.Excluded == 0 {
-			x.calls.add(edge{r.Entity, c.peer}, c)
-		}
+
 		// The span of a callee may be missing for reasons outside the caller.
 		if (c.Entity == r.Entity || !c.async()) && (c.Marks&spanclass.Excluded == 0 || isRejected(c.Span)) {
 			r.steps = append(r.steps, occurrence{x.spanStep(c.Name, c.peer), c.Offset})
 		}
 	}
 	slices.SortStableFunc(r.steps, func(a, b occurrence) int { return cmp.Compare(a.offset, b.offset) })
+}
+
+func (x *index) addRequest(r *request) {
+	for _, c := range r.calls {
+		if c.isCounted() {
+			x.calls.add(edge{r.Entity, c.peer}, c)
+		}
+	}
+
 	op := r.operation()
 	x.requests.add(op, r)
 	if x.unrouted[r.Entity] {

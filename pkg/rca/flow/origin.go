@@ -89,7 +89,7 @@ func (r *request) canceled() bool {
 func (r *request) errorText() string {
 	if !hasMessage(r.failure) {
 		for _, o := range slices.Backward(r.steps) {
-			if o.problem && o.isLog() {
+			if o.IsProblem && o.IsLog {
 				return exampleOf(o.template)
 			}
 		}
@@ -133,7 +133,7 @@ func (c *call) bottleneck() string {
 }
 
 // added returns the expected number of errors in excess of the baseline.
-func (t errorTest) added() float64 { return (t.during.ratio() - t.before.ratio()) * t.during.weight }
+func (t errorTest) added() float64 { return (t.during.ratio() - t.before.ratio()) * t.during.Weight }
 
 func (x *index) observeErrorOrigins(w symptom.Window) (observations []symptom.Observation) {
 	var byEntity groups[string, errorTest]
@@ -179,7 +179,7 @@ func (x *index) withAbsent(observations []symptom.Observation, w symptom.Window,
 	for e, calls := range x.calls.all() {
 		c := callTrials(calls, (*call).failed).compare(w.Fault)
 		for _, entity := range []string{e.caller, e.callee} {
-			if !seen[entity] && min(c.before.n, c.during.n) >= minTrials {
+			if !seen[entity] && min(c.before.N, c.during.N) >= minTrials {
 				seen[entity] = true
 				observations = append(observations, symptom.Observation{Kind: kind, Entity: entity, Statement: fmt.Sprintf(format, nameOf(entity))})
 			}

@@ -1,10 +1,13 @@
 package flow
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/profile"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -28,17 +31,25 @@ const (
 	presentStrength = 0.5
 )
 
-// pathChange is a period in which a rule is broken.
+// pathChange is a period in which a rule is broken. Its deviation is that of a typical request.
 type pathChange struct {
-	*rule
+	deviation
 	comparison
+	operation operation
+	trials    trials
+	// control is a request that follows the rule.
+	control *request
 }
 
 func (x *index) observePaths(w symptom.Window) (observations []symptom.Observation) {
 	var changes []pathChange
+
 	for op, requests := range x.requests.all() {
-		for _, r := range x.pathsOf(op, requests).rules() {
-			if c, ok := r.changeIn(w.Fault); ok {
+		paths, rules := x.rulesOf(requests, w.Fault)
+
+		for _, r := range rules {
+			c := pathChange{deviation: deviation{rule: r, usual: paths}, operation: op, trials: x.ruleTrials(r, requests)}
+			if x.findChange(&c, w.Fault) {
 				changes = append(changes, c)
 			}
 		}
@@ -50,40 +61,75 @@ func (x *index) observePaths(w symptom.Window) (observations []symptom.Observati
 	return observations
 }
 
-// changeIn reports whether r, which must have a hit, is broken during a fault.
-func (r *rule) changeIn(fault evidence.Range) (pathChange, bool) {
-	c := pathChange{r, r.trials.compareAround(fault)}
-	if c.strength() >= presentStrength {
-		return c, c.broken()
-	}
+// rulesOf returns the paths of the requests of an operation, and the rules that some violate during a fault.
+func (x *index) rulesOf(requests []*request, fault evidence.Range) (paths *profile.Paths, rules []rule) {
+	paths = new(profile.Paths)
 
-	first := r.trials.hits()[0].time()
-	c.comparison = r.trials.compare(evidence.Range{Start: max(fault.Start, first-1), End: fault.End})
-	return c, c.truncated() && c.broken()
-}
+	var during groups[[2]uint64, *profile.Path]
 
-func (x *index) pathEpisodes() (episodes []symptom.Episode) {
-	var changes []pathChange
-	for op, requests := range x.requests.all() {
-		for _, r := range x.pathsOf(op, requests).rules() {
-			for _, run := range r.trials.runs() {
-				if c := (pathChange{r, run}); c.lasting() && c.broken() {
-					changes = append(changes, c)
-				}
-			}
+	for _, r := range requests {
+		p := x.pathOf(r)
+		if p == nil {
+			continue
+		}
+
+		paths.Learn(p, weightOf(r.trace))
+
+		if fault.Contains(r.trace.Start) {
+			during.add([2]uint64{p.Key, uint64(p.Logs)}, p)
 		}
 	}
 
-	for _, c := range firstChanges(filter(changes, pathChange.harmful)) {
-		episodes = append(episodes, c.episode(symptom.CodePath, c.source(changes), ""))
+	seen := map[rule]bool{}
+
+	for _, same := range during.all() {
+		for _, r := range violatedRules(paths, same[0]) {
+			if !seen[r] && r.isOrdered(paths) {
+				rules = append(rules, r)
+			}
+
+			seen[r] = true
+		}
 	}
-	return episodes
+
+	// Of two equally significant changes, the first is reported.
+	slices.SortStableFunc(rules, func(a, b rule) int { return cmp.Compare(a.Violation, b.Violation) })
+
+	return paths, rules
 }
 
-// broken reports whether an invariant no longer holds, for a reason other than traffic or caching.
-func (c pathChange) broken() bool {
-	return c.before.n >= minTrials && c.before.ratio() <= maxExceptions && c.during.ratio() >= minAffected &&
-		c.grewBy(minPathGrowth) && c.violationsGrew() && (c.example == nil || !c.benignSkip())
+// findChange completes c, whose trials must have a hit in a fault. It reports whether an invariant no longer holds, for
+// a reason other than traffic or caching.
+func (x *index) findChange(c *pathChange, fault evidence.Range) bool {
+	c.comparison = c.trials.compareAround(fault)
+
+	isPresent := c.strength() >= presentStrength
+	if !isPresent {
+		first := c.trials.hits()[0].time()
+		c.comparison = c.trials.compare(evidence.Range{Start: max(fault.Start, first-1), End: fault.End})
+	}
+
+	if !c.breaksInvariant() {
+		return false
+	}
+
+	hits := c.period.hits()
+	c.request = hits[len(hits)/2].request
+	c.control = c.trials.misses()[0].request
+
+	replaced, _ := c.trials.replacedIn(c.extent())
+	followsTraffic := !x.violationsGrew(c.comparison) || c.isOmission() && c.isAddedTraffic(replaced)
+
+	return (isPresent || c.truncated()) && !followsTraffic && !x.isBenign(c.deviation, c.comparison)
+}
+
+// violationsGrew is false if the ratio rose only because conforming requests stopped arriving.
+func (x *index) violationsGrew(c comparison) bool {
+	extent := c.extent()
+	before, _ := slices.BinarySearch(x.starts, extent.Start+1)
+	until, _ := slices.BinarySearch(x.starts, extent.End+1)
+
+	return c.during.Hits*before >= minShareGrowth*c.before.Hits*(until-before)
 }
 
 // truncated reports whether all requests omit calls to several peers that no request omitted before.
@@ -94,23 +140,49 @@ func (c pathChange) truncated() bool {
 	}
 
 	skipped := c.skippedCalls()
-	return slices.ContainsFunc(skipped, func(o *call) bool { return o.peer != skipped[0].peer })
+	return slices.ContainsFunc(skipped, func(s profile.Step) bool { return s.Peer != skipped[0].Peer })
 }
 
-// typical returns one of the violating requests.
-func (c pathChange) typical() *request {
-	hits := c.period.hits()
-	return hits[len(hits)/2].request
+// step returns the step of the rule.
+func (c pathChange) step() *step {
+	r := c.request
+	if c.isOmission() {
+		r = c.control
+	}
+	return r.steps[r.position(c.Step)].step
 }
 
-// skippedCalls returns the calls of the example that a violating request does not make.
-func (c pathChange) skippedCalls() []*call {
-	if c.example == nil {
-		return nil
+// divergence returns the time in its trace by which a violating request has left the usual path.
+func (c pathChange) divergence(m *request) time.Duration {
+	if !c.isOmission() {
+		// A log record may carry the later time at which it was collected.
+		return min(m.steps[m.position(c.Step)].offset, end(m.Span))
 	}
 
-	m := c.typical()
-	return filter(c.example.calls, func(usual *call) bool { return !usual.Connect && !slices.ContainsFunc(m.calls, usual.sameSite) })
+	skipped := c.control.position(c.Step)
+	for _, o := range m.steps {
+		// Logs and spans have clocks of different precision, so their relative order is unreliable.
+		if o.IsLog == c.control.steps[skipped].IsLog && c.control.position(o.ID) > skipped {
+			return o.offset
+		}
+	}
+	return end(m.Span)
+}
+
+// describe returns the predicate of a sentence about the violating requests.
+func (c pathChange) describe() string {
+	switch s := c.step(); {
+	case s.IsProblem && s.IsLog:
+		return "log " + quote(s.template.Text)
+	case s.IsProblem:
+		return "run the error handler " + quote(s.name)
+	case c.Violation == repeats:
+		return fmt.Sprintf("repeat %s more than %d times as often as usual", s, repeatFactor)
+	case c.Violation == returnsEarly, c.Anchor == 0:
+		return fmt.Sprintf("skip %s", s)
+	default:
+		return fmt.Sprintf("skip %s after %s", s, c.control.steps[c.control.position(c.Anchor)].step)
+	}
 }
 
 func (c pathChange) observe(fault evidence.Range, source string) symptom.Observation {
@@ -126,13 +198,13 @@ func (c pathChange) observe(fault evidence.Range, source string) symptom.Observa
 		o.Score *= c.trials.compare(fault).during.ratio()
 	}
 
-	o.Instances, o.Template = c.confinedTo(), c.step.template
+	o.Instances, o.Template = c.confinedTo(), c.step().template
 	o.Statement = c.sentence("requests to "+c.operation.String(), c.describe())
 	if source != c.operation.entity {
 		o.Instances = nil
 		o.Statement += fmt.Sprintf(" They stop after the response of %s.", nameOf(source))
 	}
-	if c.step.problem && c.step.isLog() {
+	if c.Violation == hasProblem && o.Template != nil {
 		o.ErrorText = exampleOf(o.Template)
 	}
 	return o

@@ -1,201 +1,252 @@
 package flow
 
 import (
-	"fmt"
+	"cmp"
+	"math"
 	"slices"
-	"time"
 
-	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
 const (
 	// maxBranches bounds the branches that are tested per operation. The cost is quadratic in it.
 	maxBranches = 16
-	// maxSteps bounds the steps that are tested per operation, in case names contain IDs.
-	maxSteps = 256
 	// A step is repeated if it occurs more than repeatFactor times as often as usual. Loops over
 	// ordinary input stay below it.
 	repeatFactor = 3
 )
 
-// rule is a possible invariant of an operation: requests do not have a problem, do not skip a step
-// after an anchor, or do not repeat a span as N+1 queries do. Its trials are hits if they violate it.
+// violation is the way in which a request breaks a rule. Its values are stored.
+type violation uint8
+
+const (
+	// hasProblem is a request with the step.
+	hasProblem violation = iota
+	// repeats is one that has the step more often than the limit, as with N+1 queries.
+	repeats
+	// skips is one that has the anchor, if there is any, but not the step.
+	skips
+	// returnsEarly is one without calls. It is for a span name that covers several routes, where no earlier step can
+	// serve as an anchor. The step and the anchor together tell a route from the others.
+	returnsEarly
+)
+
+// rule is a possible invariant of an operation.
 type rule struct {
-	*paths
-	// anchor is nil if the rule does not depend on another step.
-	anchor, step *step
-	trials       trials
-	// example is a request that has the skipped step. It is nil for the other kinds of rule.
-	example *request
+	Violation    violation
+	Step, Anchor profile.StepID
+	Limit        int32
+	// Logs is what a path must show for the absence of the step to be known.
+	Logs profile.Logs
 }
 
-// paths holds the comparable requests of an operation.
-type paths struct {
-	*index
-	operation operation
-	members   []*request
-	// columns is sorted by descending support, and then by first occurrence.
-	columns []column
-}
+func newRule(v violation, s profile.Step, anchor profile.StepID) rule {
+	r := rule{Violation: v, Step: s.ID, Anchor: anchor}
 
-// column has the number of occurrences of a step in each member. The zero value is in all members.
-type column struct {
-	*step
-	counts  []int32
-	support int
-}
-
-func (c column) in(member int) bool { return c.counts == nil || c.counts[member] > 0 }
-
-// pathsOf leaves out requests with a failure, which explains any change of their path, and requests
-// with missing spans.
-func (x *index) pathsOf(op operation, requests []*request) *paths {
-	p := &paths{index: x, operation: op, members: filter(requests, func(r *request) bool {
-		return !r.Failed && r.Marks&spanclass.Abandoned == 0 &&
-			!slices.ContainsFunc(r.calls, func(c *call) bool { return c.failed() || x.lacksCallee(c) })
-	})}
-	var byStep groups[*step, int]
-	for i, r := range p.members {
-		for _, o := range r.steps {
-			byStep.add(o.step, i)
-		}
-	}
-
-	for s, members := range byStep.all() {
-		if !s.problem && (len(members) < minTrials || len(p.columns) >= maxSteps) {
-			continue
-		}
-
-		c := column{step: s, counts: make([]int32, len(p.members))}
-		for _, i := range members {
-			c.counts[i]++
-		}
-
-		c.support = len(slices.Compact(members))
-		p.columns = append(p.columns, c)
-	}
-	slices.SortStableFunc(p.columns, func(a, b column) int { return b.support - a.support })
-	return p
-}
-
-// rules returns the rules that some request violates.
-func (p *paths) rules() (rules []*rule) {
-	for _, c := range p.columns {
-		if c.problem {
-			rules = append(rules, p.newRule(column{}, c, func(count int32) bool { return count > 0 }))
-		} else if !c.isLog() && slices.Max(c.counts) > repeatFactor {
-			usual := max(1, slices.Sorted(slices.Values(c.counts))[int(lowerQuartile*float64(len(c.counts)))])
-			rules = append(rules, p.newRule(column{}, c, func(count int32) bool { return count > repeatFactor*usual }))
-		}
-	}
-
-	branches := p.branches()
-	for _, c := range branches {
-		for _, anchor := range slices.Concat([]column{{}}, branches, p.routes(c, branches)) {
-			r := p.newRule(anchor, c, func(count int32) bool { return count == 0 })
-			if conforming := r.trials.misses(); len(conforming) >= minTrials {
-				r.example = conforming[0].request
-				if r.example.position(r.anchor) < r.example.position(r.step) {
-					rules = append(rules, r)
-				}
-			}
-		}
-	}
-	return filter(rules, func(r *rule) bool { return r.trials.tally().hits > 0 })
-}
-
-// branches returns the first span and the first template of each set of optional steps that always
-// occur together. The end of a problem is a recovery, and debug records follow the log level, so
-// neither can be skipped.
-func (p *paths) branches() (branches []column) {
-	for _, c := range p.columns {
-		same := func(b column) bool {
-			return b.support == c.support && b.isLog() == c.isLog() &&
-				slices.EqualFunc(b.counts, c.counts, func(m, n int32) bool { return (m > 0) == (n > 0) })
-		}
-		optional := c.support >= minTrials && c.support < len(p.members)
-		if optional && !c.problem && !c.isDebug() && len(branches) < maxBranches && !slices.ContainsFunc(branches, same) {
-			branches = append(branches, c)
-		}
-	}
-	return branches
-}
-
-// routes returns anchors for a return before the first call where one span name covers several routes,
-// so that no step can serve as an anchor. Each has the members that have both the call c and another
-// branch, which tell a route from the others, and the members without calls.
-func (p *paths) routes(c column, branches []column) (anchors []column) {
-	if c.peer == "" || !slices.ContainsFunc(p.members, func(m *request) bool { return len(m.calls) == 0 }) {
-		return nil
-	}
-
-	for _, branch := range branches {
-		anchor := column{counts: make([]int32, len(p.members))}
-		for i, m := range p.members {
-			if len(m.calls) == 0 || branch.in(i) && c.in(i) {
-				anchor.counts[i] = 1
-			}
-		}
-
-		anchors = append(anchors, anchor)
-	}
-	return anchors
-}
-
-// newRule tests the number of occurrences of c in the members that have the anchor.
-func (p *paths) newRule(anchor, c column, violates func(count int32) bool) *rule {
-	r := &rule{paths: p, anchor: anchor.step, step: c.step}
-	for i, m := range p.members {
-		if anchor.in(i) && p.wouldShow(m, c.step) {
-			r.trials = r.trials.with(m, violates(c.counts[i]))
-		}
+	switch {
+	case s.IsLog && s.IsProblem:
+		r.Logs = profile.ProblemLogs
+	case s.IsLog:
+		r.Logs = profile.AllLogs
 	}
 	return r
 }
 
-// wouldShow reports whether the absence of a step from r is known. A regular log record is missing
-// only if the logs of r have arrived: it has some, and so has a later trace.
-func (x *index) wouldShow(r *request, s *step) bool {
-	if s.problem && len(r.trace.Logs) > 0 || !s.isLog() {
-		return true
-	}
-	return r.hasLogs && r.trace.Start.Add(end(r.Span)) < x.lastLog[r.Entity]
-}
+func (r rule) isOmission() bool { return r.Violation == skips || r.Violation == returnsEarly }
 
-// position returns the index of the first occurrence of a step, or -1.
-func (r *request) position(s *step) int {
-	return slices.IndexFunc(r.steps, func(o occurrence) bool { return o.step == s })
-}
-
-// divergence returns the time in its trace by which a violating request has left the usual path.
-func (r *rule) divergence(m *request) time.Duration {
-	if r.example == nil {
-		// A log record may carry the later time at which it was collected.
-		return min(m.steps[m.position(r.step)].offset, end(m.Span))
+// judge returns the shares of the requests of a path that r applies to, and of those that may violate it. Both are 0 or
+// 1, unless the path was merged.
+func (r rule) judge(p *profile.Path) (applies, violates float64) {
+	if p.Logs < r.Logs {
+		return 0, 0
 	}
 
-	skipped := r.example.position(r.step)
-	for _, o := range m.steps {
-		// Logs and spans have clocks of different precision, so their relative order is unreliable.
-		if o.isLog() == r.step.isLog() && r.example.position(o.step) > skipped {
-			return o.offset
+	step := p.Step(r.Step)
+	hasStep := float64(step.Share)
+
+	hasAnchor := 1.0
+	if r.Anchor != 0 {
+		hasAnchor = float64(p.Step(r.Anchor).Share)
+	}
+
+	switch {
+	case r.Violation == skips:
+		return hasAnchor, min(hasAnchor, 1-hasStep)
+	case r.Violation == returnsEarly:
+		lacksCalls := 1 - mostCommonCall(p)
+		return lacksCalls + min(hasAnchor, hasStep), lacksCalls
+	case step.Count > r.Limit:
+		return 1, hasStep
+	}
+	return 1, 0
+}
+
+func (r rule) isViolatedBy(p *profile.Path) bool {
+	_, violates := r.judge(p)
+	return violates > 0
+}
+
+// mostCommonCall returns the highest share that a call has in a path.
+func mostCommonCall(p *profile.Path) (share float64) {
+	for _, s := range p.Steps {
+		if s.Peer != 0 {
+			share = max(share, float64(s.Share))
 		}
 	}
-	return end(m.Span)
+	return share
 }
 
-// describe returns the predicate of a sentence about the violating requests.
-func (r *rule) describe() string {
-	switch s := r.step; {
-	case s.problem && s.isLog():
-		return "log " + quote(s.template.Text)
-	case s.problem:
-		return "run the error handler " + quote(s.name)
-	case r.example == nil:
-		return fmt.Sprintf("repeat %s more than %d times as often as usual", s, repeatFactor)
-	case r.anchor == nil:
-		return fmt.Sprintf("skip %s", s)
-	default:
-		return fmt.Sprintf("skip %s after %s", s, r.anchor)
+// tally returns the usual requests that r applies to, and the weights of the recent ones.
+func (r rule) tally(usual *profile.Paths) (all, recent tally) {
+	var traces, hits float64
+
+	for i := range usual.Usual {
+		u := &usual.Usual[i]
+		applies, violates := r.judge(&u.Path)
+
+		traces += applies * u.Traces
+		hits += violates * u.Traces
+		all.Weight += applies * u.Requests
+		all.HitWeight += violates * u.Requests
+		recent.Weight += applies * u.Recent
+		recent.HitWeight += violates * u.Recent
 	}
+
+	all.N = int(math.Ceil(traces))
+	all.Hits = int(math.Ceil(hits))
+
+	return all, recent
+}
+
+// conforming returns the number of traces of a usual path that follow r.
+func (r rule) conforming(u *profile.UsualPath) float64 {
+	applies, violates := r.judge(&u.Path)
+	return (applies - violates) * u.Traces
+}
+
+// example returns the most common path that follows r. It is empty if there is none.
+func (r rule) example(usual *profile.Paths) (example profile.Path) {
+	var most float64
+
+	for i := range usual.Usual {
+		if n := r.conforming(&usual.Usual[i]); n > most {
+			most = n
+			example = usual.Usual[i].Path
+		}
+	}
+	return example
+}
+
+// isOrdered reports whether the anchor of a skipped step usually precedes it.
+func (r rule) isOrdered(usual *profile.Paths) bool {
+	if r.Violation != skips {
+		return true
+	}
+
+	example := r.example(usual)
+
+	return example.Index(r.Anchor) < example.Index(r.Step)
+}
+
+// violatedRules returns the rules that the path of a request violates. Not all of them are invariants.
+func violatedRules(usual *profile.Paths, p *profile.Path) (rules []rule) {
+	for _, s := range p.Steps {
+		switch {
+		case s.IsProblem:
+			rules = append(rules, newRule(hasProblem, s, 0))
+		case s.Count > repeatFactor:
+			r := newRule(repeats, s, 0)
+			r.Limit = repeatFactor * max(1, usualCount(usual, s.ID))
+			rules = append(rules, r)
+		}
+	}
+
+	all := branches(usual, p)
+	hasCalls := p.Calls() > 0
+
+	for _, skipped := range all {
+		if skipped.isTaken {
+			continue
+		}
+
+		rules = append(rules, newRule(skips, skipped.Step, 0))
+
+		for _, anchor := range all {
+			if anchor.isTaken {
+				rules = append(rules, newRule(skips, skipped.Step, anchor.ID))
+			}
+			if !hasCalls && skipped.Peer != 0 {
+				rules = append(rules, newRule(returnsEarly, skipped.Step, anchor.ID))
+			}
+		}
+	}
+
+	return slices.DeleteFunc(rules, func(r rule) bool { return !r.isViolatedBy(p) })
+}
+
+// usualCount returns the lower quartile of the occurrences of a step in a request.
+func usualCount(usual *profile.Paths, id profile.StepID) (count int32) {
+	byCount := slices.Clone(usual.Usual)
+	slices.SortStableFunc(byCount, func(a, b profile.UsualPath) int { return cmp.Compare(a.Step(id).Count, b.Step(id).Count) })
+
+	rest := lowerQuartile * sum(byCount, func(u profile.UsualPath) float64 { return u.Traces })
+
+	for _, u := range byCount {
+		if rest >= 0 {
+			count = u.Step(id).Count
+		}
+
+		rest -= u.Traces
+	}
+	return count
+}
+
+// branch is a step that some requests do not have.
+type branch struct {
+	profile.Step
+	// paths has a bit for each usual path with the step, and traces counts those that had it.
+	paths  uint64
+	traces float64
+	// isTaken is true if the request has the step.
+	isTaken bool
+}
+
+// branches returns the first span and the first template of each set of optional steps that always occur together,
+// both in the usual paths and in that of a request. The most common come first. The end of a problem is a recovery, so
+// it cannot be skipped.
+func branches(usual *profile.Paths, p *profile.Path) (distinct []branch) {
+	var steps []branch
+	var traces float64
+
+	positions := map[profile.StepID]int{}
+
+	for i, u := range usual.Usual {
+		traces += u.Traces
+
+		for _, s := range u.Steps {
+			at, ok := positions[s.ID]
+			if !ok {
+				at = len(steps)
+				positions[s.ID] = at
+				steps = append(steps, branch{Step: s, isTaken: p.Index(s.ID) >= 0})
+			}
+
+			steps[at].paths |= 1 << i
+			steps[at].traces += float64(s.Share) * u.Traces
+		}
+	}
+
+	steps = slices.DeleteFunc(steps, func(b branch) bool { return b.IsProblem || b.traces < minTrials || b.isTaken && b.traces >= traces })
+	slices.SortStableFunc(steps, func(a, b branch) int { return cmp.Compare(b.traces, a.traces) })
+
+	for _, b := range steps {
+		if len(distinct) < maxBranches && !slices.ContainsFunc(distinct, b.occursWith) {
+			distinct = append(distinct, b)
+		}
+	}
+	return distinct
+}
+
+func (b branch) occursWith(other branch) bool {
+	return b.paths == other.paths && b.traces == other.traces && b.isTaken == other.isTaken && b.IsLog == other.IsLog
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -21,8 +20,6 @@ const (
 	maxGap = 5 * time.Minute
 	// minEpisode excludes pauses and restarts, which affect all concurrent requests at once.
 	minEpisode = 10 * time.Second
-	// minSwitch is the time after which a switch is more than a burst of related requests.
-	minSwitch = 40 * time.Second
 	// recoveryP is the probability of the misses after a run below which it has ended. It is the
 	// share of runs that end too early.
 	recoveryP = 0.01
@@ -40,7 +37,7 @@ const (
 
 // switched reports whether a behavior that never occurred before has become the rule.
 func (c comparison) switched() bool {
-	return c.before.n > 0 && c.before.hits == 0 && c.during.ratio() >= switchRatio
+	return c.before.N > 0 && c.before.Hits == 0 && c.during.ratio() >= switchRatio
 }
 
 // runs returns the significant periods with many hits, each compared with the earlier trials outside
@@ -50,17 +47,17 @@ func (ts trials) runs() (runs []comparison) {
 
 	for len(ts) > 0 {
 		skip := 1
-		if ts[0].hit && before.n >= minTrials {
+		if ts[0].hit && before.N >= minTrials {
 			r := ts.run(before, minAffected)
-			if r.during.hits >= minTrials && r.adjustedSignificance() >= runSignificance {
+			if r.during.Hits >= minTrials && r.adjustedSignificance() >= runSignificance {
 				// A ratio near minAffected falls below it by chance, so the end is sought with half the ratio.
 				r = ts.run(before, min(minAffected, (r.during.ratio()-before.ratio())/2))
 				runs = append(runs, r)
-				ts = ts[r.during.n:]
+				ts = ts[r.during.N:]
 				continue
 			}
 			// A short baseline may underestimate the ratio. Doubling it keeps the cost at n log n.
-			skip = min(r.during.n, before.n)
+			skip = min(r.during.N, before.N)
 		}
 
 		for _, t := range ts[:skip] {
@@ -75,7 +72,7 @@ func (ts trials) runs() (runs []comparison) {
 // run returns the run that starts at the first trial. It lasts while the given share of otherwise
 // normal requests are hits.
 func (ts trials) run(before tally, affected float64) comparison {
-	drift := before.ratio() + (1-before.ratio())*affected
+	drift := driftOf(before, affected)
 	r := comparison{before: before, period: ts[:1]}
 	var level, peak float64
 	for i, t := range ts {
@@ -99,6 +96,11 @@ func (ts trials) run(before tally, affected float64) comparison {
 	return r
 }
 
+// driftOf returns the ratio of hits if a share of the otherwise normal requests is affected.
+func driftOf(before tally, affected float64) float64 {
+	return before.ratio() + (1-before.ratio())*affected
+}
+
 // adjustedSignificance puts switches on the scale of other runs.
 func (c comparison) adjustedSignificance() float64 {
 	if c.switched() {
@@ -112,16 +114,16 @@ func (c comparison) adjustedSignificance() float64 {
 func (ts trials) replacedIn(period evidence.Range) (share, score float64) {
 	period.End = min(period.End, period.Start.Add(maxGap))
 	previous := ts.compare(evidence.Range{Start: period.Start.Add(-maxGap), End: period.Start})
-	if previous.during.n < minTrials {
+	if previous.during.N < minTrials {
 		return 1, 0
 	}
 
 	before, during := previous.during, ts.compare(period).during
 	scale := period.Duration().Seconds() / period.Start.Sub(previous.extent().Start).Seconds()
-	expected := scale * (before.weight - before.hitWeight)
-	lost := expected - (during.weight - during.hitWeight)
-	variance := expected * (during.weight/float64(during.n) + scale*before.weight/float64(before.n))
-	return lost / during.hitWeight, lost / math.Sqrt(variance)
+	expected := scale * (before.Weight - before.HitWeight)
+	lost := expected - (during.Weight - during.HitWeight)
+	variance := expected * (during.Weight/float64(during.N) + scale*before.Weight/float64(before.N))
+	return lost / during.HitWeight, lost / math.Sqrt(variance)
 }
 
 // extent returns the range of the period, which must not be empty.
@@ -133,20 +135,8 @@ func (c comparison) sustained() bool { return c.extent().Duration() >= minEpisod
 
 // ongoing reports whether the trials after a run are too few to show a recovery.
 func (c comparison) ongoing() bool {
-	miss := float64(c.during.n-c.during.hits+1) / float64(c.during.n+2)
+	miss := float64(c.during.N-c.during.Hits+1) / float64(c.during.N+2)
 	return c.later < minTrials || math.Pow(miss, float64(c.later)) > recoveryP
-}
-
-// lasting reports whether a run justifies an episode. A switch that soon switched back does not.
-func (c comparison) lasting() bool {
-	return c.sustained() && (c.ongoing() || c.significance() >= runSignificance || c.extent().Duration() >= minSwitch)
-}
-
-func (c comparison) episode(kind symptom.Kind, entity, peer string) symptom.Episode {
-	return symptom.Episode{
-		Kind: kind, Entity: entity, Peer: peer, Range: c.extent(), Significance: c.adjustedSignificance(),
-		Ongoing: c.ongoing(),
-	}
 }
 
 // compareAround is like compare, but prefers a more significant run that is mostly in the fault or
@@ -155,8 +145,8 @@ func (ts trials) compareAround(fault evidence.Range) comparison {
 	given := ts.compare(fault)
 	best := given
 	for _, r := range ts.runs() {
-		shared := r.period.compare(fault).during.n
-		if 2*shared > min(r.during.n, given.during.n) && r.sustained() && r.significance() > best.significance() {
+		shared := r.period.compare(fault).during.N
+		if 2*shared > min(r.during.N, given.during.N) && r.sustained() && r.significance() > best.significance() {
 			best = r
 		}
 	}

@@ -30,7 +30,7 @@ func firstChanges(changes []pathChange) (first []pathChange) {
 	for _, c := range changes {
 		own := filter(c.period.hits(), func(t trial) bool { return origins[t.trace] == t.Entity })
 		duplicate := func(o pathChange) bool { return o.operation == c.operation && o.extent().Overlaps(c.extent()) }
-		if 2*len(own) > c.during.hits && !slices.ContainsFunc(first, duplicate) {
+		if 2*len(own) > c.during.Hits && !slices.ContainsFunc(first, duplicate) {
 			first = append(first, c)
 		}
 	}
@@ -39,7 +39,7 @@ func firstChanges(changes []pathChange) (first []pathChange) {
 
 // lastAnswer returns the callee after whose response the violating requests stop, or nil.
 func (c pathChange) lastAnswer() *request {
-	m := c.typical()
+	m := c.request
 	if len(m.calls) == 0 || len(c.skippedCalls()) == 0 {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (c pathChange) source(changes []pathChange) string {
 		other := o.lastAnswer()
 		return other != nil && other.Entity == callee.Entity
 	}
-	early := c.during.hits >= minTrials &&
+	early := c.during.Hits >= minTrials &&
 		earlyResponseFactor*responseTime(c.period.hits(), callee.operation()) < responseTime(c.trials.misses(), callee.operation())
 	if early || slices.ContainsFunc(changes, stopsThere) {
 		return callee.Entity

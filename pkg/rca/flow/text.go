@@ -55,7 +55,7 @@ func IsFailure(t *evidence.Template) bool {
 }
 
 func (s *step) isDebug() bool {
-	return s.isLog() && s.template.Severity != 0 && s.template.Severity < severityInfo
+	return s.IsLog && s.template.Severity != 0 && s.template.Severity < severityInfo
 }
 
 // hasResponse reports whether the error of a span is only an HTTP response code.
@@ -79,7 +79,7 @@ func (o operation) String() string {
 
 func (s *step) String() string {
 	switch {
-	case s.isLog():
+	case s.IsLog:
 		return "the log record " + quote(s.template.Text)
 	case s.peer != "":
 		return "the call to " + operation{s.peer, s.name}.String()
@@ -89,12 +89,12 @@ func (s *step) String() string {
 
 // sentence states how many of the subjects have the predicate.
 func (c comparison) sentence(subjects, predicate string) string {
-	if float64(c.during.repeated) > maxRepeatedShare*float64(c.during.n) {
+	if float64(c.during.Repeated) > maxRepeatedShare*float64(c.during.N) {
 		return fmt.Sprintf("%d of %d sampled traces with %s contain some that %s, compared with %d of %d before.",
-			c.during.hits, c.during.n, subjects, predicate, c.before.hits, c.before.n)
+			c.during.Hits, c.during.N, subjects, predicate, c.before.Hits, c.before.N)
 	}
 	return fmt.Sprintf("%d of %d sampled %s %s, compared with %d of %d before.",
-		c.during.hits, c.during.n, subjects, predicate, c.before.hits, c.before.n)
+		c.during.Hits, c.during.N, subjects, predicate, c.before.Hits, c.before.N)
 }
 
 func formatDuration(d time.Duration) string {

@@ -85,40 +85,40 @@ func (ts trials) tally() (c tally) {
 
 // tally counts trials. Tests use the counts, and effect sizes use the sampling weights.
 type tally struct {
-	n, hits, repeated int
-	weight, hitWeight float64
+	N, Hits, Repeated int
+	Weight, HitWeight float64
 }
 
 func weightOf(t *evidence.Trace) float64 { return max(t.Weight, 1) }
 
 func (c *tally) add(t trial) {
-	c.n++
+	c.N++
 	if t.repeated {
-		c.repeated++
+		c.Repeated++
 	}
 
-	c.weight += weightOf(t.trace)
+	c.Weight += weightOf(t.trace)
 	if t.hit {
-		c.hits++
-		c.hitWeight += weightOf(t.trace)
+		c.Hits++
+		c.HitWeight += weightOf(t.trace)
 	}
 }
 
-func (c tally) ratio() float64 { return c.hitWeight / max(c.weight, 1) }
+func (c tally) ratio() float64 { return c.HitWeight / max(c.Weight, 1) }
 
 // fisher returns -log10 of the one-sided p-value of Fisher's exact test for a higher ratio in b. It
 // returns 0 if the ratio is not higher.
 func fisher(a, b tally) float64 {
-	if b.hits*a.n <= a.hits*b.n {
+	if b.Hits*a.N <= a.Hits*b.N {
 		return 0
 	}
 
 	choose := func(n, k int) float64 { return combin.LogGeneralizedBinomial(float64(n), float64(k)) }
-	hits := a.hits + b.hits
-	first := choose(a.n, a.hits) + choose(b.n, b.hits) - choose(a.n+b.n, hits)
+	hits := a.Hits + b.Hits
+	first := choose(a.N, a.Hits) + choose(b.N, b.Hits) - choose(a.N+b.N, hits)
 	tail, term := 1.0, 1.0
-	for k := b.hits; k < min(hits, b.n); k++ {
-		term *= float64((hits-k)*(b.n-k)) / float64((k+1)*(a.n-hits+k+1))
+	for k := b.Hits; k < min(hits, b.N); k++ {
+		term *= float64((hits-k)*(b.N-k)) / float64((k+1)*(a.N-hits+k+1))
 		tail += term
 	}
 	return -(first + math.Log(tail)) / math.Ln10
@@ -146,7 +146,7 @@ func (ts trials) compare(fault evidence.Range) (c comparison) {
 	return c
 }
 
-func (c comparison) measured() bool { return c.before.n > 0 && c.during.n > 0 }
+func (c comparison) measured() bool { return c.before.N > 0 && c.during.N > 0 }
 
 // grewBy reports whether the odds of a hit grew by more than a factor.
 func (c comparison) grewBy(factor float64) bool {
@@ -175,16 +175,16 @@ func strengthOf(significance float64) float64 {
 
 // score returns the change in standard errors of the baseline ratio.
 func (c comparison) score() float64 {
-	n := float64(c.before.n)
+	n := float64(c.before.N)
 	p := (c.before.ratio()*n + jeffreysPrior) / (n + 1)
-	return max(0, c.during.ratio()-c.before.ratio()) * math.Sqrt(float64(c.during.n)/(p*(1-p)))
+	return max(0, c.during.ratio()-c.before.ratio()) * math.Sqrt(float64(c.during.N)/(p*(1-p)))
 }
 
 // observation returns an observation of the ratio of hits, without a statement.
 func (c comparison) observation(kind symptom.Kind, entity, peer string) symptom.Observation {
 	o := symptom.Observation{
 		Kind: kind, Entity: entity, Peer: peer, Strength: c.strength(), Score: c.score(),
-		Before: c.before.ratio(), During: c.during.ratio(), Unit: "1", Requests: c.during.hitWeight,
+		Before: c.before.ratio(), During: c.during.ratio(), Unit: "1", Requests: c.during.HitWeight,
 	}
 	if hits := c.period.hits(); len(hits) > 0 {
 		o.Onset = hits[0].time()

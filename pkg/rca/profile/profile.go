@@ -1,4 +1,4 @@
-// Package profile learns what is normal for an entry operation: its durations, its errors and its calls.
+// Package profile learns what is normal for an operation: its durations, its errors, its calls and its code paths.
 //
 // A profile is small, and is kept for weeks. It is usable after half a minute. Its memory grows with its age, up
 // to a few days. Its fields are exported so that it can be stored, and it is not safe for concurrent use.
@@ -13,11 +13,16 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 )
 
+// Lifetime is how long an operation without requests keeps its profile. It covers monthly jobs.
+const Lifetime = 35 * 24 * time.Hour
+
 const (
 	// The weight of a request falls by the factor e in half of the age of its profile, within these limits.
 	minMemory, maxMemory = time.Minute, 72 * time.Hour
 	// minRetained is the number of requests below which a profile forgets nothing.
 	minRetained = 500
+	// minWeight is the number of requests below which a charge or a path is forgotten.
+	minWeight = 0.01
 	// refreshGrowth is the share of new requests after which Profile.Latency is computed again.
 	refreshGrowth = 0.02
 	// maxCharges limits the charges of a profile. It is the limit of the ledger.
@@ -228,9 +233,7 @@ func (p *Profile) Learn() {
 
 func (p *Profile) refresh() {
 	if p.Refreshed != 0 && p.Usual.Requests > minRetained {
-		memory := min(max(p.Seen.Sub(p.Since)/2, minMemory), maxMemory)
-		kept := math.Exp(-p.Seen.Sub(p.Refreshed).Seconds() / memory.Seconds())
-		p.Usual.scale(max(kept, minRetained/p.Usual.Requests))
+		p.Usual.scale(keptShare(p.Usual.Requests, p.Seen.Sub(p.Since), p.Seen.Sub(p.Refreshed)))
 	}
 
 	p.Latency = p.Usual.Durations.summary()
@@ -332,8 +335,6 @@ func (s *Sums) addCharge(add Charge, hint int) {
 
 // scale multiplies all sums, and removes the charges that no longer occur.
 func (s *Sums) scale(factor float64) {
-	const minWeight = 0.01
-
 	s.Requests *= factor
 	s.Timed *= factor
 	s.Levels.scale(factor)

@@ -3,25 +3,22 @@ package recovery
 import (
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // inTraces checks the subjects that only the sampled traces can show.
 func (c *checker) inTraces() (signals []Signal) {
-	episodes := sync.OnceValue(func() []symptom.Episode { return flow.Episodes(c.Snapshot) })
 	for _, s := range c.Subjects {
 		if s.Kind != symptom.CodePath && s.Kind != symptom.LostContext {
 			continue
 		}
 		var last symptom.Episode
-		for _, e := range episodes() {
+		for _, e := range c.detection().Paths.Changes() {
 			if (Subject{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer}) == s && e.Range.End > last.Range.End {
-				last = e
+				last = e.Episode
 			}
 		}
 		if last.Range.End > c.Window.Fault.Start {
