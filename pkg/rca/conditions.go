@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -16,9 +17,6 @@ import (
 
 // A condition is a bad state of an entity with charges that has no fixed limit: growing memory, a backlog, stopped work
 // or a changed code path. It never grades an incident about requests, and only a backlog extends one.
-
-// maxSpread is the time in which a fault fills the queues and pools around it.
-const maxSpread = 3 * time.Minute
 
 // conditionFinder turns conditions and lost telemetry into incidents.
 type conditionFinder struct {
@@ -44,7 +42,7 @@ func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episod
 		}
 	}
 
-	for _, i := range f.group(unexplained, incidents, f.areOneFault) {
+	for _, i := range f.group(unexplained, incidents, f.continues) {
 		incidents = append(incidents, Incident{Incident: i, Diagnosis: f.diagnose(i, incidents)})
 	}
 	return incidents
@@ -67,7 +65,7 @@ func (f *conditionFinder) afterEndedFaults(c episode.Episode, found []Incident) 
 
 	for n, i := range all {
 		isExtended := n < len(found) && f.isBacklogOf(i, whole)
-		isOutlasted := !i.Ongoing && !isExtended && whole.Range.End.Sub(i.Window.Fault.End) > maxSpread
+		isOutlasted := !i.Ongoing && !isExtended && whole.Range.End.Sub(i.Window.Fault.End) > baseline.MaxSpread
 
 		if isOutlasted && f.explains(i, whole) {
 			c.Range.Start = max(c.Range.Start, i.Window.Fault.End)
@@ -116,7 +114,7 @@ func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
 	isSameOutage := c.Kind == symptom.Silence && c.Entity == causeOf(i)
 	isWorse := i.Severity == incident.Info && severityOf(c) != incident.Info && !isSameOutage
 
-	if isWorse && c.Range.Duration() > maxSpread {
+	if isWorse && c.Range.Duration() > baseline.MaxSpread {
 		return false
 	}
 
@@ -126,7 +124,7 @@ func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
 	switch delay := c.Range.Start.Sub(i.Window.Fault.Start); {
 	case delay.Abs() <= baseline.Smoothing:
 		return true
-	case delay.Abs() <= maxSpread:
+	case delay.Abs() <= baseline.MaxSpread:
 		return mayFollow
 	case delay < 0:
 		return f.hasLedTo(c, i)
@@ -181,57 +179,33 @@ func (f *conditionFinder) responsibleFor(id string) []string {
 	return ids
 }
 
-// areOneFault reports whether a later condition continues an earlier one, or began with it.
-func (f *conditionFinder) areOneFault(earlier, later episode.Episode) bool {
-	pause := later.Range.Start.Sub(earlier.Range.End)
+// continues reports whether a later condition repeats one of a set, or began with one.
+func (f *conditionFinder) continues(set []episode.Episode, later episode.Episode) bool {
+	isDismissed := incident.WasDismissed(f.known, evidence.Range{Start: set[0].Range.Start, End: later.Range.Start}, baseline.Smoothing, later.Entity)
 
-	if earlier.Entity == later.Entity && earlier.Kind == later.Kind {
-		return pause <= baseline.Recurrence && !f.wasDismissed(earlier, later.Range.Start)
-	}
+	return slices.ContainsFunc(set, func(earlier episode.Episode) bool {
+		pause := later.Range.Start.Sub(earlier.Range.End)
 
-	mayHaveSpread := pause <= baseline.Propagation && later.Range.Start.Sub(earlier.Range.Start) <= maxSpread
+		if earlier.Entity == later.Entity && earlier.Kind == later.Kind {
+			return pause <= 0 || pause <= baseline.Recurrence && !isDismissed
+		}
 
-	return mayHaveSpread && !f.graph.Separates(earlier.Entity, later.Entity)
-}
+		mayHaveSpread := pause <= baseline.Propagation && later.Range.Start.Sub(earlier.Range.Start) <= baseline.MaxSpread
 
-// wasDismissed reports whether a user resolved the incident of a condition that had ended by a time.
-func (f *conditionFinder) wasDismissed(c episode.Episode, by evidence.Time) bool {
-	return slices.ContainsFunc(f.known, func(k incident.Known) bool {
-		return k.Has(c.Entity) && c.Range.End < by && c.Range.Start < k.Dismissed && k.Dismissed <= by
+		return mayHaveSpread && !f.graph.Separates(earlier.Entity, later.Entity)
 	})
 }
 
 // group returns an incident for each set of significant episodes that belong together and concern the range of the
 // snapshot. The other incidents are left out of its baseline.
-func (f *conditionFinder) group(all []episode.Episode, others []Incident, belong func(earlier, later episode.Episode) bool) (incidents []incident.Incident) {
+func (f *conditionFinder) group(all []episode.Episode, others []Incident, belongs func([]episode.Episode, episode.Episode) bool) (incidents []incident.Incident) {
 	s := f.snapshot
+	abnormal := fallback.Abnormal(f.known, others)
+
+	all = slices.DeleteFunc(all, func(e episode.Episode) bool { return !f.isSignificant(e) })
 	slices.SortStableFunc(all, func(a, b episode.Episode) int { return cmp.Compare(a.Range.Start, b.Range.Start) })
 
-	var sets [][]episode.Episode
-
-	for _, e := range all {
-		if !f.isSignificant(e) {
-			continue
-		}
-
-		precedes := func(earlier episode.Episode) bool { return belong(earlier, e) }
-
-		at := slices.IndexFunc(sets, func(set []episode.Episode) bool { return slices.ContainsFunc(set, precedes) })
-		if at < 0 {
-			sets = append(sets, []episode.Episode{e})
-		} else {
-			sets[at] = append(sets[at], e)
-		}
-	}
-
-	abnormal := slices.Clone(f.known)
-	for _, i := range others {
-		if !i.Chronic {
-			abnormal = append(abnormal, incident.Known{Window: i.Window, Entities: i.Impact.Entities})
-		}
-	}
-
-	for _, set := range sets {
+	for _, set := range episode.Partition(all, belongs) {
 		i := combine(set, s.Range.End)
 
 		excluded := f.graph.Times(abnormal, 0)(set[0].Entity)
@@ -251,7 +225,7 @@ func (f *conditionFinder) group(all []episode.Episode, others []Incident, belong
 // isOpen reports whether an ongoing known incident began with a condition.
 func (f *conditionFinder) isOpen(c episode.Episode) bool {
 	return slices.ContainsFunc(f.known, func(k incident.Known) bool {
-		return k.Ongoing && k.Has(c.Entity) && k.Window.Fault.Start.Sub(c.Range.Start).Abs() <= c.Step
+		return k.Ongoing && k.BeganAt(c.Range.Start, c.Step, c.Entity)
 	})
 }
 
@@ -264,7 +238,6 @@ func combine(set []episode.Episode, now evidence.Time) (i incident.Incident) {
 	for _, e := range set {
 		i.Severity = incident.MaxSeverity(i.Severity, severityOf(e))
 		i.Impact.Add(e.Entity)
-		i.Episodes = append(i.Episodes, e.Episode)
 	}
 
 	// A minor condition does not prolong a page.
@@ -287,29 +260,9 @@ func combine(set []episode.Episode, now evidence.Time) (i incident.Incident) {
 	i.Window.Fault = fault
 	i.Ongoing = i.Ongoing || baseline.MayRecur(longestPause, now.Sub(fault.End))
 	i.Adopted = i.Adopted && !i.Ongoing
-	i.Episodes = distinctEpisodes(i.Episodes)
+	i.Episodes = episode.Symptoms(set)
 
 	return i
-}
-
-// distinctEpisodes joins the episodes of one kind and entity, such as those of several instances. It puts the most
-// significant first.
-func distinctEpisodes(all []symptom.Episode) (distinct []symptom.Episode) {
-	slices.SortStableFunc(all, func(a, b symptom.Episode) int { return cmp.Compare(b.Significance, a.Significance) })
-
-	for _, e := range all {
-		at := slices.IndexFunc(distinct, func(d symptom.Episode) bool { return d.Kind == e.Kind && d.Entity == e.Entity })
-		if at < 0 {
-			distinct = append(distinct, e)
-			continue
-		}
-
-		d := &distinct[at]
-		d.Range.Start = min(d.Range.Start, e.Range.Start)
-		d.Range.End = max(d.Range.End, e.Range.End)
-		d.Ongoing = d.Ongoing || e.Ongoing
-	}
-	return distinct
 }
 
 // diagnose explains the conditions of an incident by the symptoms of their entities and of the callees of those.

@@ -37,12 +37,16 @@ func (f *conditionFinder) lostTelemetry(lost []episode.Episode, others []Inciden
 	}
 
 	// Systems without calls between them may share a Collector.
-	for _, i := range f.group(unexplained, others, episode.BeganTogether) {
+	for _, i := range f.group(unexplained, others, beganWithAny) {
 		i.Severity = incident.Info
 		i.TelemetryLost = true
 		incidents = append(incidents, Incident{Incident: i, Diagnosis: Diagnosis{Window: i.Window, Verdict: rank.Inconclusive}})
 	}
 	return incidents
+}
+
+func beganWithAny(set []episode.Episode, e episode.Episode) bool {
+	return slices.ContainsFunc(set, func(earlier episode.Episode) bool { return episode.BeganTogether(earlier, e) })
 }
 
 // explainsSilence reports whether the cause of an incident affects a silent entity, or is called by it.

@@ -27,6 +27,8 @@ const (
 	MaxRollout = 10 * time.Minute
 	// Propagation is the time within which the effects of a fault or a change usually begin.
 	Propagation = 20 * time.Second
+	// MaxSpread is the time in which a fault fills the queues and pools around it.
+	MaxSpread = 3 * time.Minute
 	// Recurrence is the longest pause after which the same harm continues its incident.
 	Recurrence = 3 * time.Minute
 )

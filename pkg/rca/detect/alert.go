@@ -7,6 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
@@ -638,13 +639,9 @@ func (a *Alert) Covers(op profile.Operation) bool {
 }
 
 func (st *step) isDismissed(a *Alert) bool {
-	for _, k := range st.Dismissed {
-		isSame := k.Has(a.Owner) && k.Window.Fault.Start.Sub(a.Range.Start).Abs() <= baseline.Propagation+imprecision(a.Step)
-		if isSame && k.Dismissed <= st.End {
-			return true
-		}
-	}
-	return false
+	period := evidence.Range{Start: a.Range.Start, End: st.End}
+
+	return incident.WasDismissed(st.Dismissed, period, baseline.Propagation+imprecision(a.Step), a.Owner)
 }
 
 // alert returns the alert with an ID, or nil.

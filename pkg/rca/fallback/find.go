@@ -113,13 +113,21 @@ func newFinder(in Input) *finder {
 		f.first = min(f.first, s.Traces[0].Start-1)
 	}
 
-	f.abnormal = slices.Clone(in.Known)
-	for _, c := range in.Charged {
-		if !c.Chronic {
-			f.abnormal = append(f.abnormal, incident.Known{Window: c.Window, Entities: c.Impact.Entities})
+	f.abnormal = Abnormal(in.Known, in.Charged)
+
+	return f
+}
+
+// Abnormal returns the known and the found incidents whose time is no baseline.
+func Abnormal(known []incident.Known, found []Diagnosed) []incident.Known {
+	abnormal := slices.Clone(known)
+
+	for _, i := range found {
+		if !i.Chronic {
+			abnormal = append(abnormal, incident.Known{Window: i.Window, Entities: i.Impact.Entities})
 		}
 	}
-	return f
+	return abnormal
 }
 
 // followsFromCharged reports whether a fault in the request ledger explains an episode. Such a fault disturbs the
@@ -141,7 +149,7 @@ func (f *finder) followsFromCharged(e episode.Episode) bool {
 // isHarmless reports whether g has no significant harm.
 func (f *finder) isHarmless(g *group) bool {
 	harms := g.episodes.filter(isHarm)
-	return len(harms) == 0 || f.corroborated(slices.MinFunc(harms, bySignificance), g.episodes) < f.threshold
+	return len(harms) == 0 || f.corroborated(slices.MinFunc(harms, episode.BySignificance), g.episodes) < f.threshold
 }
 
 // withoutPauses omits brief delays next to a much longer episode. As a side effect or a coincidence, they

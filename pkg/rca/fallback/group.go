@@ -77,8 +77,6 @@ func isFailure(e episode.Episode) bool {
 	return slices.Contains([]symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.ErrorLogs, symptom.Silence}, e.Kind)
 }
 
-func bySignificance(a, b episode.Episode) int { return cmp.Compare(b.Significance, a.Significance) }
-
 // step returns the shortest sampling interval of a set that is not empty.
 func (es episodes) step() time.Duration {
 	return slices.MinFunc(es, func(a, b episode.Episode) int { return cmp.Compare(a.Step, b.Step) }).Step
@@ -187,16 +185,11 @@ func (f *finder) groupByOnset(all episodes, belongTogether func(a, b episode.Epi
 		if f.isSignificant(a) && f.isSignificant(b) && a.Step != b.Step {
 			return cmp.Compare(a.Step, b.Step)
 		}
-		return bySignificance(a, b)
+		return episode.BySignificance(a, b)
 	})
-	var sets []episodes
-	for _, e := range all {
-		if i := slices.IndexFunc(sets, func(set episodes) bool { return belongTogether(set[0], e) }); i >= 0 {
-			sets[i] = append(sets[i], e)
-		} else {
-			sets = append(sets, episodes{e})
-		}
-	}
+
+	sets := episode.Partition(all, func(set []episode.Episode, e episode.Episode) bool { return belongTogether(set[0], e) })
+
 	var groups []*group
 	for _, set := range sets {
 		if f.significance(set) >= f.threshold {
@@ -233,7 +226,7 @@ func (f *finder) areConnected(a, b episode.Episode) bool {
 // the system. Without a call graph, any entity may be adjacent, so its gauges count after a correction
 // for the number of entities.
 func (f *finder) significance(es episodes) float64 {
-	return f.corroborated(slices.MinFunc(es, bySignificance), es)
+	return f.corroborated(slices.MinFunc(es, episode.BySignificance), es)
 }
 
 // corroborated is like significance, with a given first episode.
@@ -251,20 +244,13 @@ func (f *finder) corroborated(first episode.Episode, es episodes) float64 {
 
 // symptoms returns one episode per symptom and entity, limited to the time of the group.
 func (g *group) symptoms() []symptom.Episode {
-	var symptoms []symptom.Episode
-	index := map[symptom.Episode]int{}
-	for _, e := range slices.SortedStableFunc(slices.Values(g.episodes), bySignificance) {
-		key := symptom.Episode{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer}
-		if _, ok := index[key]; !ok {
-			index[key] = len(symptoms)
-			symptoms = append(symptoms, e.Episode)
-		}
+	symptoms := episode.Symptoms(g.episodes)
 
-		s := &symptoms[index[key]]
-		s.Range.End = max(g.fault.Start, min(g.fault.End, max(s.Range.End, e.Range.End)))
-		s.Range.Start = max(g.fault.Start, min(s.Range.Start, e.Range.Start, s.Range.End))
-		s.Ongoing = g.ongoing && (s.Ongoing || e.Ongoing)
-		s.Evidence = s.Evidence && e.Evidence
+	for i := range symptoms {
+		s := &symptoms[i]
+		s.Range.End = max(g.fault.Start, min(g.fault.End, s.Range.End))
+		s.Range.Start = max(g.fault.Start, min(s.Range.Start, s.Range.End))
+		s.Ongoing = g.ongoing && s.Ongoing
 	}
 	return symptoms
 }

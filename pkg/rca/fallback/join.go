@@ -2,21 +2,17 @@ package fallback
 
 import (
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 )
 
-const (
-	// maxRelapse is the longest pause between the symptoms of one fault.
-	maxRelapse = 5 * baseline.Resolution
-	// maxSpread is the time in which a fault fills the queues and pools of its callers.
-	maxSpread = 3 * time.Minute
-)
+// maxRelapse is the longest pause between the symptoms of one fault.
+const maxRelapse = 5 * baseline.Resolution
 
 // reach returns the time in which new symptoms may belong to g.
 func (g *group) reach() evidence.Range {
@@ -124,7 +120,7 @@ func (f *finder) continues(g, earlier *group) bool {
 		return age <= max(g.tolerance(), earlier.tolerance()) || decisive.all(earlier.hasSymptom)
 	}
 
-	return age <= max(maxSpread, 4*g.step) || decisive.all(func(e episode.Episode) bool { return f.belongsTo(earlier, e) })
+	return age <= max(baseline.MaxSpread, 4*g.step) || decisive.all(func(e episode.Episode) bool { return f.belongsTo(earlier, e) })
 }
 
 // replaces reports whether detection has replaced an alert of an earlier group with one of g.
@@ -190,7 +186,7 @@ func hasUncertainOnset(a *detect.Alert) bool {
 	return isGradual(a) || a.Pause > 0
 }
 
-func isGradual(a *detect.Alert) bool { return a.Opened.Sub(a.Range.Start) > maxSpread }
+func isGradual(a *detect.Alert) bool { return a.Opened.Sub(a.Range.Start) > baseline.MaxSpread }
 
 // haveSameCourse reports whether the harm of two alerts is gradual, or the later one has a burst of the earlier one.
 func haveSameCourse(earlier, later *detect.Alert) bool {
@@ -221,11 +217,5 @@ func (f *finder) followsDeploy(g, earlier *group) bool {
 
 // wasDismissed reports whether a user resolved the incident of g before t.
 func (f *finder) wasDismissed(g *group, t evidence.Time) bool {
-	for _, k := range f.Known {
-		isSame := k.Window.Fault.Start.Sub(g.fault.Start).Abs() <= g.tolerance() && slices.ContainsFunc(g.episodes.entities(), k.Has)
-		if isSame && g.fault.Start < k.Dismissed && k.Dismissed <= t {
-			return true
-		}
-	}
-	return false
+	return incident.WasDismissed(f.Known, evidence.Range{Start: g.fault.Start, End: t}, g.tolerance(), g.episodes.entities()...)
 }

@@ -3,6 +3,7 @@ package incident
 
 import (
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -57,6 +58,19 @@ func Dismissals(known []Known) (dismissed []Known) {
 		}
 	}
 	return dismissed
+}
+
+// BeganAt reports whether k has one of the entities, and its onset is within a tolerance of a time.
+func (k Known) BeganAt(onset evidence.Time, tolerance time.Duration, entities ...string) bool {
+	return k.Window.Fault.Start.Sub(onset).Abs() <= tolerance && slices.ContainsFunc(entities, k.Has)
+}
+
+// WasDismissed reports whether a user resolved the incident that began at the start of a period during that period.
+// The other arguments are those of Known.BeganAt.
+func WasDismissed(known []Known, period evidence.Range, tolerance time.Duration, entities ...string) bool {
+	return slices.ContainsFunc(known, func(k Known) bool {
+		return period.Contains(k.Dismissed) && k.BeganAt(period.Start, tolerance, entities...)
+	})
 }
 
 // Has reports whether an entity had symptoms in k. The caller of an unidentified dependency stands for that.

@@ -8,7 +8,6 @@ package owner
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/detect"
@@ -17,9 +16,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/profile"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
-
-// maxSpread is the time in which a fault fills the queues and pools of its callers.
-const maxSpread = 3 * time.Minute
 
 // Share is the part of a harm that one owner is charged for.
 type Share struct {
@@ -128,7 +124,7 @@ func (f *Fault) Severity() (severity harm.Severity) {
 // IsBackgroundOf reports whether f is minor harm that began long before another fault. It then neither explains that
 // fault nor hides it.
 func (f *Fault) IsBackgroundOf(later *Fault) bool {
-	return f.Chronic || f.Severity() == harm.Info && later.Range.Start.Sub(f.Range.Start) > maxSpread
+	return f.Chronic || f.Severity() == harm.Info && later.Range.Start.Sub(f.Range.Start) > baseline.MaxSpread
 }
 
 // LargestCharge returns the charge with the largest part of s. For missing requests, it has only an owner.
@@ -175,7 +171,7 @@ func lastContinuedBy(faults []Fault, later *Fault) *Fault {
 		isAdjacent := f.Owner == later.Owner && later.Range.Start.Sub(f.Range.End) <= baseline.Propagation
 		isNews := kind != harm.Missing && f.Size(kind, "") > 0 && (kind == harm.Failed || !f.Range.Overlaps(later.Range))
 
-		isElsewhere := later.Range.Start.Sub(f.Range.Start) > maxSpread && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
+		isElsewhere := later.Range.Start.Sub(f.Range.Start) > baseline.MaxSpread && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
 
 		if isAdjacent && !isNews && !isElsewhere && !later.Chronic && !f.IsBackgroundOf(later) {
 			return f
@@ -187,7 +183,7 @@ func lastContinuedBy(faults []Fault, later *Fault) *Fault {
 // interruptsSlowdown reports whether f has failures that an established slowdown does not explain: they are no
 // timeouts, or began with an edit.
 func (f *Fault) interruptsSlowdown(s *evidence.Snapshot, earlier *Fault) bool {
-	if !f.hasOnly(harm.Failed) || !earlier.hasOnly(harm.Slow) || f.Range.Start.Sub(earlier.Range.Start) <= maxSpread {
+	if !f.hasOnly(harm.Failed) || !earlier.hasOnly(harm.Slow) || f.Range.Start.Sub(earlier.Range.Start) <= baseline.MaxSpread {
 		return false
 	}
 
@@ -253,7 +249,7 @@ func (f *Fault) reaches(t evidence.Time) bool {
 
 	hasRequests := func(s Share) bool { return s.Entry.Sum(s.Entry.Requests, pause) > 0 }
 
-	return pause.Duration() <= maxSpread && !slices.ContainsFunc(f.Shares, hasRequests)
+	return pause.Duration() <= baseline.MaxSpread && !slices.ContainsFunc(f.Shares, hasRequests)
 }
 
 // During returns the part of f whose shares overlap r, or f if there is none.
