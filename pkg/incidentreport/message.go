@@ -11,6 +11,7 @@ import (
 // Message is a message of an incident, with the properties that depend on the incident and its earlier messages.
 type Message struct {
 	*diagnosisv1.IncidentMessage
+	IncidentID string
 	// IsPage is true for the first message above the severity INFO since the incident opened or reopened.
 	IsPage bool
 	// HasNewTitle is false if the previous message of the incident has the same title.
@@ -47,7 +48,8 @@ func messagesOf(i *diagnosisv1.Incident) (messages []Message) {
 			IncidentMessage: m,
 			IsPage:          isUrgent && !hasPaged,
 			HasNewTitle:     m.GetTitle() != title,
-			Delay:           delay.Round(time.Second),
+			Delay:           max(0, delay).Round(time.Second), // a later analysis may have moved the start
+			IncidentID:      i.GetId(),
 		})
 
 		hasPaged = hasPaged || isUrgent

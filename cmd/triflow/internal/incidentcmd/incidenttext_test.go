@@ -67,17 +67,17 @@ func TestChangesShowActor(t *testing.T) {
 func TestMessagesOfAllIncidentsAreInTimeOrder(t *testing.T) {
 	var list diagnosisv1.ListIncidentsResponse
 	require.NoError(t, protojson.Unmarshal([]byte(`{"incidents": [
-		{"startTime": "2026-01-02T10:01:00Z", "messages": [
+		{"id": "b", "startTime": "2026-01-02T10:01:00Z", "messages": [
 			{"time": "2026-01-02T10:01:30Z", "kind": "INCIDENT_MESSAGE_KIND_OPENED", "severity": "SEVERITY_INFO", "title": "db is slow"}]},
-		{"startTime": "2026-01-02T10:00:00Z", "messages": [
+		{"id": "a", "startTime": "2026-01-02T10:00:00Z", "messages": [
 			{"time": "2026-01-02T10:00:15Z", "kind": "INCIDENT_MESSAGE_KIND_OPENED", "severity": "SEVERITY_CRITICAL", "title": "cart fails"},
 			{"time": "2026-01-02T10:03:00Z", "kind": "INCIDENT_MESSAGE_KIND_RESOLVED", "severity": "SEVERITY_CRITICAL", "title": "cart fails"}]}]}`), &list))
 
 	require.Equal(t, `Messages that would have been sent
-  TIME                  AFTER  KIND           SEVERITY  TITLE
-  2026-01-02T10:00:15Z  15s    opened (page)  critical  cart fails
-  2026-01-02T10:01:30Z  30s    opened         info      db is slow
-  2026-01-02T10:03:00Z  3m0s   resolved       critical  cart fails
+  TIME                  AFTER  KIND           SEVERITY  TITLE       INCIDENT
+  2026-01-02T10:00:15Z  15s    opened (page)  critical  cart fails  a
+  2026-01-02T10:01:30Z  30s    opened         info      db is slow  b
+  2026-01-02T10:03:00Z  3m0s   resolved       critical  cart fails  a
 `, FormatMessages(list.GetIncidents()))
 	require.Contains(t, FormatIncident(list.GetIncidents()[1]), `Messages
   2026-01-02T10:00:15Z  after 15s   opened (page), critical: cart fails
