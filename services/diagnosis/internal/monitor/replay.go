@@ -22,6 +22,8 @@ import (
 const (
 	// firstLook is the time after its onset or its end at which harm can be recognized.
 	firstLook = 20 * time.Second
+	// Up to the age maxPromptPage, a fault that will page is looked at every pageInterval.
+	pageInterval, maxPromptPage = 10 * time.Second, 3 * time.Minute
 	// maxExplained is the age up to which an incident is explained again, each time its age has doubled.
 	maxExplained = 16 * time.Minute
 	// maxStops limits the stops of one task, so that other tenants get their turn.
@@ -259,7 +261,13 @@ func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (ti
 
 	if previous < fault.End && !isRecorded(recorded, fault, f.Episodes[0].Entity) {
 		age := previous.Sub(fault.Start)
-		times = append(times, max(previous, fault.Start).Add(max(firstLook, age/2)))
+
+		wait := max(firstLook, age/2)
+		if f.Severity != incident.Info && age >= firstLook && age < maxPromptPage {
+			wait = pageInterval
+		}
+
+		times = append(times, max(previous, fault.Start).Add(wait))
 	}
 
 	return times
