@@ -93,6 +93,26 @@ func testDelay(c component, ss samples, fault evidence.Range) *delay {
 	return d
 }
 
+// replacesCalls reports whether the requests with more self time take hardly longer than before. Their calls have then
+// lost their spans.
+func (d *delay) replacesCalls(ss samples, fault evidence.Range) bool {
+	var before, slow samples
+
+	for _, s := range ss {
+		whole := sample{request: s.request, total: s.request.Duration, count: 1}
+
+		switch {
+		case s.count > 1:
+		case s.time() < min(fault.Start, d.extent().Start):
+			before = append(before, whole)
+		case fault.Contains(s.time()) && s.total >= d.slow:
+			slow = append(slow, whole)
+		}
+	}
+
+	return len(slow) > 0 && slow.quantile(lowerQuartile)-before.quantile(median) < (d.slow-d.usual)/2
+}
+
 func (ss samples) initial() time.Duration {
 	return ss[:min(len(ss), initialSamples)].quantile(lowerQuartile)
 }
@@ -143,6 +163,10 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
+		if c.kind == symptom.SelfTime && d.present() && d.replacesCalls(ss, fault) {
+			continue
+		}
+
 		shortBaseline := d.before.N < minTrials || fault.Start.Sub(ss[0].time()) < onsetError
 		if c.kind == symptom.Transit && !d.present() && shortBaseline {
 			if p := testAgainstPeers(c, ss, transits, fault); p.switched() || d.before.N == 0 {
