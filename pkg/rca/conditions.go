@@ -101,12 +101,14 @@ func (f *conditionFinder) explains(i Incident, c episode.Episode) bool {
 	isConnected := slices.ContainsFunc(i.Impact.Entities, func(id string) bool { return !f.graph.Separates(id, c.Entity) })
 
 	// A trace has the time of its start, and the ledger counts a request when it ends.
-	reach := c.Range
-	if c.Sampled {
-		reach.End = reach.End.Add(baseline.Smoothing)
-	}
+	reach := evidence.Range{Start: c.Range.Start, End: max(c.Range.End, c.Opened)}
 
 	if i.Chronic || !isConnected || !i.Window.Fault.Overlaps(reach) {
+		return false
+	}
+
+	// A code path that was reported without harm keeps its incident. Metrics may show harm one export later.
+	if c.Sampled && i.Window.Fault.Start.Sub(c.Opened) > time.Minute {
 		return false
 	}
 
@@ -213,20 +215,11 @@ func (f *conditionFinder) group(all []episode.Episode, others []Incident, belong
 		abnormal = append(abnormal, incident.Known{Window: i.Window, Entities: i.Impact.Entities})
 
 		awaitsPoint := i.Ongoing && s.Range.Start.Sub(i.Window.Fault.End) < set[0].Step
-		awaitsRequest := set[0].Sampled && f.isOpen(set[0])
-
-		if i.Window.Fault.Overlaps(s.Range) || awaitsPoint || awaitsRequest {
+		if i.Window.Fault.Overlaps(s.Range) || awaitsPoint {
 			incidents = append(incidents, i)
 		}
 	}
 	return incidents
-}
-
-// isOpen reports whether an ongoing known incident began with a condition.
-func (f *conditionFinder) isOpen(c episode.Episode) bool {
-	return slices.ContainsFunc(f.known, func(k incident.Known) bool {
-		return k.Ongoing && k.BeganAt(c.Range.Start, c.Step, c.Entity)
-	})
 }
 
 // combine returns the incident that some episodes, which are sorted by start, form at a time. It has no baseline.
@@ -299,6 +292,7 @@ func (f *conditionFinder) diagnose(i incident.Incident, others []Incident) Diagn
 
 	d := rank.Rank(f.snapshot, w, f.observe(w, ignored), own, f.model)
 	d.Concurrent = nil
+	d.Changes = slices.DeleteFunc(d.Changes, func(c rank.Change) bool { return !c.Implicated && f.graph.Separates(own[0], c.Entity) })
 
 	return d.Unconfirmed()
 }

@@ -145,7 +145,8 @@ func (s *State) Step(w Window) []Event {
 	return s.eventsSince(before)
 }
 
-// Event is an alert that has opened, reopened, become more severe or resolved.
+// Event is an alert that has opened, reopened, become more severe or resolved. For a changed code path that has opened
+// or ended, Alert is zero.
 type Event struct {
 	// Time is the end of the window that caused the event.
 	Time evidence.Time

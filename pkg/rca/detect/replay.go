@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -22,10 +23,13 @@ func Resume(snapshot *evidence.Snapshot) *State {
 	return s
 }
 
-// Advance steps through the windows of a snapshot that follow s.Time and end by a time. It returns their events.
-// dismissed is as in Window.
+// Advance steps through the windows of a snapshot that follow s.Time and end by a time. It returns the events of
+// the code paths, and then those of the alerts. dismissed is as in Window.
 func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []incident.Known) (events []Event) {
-	s.Paths.Advance(snapshot, until)
+	for _, at := range s.Paths.Advance(snapshot, until) {
+		window := evidence.TimeOf(at.UTC().Truncate(baseline.Resolution)).Add(baseline.Resolution)
+		events = append(events, Event{Time: window, Settled: window.Add(baseline.Resolution)})
+	}
 
 	entries := make([]Entry, len(snapshot.Entries))
 

@@ -35,8 +35,10 @@ type Episode struct {
 	Step time.Duration
 	// Gauge is true for a metric without event counts, which may be an average over baseline.Smoothing.
 	Gauge bool
-	// Sampled is true for an episode in sampled traces. Those of earlier days are not read.
+	// Sampled is true for an episode in sampled traces.
 	Sampled bool
+	// Opened is the time at which a sampled episode became significant.
+	Opened evidence.Time
 	// Adopted is true if the episode ended because it became usual.
 	Adopted bool
 	// Gross is true if the series reached several times its normal level.
@@ -152,7 +154,7 @@ func (f *finder) inTraces(state *detect.State) (episodes []Episode) {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += baseline.Threshold(len(f.snapshot.Series)) - flow.Threshold
 
-		traced := Episode{Episode: e.Episode, Step: step, Sampled: true, Adopted: e.Adopted}
+		traced := Episode{Episode: e.Episode, Step: step, Sampled: true, Opened: e.Opened, Adopted: e.Adopted}
 		episodes = append(episodes, f.withHarm(traced, f.unmeasured(harm.BadState, e.Entity), nil))
 	}
 	return episodes

@@ -38,7 +38,7 @@ func (x *index) isBenign(d deviation, c comparison) bool {
 
 	isReplaced := c.during.Hits == c.during.N && c.significance() >= branchSignificance
 
-	return x.isCacheHit(d) || d.isRecovery() || d.takesOtherBranch() && !isReplaced
+	return x.isCacheHit(d) || d.reportsCacheHit() || d.isRecovery() || d.takesOtherBranch() && !isReplaced
 }
 
 // isRecovery reports whether the skipped step is the handling of a problem: it usually follows one that
@@ -83,6 +83,16 @@ func (x *index) isCacheHit(d deviation) bool {
 
 	return skipped[0].Peer != store && slices.ContainsFunc(d.request.calls, func(read *call) bool {
 		return hashOf(read.peer) == store && !x.traced[read.peer] && cacheReadPattern.MatchString(read.Name)
+	})
+}
+
+// reportsCacheHit reports whether the request has a span or a log record about a cache that a conforming one lacks. A
+// cache in the process makes no calls.
+func (d deviation) reportsCacheHit() bool {
+	example := d.example(d.usual)
+
+	return slices.ContainsFunc(d.request.steps, func(o occurrence) bool {
+		return !o.IsProblem && example.Index(o.ID) < 0 && cacheHitPattern.MatchString(o.String())
 	})
 }
 

@@ -13,6 +13,8 @@ type test struct {
 	// Range ends with the last violation, and Seen is the time of the last trial.
 	Range evidence.Range
 	Seen  evidence.Time
+	// Opened is as in Change.
+	Opened evidence.Time
 	// Usual is what the profile had at the start, and During counts the later trials.
 	Usual, During tally
 	// HitRate and MissRate are the violating and the conforming requests per second just before the start.
@@ -79,7 +81,12 @@ func (t *test) addHealth(isHit bool) {
 	const recentTrials = 50
 
 	usual := t.Usual.ratio()
-	changed := max(min(t.Ratio, switchRatio), driftOf(t.Usual, minAffected/2))
+
+	// The first requests overstate a partial change, because they were selected by the test.
+	changed := switchRatio
+	if t.Ratio < switchRatio {
+		changed = max(t.Ratio/2, driftOf(t.Usual, minAffected/2))
+	}
 
 	weight := 1 / float64(min(t.During.N, recentTrials))
 	t.Ratio -= weight * t.Ratio
@@ -105,7 +112,18 @@ func (t *test) hasRecovered() bool {
 
 // isRejected reports whether a pending test has lost its evidence at a time, or has not fired for too long.
 func (t *test) isRejected(now evidence.Time) bool {
-	return !t.isFiring() && (t.Level <= 0 || now.Sub(t.Seen) > maxGap || now.Sub(t.Range.Start) > evidence.History)
+	// A profile with few requests may have missed a usual path.
+	outweighsProfile := t.During.N >= 3*(t.Usual.N+minTrials)
+	isStale := now.Sub(t.Seen) > maxGap || now.Sub(t.Range.Start) > evidence.History
+
+	return !t.isFiring() && (t.Level <= 0 || outweighsProfile || isStale)
+}
+
+// isGradual reports whether violations have certainly become more common, but not by enough. A further rise is then
+// compared with that level, as it must be for a cache that fills.
+func (t *test) isGradual() bool {
+	c := t.comparison()
+	return !c.grewBy(minPathGrowth) && c.significance() >= evenSignificance
 }
 
 // isSignificant reports whether the violations have lasted, and neither chance nor the mix of requests explains them.

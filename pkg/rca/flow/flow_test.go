@@ -312,7 +312,8 @@ func TestHarmlessChangesHaveNoEpisodes(t *testing.T) {
 			usual: func(s *shop) { s.ads.calls = []*node{store("redis", "GET"), s.db, store("redis", "SET")} },
 			fault: func(s *shop) { s.ads.calls = s.ads.calls[:1] },
 		},
-		"recovery": {usual: logError, fault: func(s *shop) { s.orders.logs, s.orders.calls = s.orders.logs[:3], s.orders.calls[:3] }},
+		"cache in the process": {fault: func(s *shop) { s.orders.calls, s.orders.handler = nil, "cache hit" }},
+		"recovery":             {usual: logError, fault: func(s *shop) { s.orders.logs, s.orders.calls = s.orders.logs[:3], s.orders.calls[:3] }},
 		"traffic mix": {usual: func(s *shop) {
 			if s.sequence%5 == 0 {
 				s.orders.calls = nil

@@ -3,11 +3,13 @@ package flow
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/profile"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // OTLP span kinds.
@@ -65,6 +67,16 @@ func (c *call) async() bool {
 }
 
 func (c *call) failed() bool { return c.Failed || c.callee != nil && c.callee.Failed }
+
+// stepName returns the name of c, or its statement if the name does not even have the command. Some drivers give all
+// statements one name.
+func (c *call) stepName() string {
+	command, _, _ := strings.Cut(c.Query, " ")
+	if strings.Contains(c.Name, command) || strings.Contains(strings.ToLower(c.Name), strings.ToLower(command)) {
+		return c.Name
+	}
+	return truncate.Valid(c.Query, maxQuoteBytes)
+}
 
 // isCounted reports whether c is an ordinary call to a known peer.
 func (c *call) isCounted() bool { return !c.Connect && c.peer != "" && c.Marks&spanclass.Excluded == 0 }
@@ -332,7 +344,7 @@ func (x *index) addCallSteps(r *request) {
 
 		// The span of a callee may be missing for reasons outside the caller.
 		if (c.Entity == r.Entity || !c.async()) && (c.Marks&spanclass.Excluded == 0 || isRejected(c.Span)) {
-			r.steps = append(r.steps, occurrence{x.spanStep(c.Name, c.peer), c.Offset})
+			r.steps = append(r.steps, occurrence{x.spanStep(c.stepName(), c.peer), c.Offset})
 		}
 	}
 	slices.SortStableFunc(r.steps, func(a, b occurrence) int { return cmp.Compare(a.offset, b.offset) })

@@ -11,7 +11,7 @@ import (
 const (
 	// maxBranches bounds the branches that are tested per operation. The cost is quadratic in it.
 	maxBranches = 16
-	// A step is repeated if it occurs more than repeatFactor times as often as usual. Loops over
+	// A call is repeated if it occurs more than repeatFactor times as often as usual. Loops over
 	// ordinary input stay below it.
 	repeatFactor = 3
 )

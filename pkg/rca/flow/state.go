@@ -40,6 +40,8 @@ type State struct {
 // callers often change too. Observe tells where a change begins.
 type Change struct {
 	symptom.Episode
+	// Opened is the end of the request with which the change became significant.
+	Opened evidence.Time
 	// Adopted is true if the change ended because it became usual.
 	Adopted bool
 }
@@ -81,6 +83,17 @@ func (s *State) Changes() []Change {
 	return changes
 }
 
+// MayContinue reports whether a test of an entity that overlaps a period is firing or pending. A change is pending
+// again if a later sample has fewer of its traces.
+func (s *State) MayContinue(entity string, period evidence.Range) bool {
+	for id, tr := range s.Subjects {
+		if id.Entity == entity && slices.ContainsFunc(tr.Tests, func(t *test) bool { return t.Range.Overlaps(period) && !t.isRejected(s.Time) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // tested returns the sorted subjects that have tests.
 func (s *State) tested() (ids []subject) {
 	for id, tr := range s.Subjects {
@@ -99,7 +112,7 @@ func changeOf(id subject, t *test) Change {
 	if id.Callee != "" {
 		e.Kind = symptom.LostContext
 	}
-	return Change{Episode: e}
+	return Change{Episode: e, Opened: t.Opened}
 }
 
 // fold holds the state of one call to Advance.
@@ -110,6 +123,7 @@ type fold struct {
 	controls func() *index
 	// judged has the paths that the current trace has taken. Its requests are not independent.
 	judged map[takenPath]bool
+	events []evidence.Time
 }
 
 type takenPath struct {
@@ -117,11 +131,12 @@ type takenPath struct {
 	key uint64
 }
 
-// Advance judges the traces of a snapshot that follow s.Time and start by a time.
-func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time) {
+// Advance judges the traces of a snapshot that follow s.Time and start by a time. It returns the times at which a
+// change opened or ended.
+func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time) (events []evidence.Time) {
 	traces := filter(snapshot.Traces, func(t evidence.Trace) bool { return t.Start > s.Time && t.Start <= until })
 	if len(traces) == 0 {
-		return
+		return nil
 	}
 
 	if s.Subjects == nil {
@@ -134,6 +149,7 @@ func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time) {
 	for i := range traces {
 		f.judgeTrace(&traces[i])
 	}
+	return f.events
 }
 
 func (f *fold) judgeTrace(t *evidence.Trace) {
@@ -227,16 +243,25 @@ func (f *fold) update(id subject, t *test, r *request, path *profile.Path) {
 
 	switch tr := f.Subjects[id]; {
 	case t.hasRecovered():
-		f.Ended = append(f.Ended, changeOf(id, t))
+		f.close(changeOf(id, t))
 	case t.isFiring(), violates == 0:
 	case tr.isChanged(path):
 		t.Level = 0 // one change breaks many rules
+	case t.isGradual():
+		t.Level = 0
 	case !t.isSignificant(), f.isBenign(deviation{t.Rule, &tr.Paths, r}, t.comparison()):
 	case !f.hasControl(id, t, r):
 		t.Level = 0
 	default:
+		t.Opened = f.Time.Add(end(r.Span))
+		f.events = append(f.events, t.Opened)
 		tr.fire(t)
 	}
+}
+
+func (f *fold) close(c Change) {
+	f.Ended = append(f.Ended, c)
+	f.events = append(f.events, f.Time)
 }
 
 // fire begins a change. The paths that it has introduced while its test was pending are no longer usual.
@@ -269,34 +294,35 @@ func (f *fold) hasControl(id subject, t *test, r *request) bool {
 }
 
 // expire adopts the changes that have lasted, and applies the limits.
-func (s *State) expire() {
-	s.Expired = s.Time
+func (f *fold) expire() {
+	f.Expired = f.Time
 
-	for _, id := range s.tested() {
-		s.adopt(id)
+	for _, id := range f.tested() {
+		f.adopt(id)
 	}
 
-	s.Ended = slices.DeleteFunc(s.Ended, func(c Change) bool { return s.Time.Sub(c.Range.End) > changeLifetime })
-	s.Ended = s.Ended[max(0, len(s.Ended)-maxEnded):]
+	f.Ended = slices.DeleteFunc(f.Ended, func(c Change) bool { return f.Time.Sub(c.Range.End) > changeLifetime })
+	f.Ended = f.Ended[max(0, len(f.Ended)-maxEnded):]
 
-	maps.DeleteFunc(s.Subjects, func(_ subject, tr *tracker) bool { return s.Time.Sub(tr.Paths.Seen) > profile.Lifetime })
-	s.evict()
+	maps.DeleteFunc(f.Subjects, func(_ subject, tr *tracker) bool { return f.Time.Sub(tr.Paths.Seen) > profile.Lifetime })
+	f.evict()
 }
 
 // adopt ends the changes of a subject if one of them has lasted for long. The subject then learns its paths again.
-func (s *State) adopt(id subject) {
-	firing := filter(s.Subjects[id].Tests, (*test).isFiring)
-	if !slices.ContainsFunc(firing, func(t *test) bool { return s.Time.Sub(t.Range.Start) >= adoption }) {
+func (f *fold) adopt(id subject) {
+	firing := filter(f.Subjects[id].Tests, (*test).isFiring)
+	if !slices.ContainsFunc(firing, func(t *test) bool { return f.Time.Sub(t.Range.Start) >= adoption }) {
 		return
 	}
 
 	for _, t := range firing {
 		c := changeOf(id, t)
+		c.Range.End = f.Time
 		c.Adopted = true
-		s.Ended = append(s.Ended, c)
+		f.close(c)
 	}
 
-	delete(s.Subjects, id)
+	delete(f.Subjects, id)
 }
 
 // evict removes subjects until s is within maxSize. It keeps those with an ongoing change.

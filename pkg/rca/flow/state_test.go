@@ -162,3 +162,65 @@ func TestStateIsBounded(t *testing.T) {
 	assert.Less(t, len(state.Subjects), maxSize/10)
 	assert.Len(t, state.Changes(), 1)
 }
+
+func TestCacheThatFillsIsNoChange(t *testing.T) {
+	const seeds, allowed = 20, 2
+
+	changes := 0
+
+	for seed := range uint64(seeds) {
+		cached := map[int]bool{}
+		r := recording{before: 600, seed: seed, usual: func(s *shop) {
+			key := s.random.IntN(100)
+			if cached[key] {
+				skipPayment(s)
+			}
+
+			cached[key] = true
+		}}
+
+		changes += len(changesIn(r.snapshot()))
+	}
+
+	assert.LessOrEqual(t, changes, allowed)
+}
+
+func TestStatementsWithOneSpanNameAreDistinctSteps(t *testing.T) {
+	r := recording{before: 40, during: 20, fault: skipPayment, usual: func(s *shop) {
+		s.orders.calls = nil
+
+		for _, query := range []string{"SELECT ?", "INSERT INTO orders VALUES (?)", "INSERT INTO audit VALUES (?)"} {
+			call := store("db", "sql.conn.exec")
+			call.query = query
+			s.orders.calls = append(s.orders.calls, call)
+		}
+	}}
+
+	assert.Len(t, changesIn(r.snapshot()), 1)
+}
+
+func TestCallWithoutSpansIsNoSelfTime(t *testing.T) {
+	r := recording{
+		before: 40, during: 30,
+		usual: func(s *shop) { s.mail.self = 200 * ms },
+		fault: func(s *shop) {
+			s.orders.calls = s.orders.calls[:3]
+			s.orders.self += s.mail.self
+		},
+	}
+
+	checkSymptoms(t, r.snapshot(), r.window(), "code_path orders")
+}
+
+func TestChangeMayContinueUntilRequestsAreUsual(t *testing.T) {
+	r := recording{before: 40, during: 20, after: 20, fault: skipPayment}
+
+	var state State
+
+	assert.Empty(t, state.Advance(r.snapshot(), timeOf(41)))
+	assert.True(t, state.MayContinue("orders", r.window().Fault))
+	assert.False(t, state.MayContinue("web", r.window().Fault))
+
+	assert.Len(t, state.Advance(r.snapshot(), timeOf(80)), 2)
+	assert.False(t, state.MayContinue("orders", r.window().Fault))
+}

@@ -34,7 +34,7 @@ func (x *index) pathOf(r *request) *profile.Path {
 			return nil
 		case at < 0:
 			p.Steps = append(p.Steps, o.Step)
-		case !o.IsLog:
+		case o.Peer != 0: // other steps follow the size of a response or the length of a stream
 			p.Steps[at].Count++
 		}
 	}

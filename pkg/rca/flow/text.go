@@ -28,6 +28,7 @@ var (
 	levelPattern        = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
 	failurePattern      = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
 	errorHandlerPattern = regexp.MustCompile(`(?i)(error|exception)s?.?(handl|controller|mapper)|handle.?(error|exception)|fallback`)
+	cacheHitPattern     = regexp.MustCompile(`(?i)cache.?hit|from (the )?cache`)
 	cacheReadPattern    = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
 )
 

@@ -24,7 +24,7 @@ type Step struct {
 	ID StepID
 	// Peer is a hash of the callee, or 0 if the step is no call.
 	Peer uint32
-	// Count is the largest number of occurrences in one request.
+	// Count is the largest number of occurrences of a call in one request. It is 1 for other steps.
 	Count int32
 	// Share is that of the requests of the path that have the step. It is 1 unless the path was merged.
 	Share float32

@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -72,7 +73,7 @@ func (st *step) hasNewEvidence(old, next *diagnosisv1.IncidentRecord) bool {
 // showsRecovery reports whether the snapshot has later data in which an incident would be visible.
 func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
 	s, end := st.Snapshot, fault(old).End
-	if !isComplete(s) || st.hasEarlierAlert(old) {
+	if !isComplete(s) || st.awaitsHealth(old) {
 		return false
 	}
 
@@ -91,14 +92,35 @@ func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
 	return false
 }
 
+// awaitsHealth reports whether detection has not yet seen the end of an incident.
+func (st *step) awaitsHealth(old *diagnosisv1.IncidentRecord) bool {
+	detection := detect.Resume(st.Snapshot)
+	detection.Advance(st.Snapshot, st.Snapshot.Range.End, nil)
+
+	return hasEarlierAlert(st.Snapshot, detection, old) || hasChangedPath(detection, old)
+}
+
+// hasChangedPath reports whether the code path of a minor incident may still differ from the usual one.
+func hasChangedPath(detection *detect.State, old *diagnosisv1.IncidentRecord) bool {
+	if old.GetIncident().GetSeverity() != diagnosisv1.Severity_SEVERITY_INFO {
+		return false
+	}
+
+	for _, signal := range old.GetSignals() {
+		kind := symptom.Kind(signal.GetKind())
+
+		isPath := kind == symptom.CodePath || kind == symptom.LostContext
+		if isPath && detection.Paths.MayContinue(signal.GetEntity(), fault(old)) {
+			return true
+		}
+	}
+
+	return false
+}
+
 // hasEarlierAlert reports whether an alert of an incident is open, although its last harm precedes the snapshot. Its
 // operation is then rarely used, or its harm is expected to return.
-func (st *step) hasEarlierAlert(old *diagnosisv1.IncidentRecord) bool {
-	s := st.Snapshot
-
-	detection := detect.Resume(s)
-	detection.Advance(s, s.Range.End, nil)
-
+func hasEarlierAlert(s *evidence.Snapshot, detection *detect.State, old *diagnosisv1.IncidentRecord) bool {
 	for _, a := range detection.Alerts {
 		isOwn := func(signal *diagnosisv1.IncidentRecord_Signal) bool {
 			return signal.GetPeer() == a.Owner && signal.GetHarm() == string(a.Kind)
