@@ -308,17 +308,21 @@ func (f *fold) expire() {
 	f.evict()
 }
 
-// adopt ends the changes of a subject if one of them has lasted for long. The subject then learns its paths again.
+// adopt ends the changes of a subject if one of them has lasted for long, or has long had no violation. The subject then
+// learns its paths again.
 func (f *fold) adopt(id subject) {
 	firing := filter(f.Subjects[id].Tests, (*test).isFiring)
-	if !slices.ContainsFunc(firing, func(t *test) bool { return f.Time.Sub(t.Range.Start) >= adoption }) {
+
+	hasLasted := slices.ContainsFunc(firing, func(t *test) bool { return t.Range.Duration() >= adoption })
+	isUnused := slices.ContainsFunc(firing, func(t *test) bool { return f.Time.Sub(t.Range.End) >= adoption })
+
+	if !hasLasted && !isUnused {
 		return
 	}
 
 	for _, t := range firing {
 		c := changeOf(id, t)
-		c.Range.End = f.Time
-		c.Adopted = true
+		c.Adopted = hasLasted
 		f.close(c)
 	}
 

@@ -71,6 +71,20 @@ func TestLastingChangeIsAdoptedOnce(t *testing.T) {
 	assert.InDelta(t, time.Hour, changes[0].Range.Duration(), float64(time.Minute))
 }
 
+func TestChangeOfAnUnusedOperationEndsWithItsLastRequest(t *testing.T) {
+	r := recording{before: 100, during: 20, after: 2 * tracesPerHour, fault: skipPayment, usual: func(s *shop) {
+		if s.sequence >= 120 {
+			s.web = s.ads
+		}
+	}}
+
+	changes := changesIn(r.snapshot())
+
+	require.Len(t, changes, 1)
+	assert.Equal(t, r.window().Fault, changes[0].Range)
+	assert.False(t, changes[0].Ongoing || changes[0].Adopted)
+}
+
 func TestProfileRemembersARarePath(t *testing.T) {
 	r := recording{before: 2 * tracesPerHour, during: 5, after: 20, fault: logError}
 	require.Len(t, stream(t, r.snapshot(), time.Minute).Changes(), 1)
