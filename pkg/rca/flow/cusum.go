@@ -81,12 +81,7 @@ func (t *test) addHealth(isHit bool) {
 	const recentTrials = 50
 
 	usual := t.Usual.ratio()
-
-	// The first requests overstate a partial change, because they were selected by the test.
-	changed := switchRatio
-	if t.Ratio < switchRatio {
-		changed = max(t.Ratio/2, driftOf(t.Usual, minAffected/2))
-	}
+	changed := max(min(t.Ratio, switchRatio), driftOf(t.Usual, minAffected/2))
 
 	weight := 1 / float64(min(t.During.N, recentTrials))
 	t.Ratio -= weight * t.Ratio
