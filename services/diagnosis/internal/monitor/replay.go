@@ -22,8 +22,8 @@ import (
 const (
 	// firstLook is the time after its onset or its end at which harm can be recognized.
 	firstLook = 20 * time.Second
-	// Up to the age maxPromptPage, a fault that will page is looked at every pageInterval.
-	pageInterval, maxPromptPage = 10 * time.Second, 3 * time.Minute
+	// A fault that will page is looked at every pageInterval, or after one part in pagePrecision of its age.
+	pageInterval, pagePrecision = 10 * time.Second, 10
 	// maxExplained is the age up to which an incident is explained again, each time its age has doubled.
 	maxExplained = 16 * time.Minute
 	// maxStops limits the stops of one task, so that other tenants get their turn.
@@ -263,8 +263,8 @@ func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (ti
 		age := previous.Sub(fault.Start)
 
 		wait := max(firstLook, age/2)
-		if f.Severity != incident.Info && age >= firstLook && age < maxPromptPage {
-			wait = pageInterval
+		if f.Severity != incident.Info && age >= firstLook {
+			wait = max(pageInterval, age/pagePrecision)
 		}
 
 		times = append(times, max(previous, fault.Start).Add(wait))
