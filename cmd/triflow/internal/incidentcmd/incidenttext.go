@@ -38,9 +38,9 @@ func FormatMessages(incidents []*diagnosisv1.Incident) string {
 		return ""
 	}
 
-	t := cli.Table{{"TIME", "AFTER", "KIND", "SEVERITY", "TITLE", "INCIDENT"}}
+	t := cli.Table{{"TIME", "INCIDENT", "AFTER", "KIND", "SEVERITY", "TITLE"}}
 	for _, m := range all {
-		t.Row(incidentreport.FormatTime(m.GetTime()), m.Delay.String(), m.Label(), incidentreport.EnumWord(m.GetSeverity()), m.GetTitle(), m.IncidentID)
+		t.Row(incidentreport.FormatTime(m.GetTime()), m.IncidentID, m.Delay.String(), m.Label(), incidentreport.EnumWord(m.GetSeverity()), m.GetTitle())
 	}
 	return cli.Section("Messages that would have been sent", t)
 }

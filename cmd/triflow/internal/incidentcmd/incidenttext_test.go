@@ -74,10 +74,10 @@ func TestMessagesOfAllIncidentsAreInTimeOrder(t *testing.T) {
 			{"time": "2026-01-02T10:03:00Z", "kind": "INCIDENT_MESSAGE_KIND_RESOLVED", "severity": "SEVERITY_CRITICAL", "title": "cart fails"}]}]}`), &list))
 
 	require.Equal(t, `Messages that would have been sent
-  TIME                  AFTER  KIND           SEVERITY  TITLE       INCIDENT
-  2026-01-02T10:00:15Z  15s    opened (page)  critical  cart fails  a
-  2026-01-02T10:01:30Z  30s    opened         info      db is slow  b
-  2026-01-02T10:03:00Z  3m0s   resolved       critical  cart fails  a
+  TIME                  INCIDENT  AFTER  KIND           SEVERITY  TITLE
+  2026-01-02T10:00:15Z  a         15s    opened (page)  critical  cart fails
+  2026-01-02T10:01:30Z  b         30s    opened         info      db is slow
+  2026-01-02T10:03:00Z  a         3m0s   resolved       critical  cart fails
 `, FormatMessages(list.GetIncidents()))
 	require.Contains(t, FormatIncident(list.GetIncidents()[1]), `Messages
   2026-01-02T10:00:15Z  after 15s   opened (page), critical: cart fails
