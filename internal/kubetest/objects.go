@@ -43,15 +43,35 @@ func (c *Cluster) Apply(ctx context.Context, namespace, manifests string) error 
 }
 
 // AddNamespace creates a namespace in which Triflow has the remediation role, and waits until it
-// accepts pods.
+// accepts pods and the role is in effect.
 func (c *Cluster) AddNamespace(ctx context.Context, name string) error {
 	if err := c.Apply(ctx, name, namespace(name)+binding("RoleBinding", "triflow-remediation")); err != nil {
 		return err
 	}
 	return poll(ctx, func(ctx context.Context) (bool, error) {
 		_, err := c.Resource("v1", "ServiceAccount", name).Get(ctx, "default", metav1.GetOptions{})
-		return err == nil, nil
+		return err == nil && c.hasRole(ctx, name), nil
 	})
+}
+
+// hasRole reports whether the remediation role applies in a namespace. The authorizer reads bindings from a cache, so a
+// new one does not apply at once.
+func (c *Cluster) hasRole(ctx context.Context, namespace string) bool {
+	access := map[string]any{"namespace": namespace, "verb": "patch", "group": "apps", "resource": "deployments"}
+	review := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "authorization.k8s.io/v1",
+		"kind":       "SubjectAccessReview",
+		"spec":       map[string]any{"user": triflowUser, "resourceAttributes": access},
+	}}
+
+	result, err := c.Resource(review.GetAPIVersion(), review.GetKind(), "").Create(ctx, review, metav1.CreateOptions{})
+	if err != nil {
+		return false
+	}
+
+	isAllowed, _, _ := unstructured.NestedBool(result.Object, "status", "allowed")
+
+	return isAllowed
 }
 
 func (c *Cluster) installRoles(ctx context.Context, root string) error {
