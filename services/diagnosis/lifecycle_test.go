@@ -50,7 +50,9 @@ func TestOnlyCurrentFaultsInHistoryAreLive(t *testing.T) {
 }
 
 func TestStreamIsLiveDespiteClockSkew(t *testing.T) {
-	for lag, live := range map[time.Duration]bool{0: true, 3 * time.Minute: true, -3 * time.Minute: true, time.Hour: false} {
+	for lag, live := range map[time.Duration]bool{
+		0: true, 3 * time.Minute: true, -3 * time.Minute: true, 10 * time.Minute: true, 9 * time.Hour: true, 48 * time.Hour: false, -time.Hour: false,
+	} {
 		h := newHarness(t, faults{"cart": minutes(3, 6)})
 		h.stream(0, 6, lag)
 		require.Equal(t, at(6).UTC(), h.latest().GetLastTime().AsTime())
@@ -62,6 +64,29 @@ func TestStreamIsLiveDespiteClockSkew(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, live, len(out.GetTenants()) == 1, lag)
 	}
+}
+
+func TestDelayedStreamIsLiveAfterRestart(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(5, 6)})
+	h.stream(0, 5, 20*time.Minute)
+	h.crash()
+	h.stream(5, 7, 20*time.Minute)
+
+	h.expect("cart 5-6 RESOLVED")
+	require.True(t, h.latest().GetLive())
+}
+
+func TestRecordingThatIsSentSlowlyIsNotLive(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(20, 99)})
+	h.now = at(120).UTC()
+
+	for minute := range 30 {
+		h.send(float64(minute), float64(minute+1))
+		h.run(15 * time.Second)
+	}
+
+	h.expect("cart 20-30 OPEN")
+	require.False(t, h.latest().GetLive())
 }
 
 func TestSenderFromTheFutureDoesNotMoveTheLiveAnalysis(t *testing.T) {

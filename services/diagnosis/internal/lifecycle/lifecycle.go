@@ -53,7 +53,9 @@ type Pass struct {
 	Truncated bool
 	// WriteTime is the wall-clock time of the last write to the analyzed range, if it is known.
 	WriteTime time.Time
-	Now       time.Time
+	// Streams has the latest event time of the telemetry that arrives as it is produced, for each lag behind the clock.
+	Streams []evidence.Time
+	Now     time.Time
 }
 
 // Update is a change to one incident. Old is nil for a new incident, and New for one that is removed.
@@ -123,6 +125,8 @@ func (st *step) open(next *diagnosisv1.IncidentRecord) {
 		i.Id = id.New(i.GetStartTime().AsTime(), n)
 	}
 
+	i.Live = st.isLive(i)
+
 	st.put(Update{New: next, Diagnosed: true})
 }
 
@@ -131,20 +135,19 @@ func (st *step) follow(t *track) {
 	old, next := t.old, t.combined()
 
 	if reason := history.Outgrows(next, old.GetAtDisposition()); reason != "" && outlasts(next, old) {
-		unmarked := proto.CloneOf(old)
-		report.VoidDisposition(unmarked, reason)
-
-		u := st.revise(unmarked, next)
-		u.Old = old
-		st.put(u)
-
-		return
+		old = proto.CloneOf(old)
+		report.VoidDisposition(old, reason)
 	}
 
 	u := st.revise(old, next)
+	u.Old = t.old
+
+	i := u.New.GetIncident()
+	i.Live = report.IsOpen(i) && st.isLive(next.GetIncident())
+
 	for _, absorbed := range t.absorbed {
 		if st.isRemovable(absorbed) {
-			addMessages(u.New.GetIncident(), absorbed.GetIncident().GetMessages()...)
+			addMessages(i, absorbed.GetIncident().GetMessages()...)
 		}
 	}
 
@@ -293,7 +296,7 @@ func (st *step) put(u Update) {
 
 	reopened := !report.IsOpen(before) && report.IsOpen(after)
 	after.Restored = before.GetRestored() && !reopened // reopening is reported
-	after.Live = before.GetLive() || st.isLive(after, before)
+	after.Live = before.GetLive() || after.GetLive()
 
 	after.UpdateTime = before.GetUpdateTime()
 	if !proto.Equal(before, after) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -318,4 +319,51 @@ func TestAnalysisWithoutACauseKeepsTheNamedOne(t *testing.T) {
 		edited(live(190, unexplained(ended("a", 100, 160))), isFinal),
 	)
 	require.Equal(t, []string{"125 opened, 180 resolved: a"}, got)
+}
+
+func TestHarmIsLiveIfItIsOngoingAtThePresent(t *testing.T) {
+	isLate := func(p *Pass) { p.Now = p.Now.Add(time.Hour) }
+	isTruncated := func(p *Pass) { p.Truncated = true }
+	hasStreamAt := func(second int) func(*Pass) {
+		return func(p *Pass) { p.Streams = []evidence.Time{seconds(0, second).End} }
+	}
+
+	current := live(600, ongoing("a", 100, 600))
+	late := edited(current, isLate)
+
+	for name, tc := range map[string]struct {
+		pass Pass
+		want bool
+	}{
+		"current":                    {current, true},
+		"no request since the harm":  {live(600, ongoing("a", 100, 130)), true},
+		"ended":                      {live(600, ended("a", 100, 590)), false},
+		"recording":                  {late, false},
+		"delayed stream":             {edited(late, hasStreamAt(600)), true},
+		"before the end of a stream": {edited(edited(late, hasStreamAt(630)), isTruncated), false},
+		"other senders are not late": {edited(edited(late, hasStreamAt(600)), isTruncated), true},
+		"long before another stream": {edited(late, hasStreamAt(3000)), false},
+		"long after another stream":  {edited(late, hasStreamAt(200)), false},
+	} {
+		updates, _ := Step(tc.pass)
+		require.Len(t, updates, 1, name)
+		require.Equal(t, tc.want, updates[0].New.GetIncident().GetLive(), name)
+	}
+}
+
+func TestRecordedIncidentBecomesLiveIfItIsFoundAtThePresent(t *testing.T) {
+	stop := live(140, ongoing("a", 100, 130))
+	stop.Now = seconds(0, 600).End.UTC()
+
+	updates, _ := Step(stop)
+	require.False(t, updates[0].New.GetIncident().GetLive())
+
+	stored := []*diagnosisv1.IncidentRecord{updates[0].New}
+	withStored := func(p *Pass) { p.Stored = stored }
+
+	updates, _ = Step(edited(live(600), withStored))
+	require.False(t, updates[0].New.GetIncident().GetLive(), "its harm was not found")
+
+	updates, _ = Step(edited(live(600, ongoing("a", 100, 130)), withStored))
+	require.True(t, updates[0].New.GetIncident().GetLive())
 }

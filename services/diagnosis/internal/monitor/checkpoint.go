@@ -19,13 +19,23 @@ type progress struct {
 	Services map[string][]string
 	// Pauses has tenantState.ordinaryPause, unless that is 0.
 	Pauses map[string]time.Duration
+	// Streams has tenantState.streams, unless that is empty.
+	Streams map[string]streams
 }
 
 // save stores the progress and the state of detection if they have changed. A failure only causes repeated work.
 func (m *Monitor) save() {
 	m.mu.Lock()
-	c := progress{Cursor: m.cursor, Pending: m.schedule.Pending(), Services: map[string][]string{}, Pauses: map[string]time.Duration{}}
+	c := progress{
+		Cursor: m.cursor, Pending: m.schedule.Pending(),
+		Services: map[string][]string{}, Pauses: map[string]time.Duration{}, Streams: map[string]streams{},
+	}
+
 	for name, state := range m.tenants {
+		if len(state.streams) > 0 {
+			c.Streams[name] = state.streams
+		}
+
 		if state.ordinaryPause > 0 {
 			c.Pauses[name] = state.ordinaryPause
 		}
@@ -71,6 +81,10 @@ func (m *Monitor) restore() error {
 
 	for name, pause := range c.Pauses {
 		m.state(name).ordinaryPause = pause
+	}
+
+	for name, stored := range c.Streams {
+		m.state(name).streams = stored
 	}
 
 	for name, services := range c.Services {

@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/meter"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
-	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 )
 
 // Detection skips the telemetry that is further before a task than these limits and has not been analyzed, as after a
@@ -70,7 +69,7 @@ func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
 	s, dismissed := f.Whole, incident.Dismissals(f.Known)
 
 	// A state from the future would ignore all windows until then.
-	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(lifecycle.MaxStreamLag))).Add(-checkpoint.Lag)
+	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(maxStreamLead))).Add(-checkpoint.Lag)
 
 	isDue := settled.Sub(t.resumed.Time) >= checkpoint.Interval && settled > s.Range.Start
 	if !isDue && !t.isReplay() {

@@ -95,6 +95,7 @@ type Monitor struct {
 type tenantState struct {
 	coverage schedule.Coverage
 	future   futureFilter
+	streams  streams
 	health   HealthReport
 	// written is the wall-clock time of the last poll that found new telemetry.
 	written time.Time
@@ -263,6 +264,10 @@ func (m *Monitor) poll(ctx context.Context) error {
 		if m.deps.InputEnd == nil {
 			due = state.future.filter(due, now)
 			state.coverage = state.future.clip(state.coverage, now)
+
+			for _, r := range written[name] {
+				state.streams.add(write{End: r.End, Time: now})
+			}
 		}
 
 		if len(written[name]) > 0 {
