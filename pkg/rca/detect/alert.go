@@ -429,7 +429,11 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 	isSoon := a.Status == Holding || pause <= longestPause
 	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a, Gross)
 
-	return isSoon && isSameOperation && a.Shape == shapeOf(s, t) && !st.followsEdit(s, t, a) && !st.isDismissed(a)
+	// A fault can change its shape, as when a process hangs and then exits. Only a recovery separates it from the next.
+	hasNotRecovered := a.hasPagedForFailures() && pause <= minHold
+	isSameShape := hasNotRecovered || a.Shape == shapeOf(s, t)
+
+	return isSoon && isSameOperation && isSameShape && !st.followsEdit(s, t, a) && !st.isDismissed(a)
 }
 
 // followsEdit reports whether the harm of a test may have a new cause, because there was an edit in the pause since the
