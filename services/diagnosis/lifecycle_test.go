@@ -76,6 +76,35 @@ func TestDelayedStreamIsLiveAfterRestart(t *testing.T) {
 	require.True(t, h.latest().GetLive())
 }
 
+func TestSlowReplayOfABacklogDoesNotDelayThePage(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(6, 8), "mail": minutes(10, 99)})
+	h.hasLedger = true
+	h.slowAgain = faults{"cart": minutes(12, 13)}
+	h.stream(0, 5, 0)
+
+	h.now = at(16).UTC()
+	h.crash()
+
+	// The machine is so busy that a replay is slower than its telemetry.
+	h.beforeCollect = func(context.Context, collect.Request) error {
+		h.now = h.now.Add(10 * time.Second)
+		return nil
+	}
+
+	h.written = append(h.written, minutes(5, 16))
+
+	for len(h.list().GetIncidents()) == 0 {
+		h.now = h.now.Add(time.Second)
+		h.monitor.Step(t.Context())
+	}
+
+	require.Less(t, h.now.Sub(at(16).UTC()), time.Minute)
+
+	for _, i := range h.list().GetIncidents() {
+		require.Equal(t, report.FirstCause(i).GetService() == "mail", i.GetLive(), i.GetTitle())
+	}
+}
+
 func TestRecordingThatIsSentSlowlyIsNotLive(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(20, 99)})
 	h.now = at(120).UTC()

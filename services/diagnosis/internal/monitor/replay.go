@@ -28,6 +28,8 @@ const (
 	maxExplained = 16 * time.Minute
 	// maxStops limits the stops of one task, so that other tenants get their turn.
 	maxStops = 16
+	// maxBacklogTime is the wall-clock time after which a task skips its remaining stops, if live telemetry waits for it.
+	maxBacklogTime = 5 * time.Second
 )
 
 // isReplay reports whether the task has more than the latest live data. A finite input is never live, however recent
@@ -42,6 +44,10 @@ func (t *taskRun) isReplay() bool {
 // change, and each stop sees only the earlier data. The findings and the events of the whole range only tell where
 // to stop. It reports whether it has left stops for the next task.
 func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Event) (isUnfinished bool, err error) {
+	if t.delaysLiveData() {
+		return false, nil
+	}
+
 	if err := t.setAsideRewritten(found.Snapshot); err != nil {
 		return false, err
 	}
@@ -60,7 +66,7 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 			next = min(next, at.Add(eventtime.Step))
 		}
 
-		if next >= t.task.Range.End {
+		if next >= t.task.Range.End || t.delaysLiveData() {
 			return false, nil
 		}
 
@@ -81,6 +87,12 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 		at = next
 		t.task.Written.Start = max(t.task.Written.Start, at)
 	}
+}
+
+// delaysLiveData reports whether the task has spent too long on the backlog of a stream, as after an outage. Its stops
+// only reconstruct messages that nobody was sent, while ongoing harm cannot notify until the task has reached its end.
+func (t *taskRun) delaysLiveData() bool {
+	return t.deps.Now().Sub(t.started) >= maxBacklogTime && t.state.streams.hasBacklog(t.task.Pending)
 }
 
 // withProvisionalEvents returns the events of s and those that its ledger had before late spans revised it. An event that

@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
 )
 
 const (
@@ -91,4 +92,11 @@ func (all *streams) endsAt(t time.Time) (ends []evidence.Time) {
 		}
 	}
 	return ends
+}
+
+// hasBacklog reports whether a range that awaits analysis continues a steady stream or has its latest telemetry.
+func (all *streams) hasBacklog(pending evidence.Range) bool {
+	pending.Start = pending.Start.Add(-schedule.MaxLive)
+
+	return slices.ContainsFunc(*all, func(s stream) bool { return s.isSteady() && pending.Contains(s.Last.End) })
 }

@@ -161,6 +161,8 @@ type Task struct {
 	Range  evidence.Range
 	// Written is the last part of Range, which is known to have new telemetry. It may be empty.
 	Written evidence.Range
+	// Pending has Range and the adjacent later data that awaits analysis.
+	Pending evidence.Range
 	// WriteTime is the wall-clock time at which the last write to the range was noticed.
 	WriteTime time.Time
 	// Provisional is true if the range is live and more data is expected.
@@ -180,7 +182,7 @@ func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
 	for name, q := range s.tenants {
 		if j := s.next(q, now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
 			t, ok = Task{
-				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))},
+				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))}, Pending: j.Range,
 				Provisional: s.isProvisional(j, now), Postponed: j.isPostponed(), Failures: j.failures, WriteTime: j.written, job: j, Started: now,
 			}, true
 			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
