@@ -1,6 +1,7 @@
 package detect
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -41,10 +42,10 @@ const (
 	// A mild regression stays open for regressionHold, because the ordinary drift can hide it for that long. It
 	// stays open twice as long while there is new evidence of it.
 	regressionHold = 2 * time.Hour
-	// A first burst that has paged stays open for maxPause. Neither applies in the trialTime of a new tenant, in
-	// which users inject one fault after another and wait for each to resolve. In that time, harm that lasted longer
-	// than a burst continues its alert only after baseline.Recurrence.
-	trialTime = time.Hour
+	// A first burst that has paged stays open for maxPause. In the trialTime of a new tenant, users inject one fault
+	// after another and wait for each to resolve. A first burst then stays open only for trialHold, and a regression not
+	// at all. Harm that lasted longer than a burst continues its alert only after baseline.Recurrence.
+	trialTime, trialHold = time.Hour, 2 * time.Minute
 	// Failures that have paged may only have become rarer. At lastingShare, recoveryRequests include one of them in 99%
 	// of cases. Their alert waits for that many, but at most for maxRecovery.
 	recoveryRequests, maxRecovery = 90, 3 * time.Minute
@@ -69,8 +70,8 @@ type Alert struct {
 	Step   time.Duration
 	// Range ends with the last harm.
 	Range evidence.Range
-	// Opened is the end of the window that raised the alert.
-	Opened evidence.Time
+	// Opened is the end of the window that raised the alert, and Closed that of the one that last resolved it.
+	Opened, Closed evidence.Time
 	// Severity is the highest so far.
 	Severity harm.Severity
 	// Members has the harmed operations. It is empty for harm.Missing.
@@ -172,6 +173,7 @@ func (st *step) updateAlerts(firing []Subject) {
 		switch {
 		case a.Status == Holding && !st.mayContinue(a) && !st.mayReturn(a):
 			a.Status = Resolved
+			a.Closed = st.End
 		case a.Status == Firing && st.isNewLevel(a):
 			st.adopt(a)
 		case a.Status == Firing:
@@ -223,7 +225,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 			return
 		}
 
-		a = st.alertFor(s, t)
+		a = st.alertFor(s, t, severity)
 		if a == nil {
 			return
 		}
@@ -271,8 +273,9 @@ func (st *step) prolongsAlert(s Subject, t *Test) bool {
 	})
 }
 
-// alertFor returns the alert that a test joins, reopens or raises. It returns nil while that depends on late spans.
-func (st *step) alertFor(s Subject, t *Test) *Alert {
+// alertFor returns the alert that a test joins, reopens or raises. It returns nil while that depends on late spans,
+// or on the severity that the harm reaches.
+func (st *step) alertFor(s Subject, t *Test, severity harm.Severity) *Alert {
 	isChronic := st.isChronic(s)
 
 	var firing, ended []*Alert
@@ -289,20 +292,32 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 
 	// A firing alert comes first, so that the tests of one burst do not reopen several alerts.
 	if len(firing) > 0 {
-		latest := firing[0]
-		if !st.isNews(s, t, latest) {
-			return latest
+		nearest := st.nearest(firing, s, t)
+		if !st.isNews(s, t, nearest) {
+			return nearest
 		}
 
-		latest.Members = slices.DeleteFunc(latest.Members, func(m Member) bool { return m.Operation == s.Operation })
+		for _, a := range firing {
+			a.Members = slices.DeleteFunc(a.Members, func(m Member) bool { return m.Operation == s.Operation })
+		}
 	}
 
 	for _, a := range ended {
-		if st.recurs(s, t, a) {
+		if !st.recurs(s, t, a) {
+			continue
+		}
+
+		// Reopening pages again, which a minor slowdown must not do. Every slowdown begins as one.
+		isTooMinor := s.Kind == harm.Slow && severity == harm.Info && a.Severity > harm.Info && a.Status == Resolved
+
+		switch {
+		case !isTooMinor:
 			start := st.returnOf(t, a)
 			a.resume(start.Sub(a.Range.End), start)
 
 			return a
+		case t.Range.Duration() <= baseline.MaxSpread:
+			return nil
 		}
 	}
 
@@ -322,10 +337,35 @@ func (st *step) alertFor(s Subject, t *Test) *Alert {
 		Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t),
 	}
 	a.Range.Start = st.onset(s, t)
-	a.IsRegression = s.Kind == harm.Slow && st.isEdited(s, aroundOnset(a.Range.Start, baseline.MaxRollout, t.Step))
+	a.IsRegression = s.Kind == harm.Slow && st.isRegression(s, t, a.Range.Start)
 
 	st.Alerts = append(st.Alerts, a)
 	return a
+}
+
+// nearest returns the first of some alerts that already has the operation of a test or, failing that, its namespace.
+// Otherwise it returns the first.
+func (st *step) nearest(alerts []*Alert, s Subject, t *Test) *Alert {
+	op := cmp.Or(s.Operation, t.Operation)
+
+	if own := st.alertOf(s, op); own != 0 {
+		return st.alert(own)
+	}
+
+	at := slices.IndexFunc(alerts, func(a *Alert) bool { return a.coversNamespace(op) })
+
+	return alerts[max(0, at)]
+}
+
+// alertOf returns the ID of the alert that the tests of an operation have raised or joined for the harm of a subject, or 0.
+func (s *State) alertOf(subject Subject, op profile.Operation) int64 {
+	for _, level := range []Level{Gross, Mild} {
+		own := subject.of(op, level)
+		if t := s.Tests[own]; t != nil && t.Alert != 0 && !own.isPooled() {
+			return t.Alert
+		}
+	}
+	return 0
 }
 
 // awaitsSpans reports whether the harm of a test may turn out to be that of an earlier alert. A service is charged as a
@@ -387,14 +427,23 @@ func (st *step) onset(s Subject, t *Test) evidence.Time {
 	return start
 }
 
-// isNews reports whether an operation has begun to fail that was still working after an alert had begun.
+// isNews reports whether an operation has begun to fail that was still working after an alert had begun. In another
+// namespace, any harm is news unless it began with the alert.
 func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
-	if a.Chronic {
+	p := st.Profiles[s.Operation]
+	if a.Chronic || p == nil {
 		return false
 	}
 
-	p := st.Profiles[s.Operation]
-	if p == nil || s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation+imprecision(a.Step))) {
+	tolerance := baseline.Propagation + imprecision(a.Step)
+	beganLater := p.WasNormalAfter(a.Burst.Add(tolerance))
+
+	if !a.coversNamespace(s.Operation) {
+		return beganLater || a.Range.Start.Sub(t.Range.Start) > tolerance
+	}
+
+	// One slowdown reaches the operations of an application at different times.
+	if s.Kind != harm.Failed || s.Level != Gross || !beganLater {
 		return false
 	}
 
@@ -427,7 +476,7 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 	}
 
 	isSoon := a.Status == Holding || pause <= longestPause
-	isSameOperation := s.isPooled() || a.Covers(s.Operation) || st.harmsMember(a, Gross)
+	isSameOperation := s.isPooled() && a.coversNamespace(t.Operation) || a.Covers(s.Operation) || st.harmsMember(a, Gross)
 
 	// A fault can change its shape, as when a process hangs and then exits. Only a recovery separates it from the next.
 	hasNotRecovered := a.hasPagedForFailures() && pause <= minHold
@@ -554,8 +603,11 @@ func (st *step) mayReturn(a *Alert) bool {
 
 		// Health after an edit is evidence of a fix only once the next burst is overdue.
 		fix.End = st.End.Add(-a.Pause - minHold)
-	case a.Severity > harm.Info && a.isBurst() && !isTrial:
+	case a.Severity > harm.Info && a.isBurst():
 		hold = maxPause
+		if isTrial {
+			hold = trialHold
+		}
 	}
 
 	return st.End.Sub(a.Range.End) < hold && !st.isEdited(a.subject(), fix)
@@ -586,6 +638,7 @@ func (st *step) isNewLevel(a *Alert) bool {
 // adopt resolves an alert, and lets its operations learn their profiles again.
 func (st *step) adopt(a *Alert) {
 	a.Status = Resolved
+	a.Closed = st.End
 	a.Adopted = true
 
 	for s, t := range st.Tests {
@@ -623,7 +676,10 @@ func (st *step) addMembers(a *Alert) {
 			isOwn := a.concerns(s) && s.Level == level && !s.isPooled() && t.Alert == 0
 			contributes := isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start
 
-			if contributes && !st.isChronic(s) && !st.isScan(s, t) {
+			// The harm of another namespace joins only if it began with the alert, or once its own test decides.
+			isNear := a.coversNamespace(s.Operation) || !st.isNews(s, t, a)
+
+			if contributes && isNear && st.alertOf(s, s.Operation) == 0 && !st.isChronic(s) && !st.isScan(s, t) {
 				st.addMember(a, s.Operation, t.Range.Start)
 			}
 		}
@@ -640,6 +696,11 @@ func (st *step) addMember(a *Alert, op profile.Operation, since evidence.Time) {
 // Covers reports whether an operation is a member of a.
 func (a *Alert) Covers(op profile.Operation) bool {
 	return slices.ContainsFunc(a.Members, func(m Member) bool { return m.Operation == op })
+}
+
+// coversNamespace reports whether an operation may be in the namespace of a member of a, or a has no members.
+func (a *Alert) coversNamespace(op profile.Operation) bool {
+	return len(a.Members) == 0 || slices.ContainsFunc(a.Members, func(m Member) bool { return incident.MayShareNamespace(m.Service, op.Service) })
 }
 
 func (st *step) isDismissed(a *Alert) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
 // An alert needs minInfo harmed requests beyond the usual ones. A page needs manyHarmed, or fewHarmed if the harm is
@@ -202,7 +203,7 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 		// The delay in the owner must be unusual by itself.
 		isUnusual := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds) > ordinary
 
-		return harm.Info, isUnusual || st.isEdited(s, aroundOnset(t.Range.Start, baseline.MaxRollout, t.Step)) || length >= maxOrdinary
+		return harm.Info, isUnusual || st.isRegression(s, t, t.Range.Start) || length >= maxOrdinary
 	}
 
 	isSevere := t.Share >= harm.CriticalShare && recent.AddedSeconds >= harm.NoticeableDelay.Seconds()*recent.Harmed
@@ -362,6 +363,24 @@ func (s *State) isEdited(subject Subject, r evidence.Range) bool {
 		}
 	}
 	return false
+}
+
+// isRegression reports whether a slowdown began with an edit of its owner. For a dependency without spans, an edit of
+// its client counts too, because that may have changed the queries.
+func (s *State) isRegression(subject Subject, t *Test, onset evidence.Time) bool {
+	rollout := aroundOnset(onset, baseline.MaxRollout, t.Step)
+	if s.isEdited(subject, rollout) {
+		return true
+	}
+
+	p := s.Profiles[t.Operation]
+	if p == nil || subject.Metric != "" {
+		return false
+	}
+
+	return slices.ContainsFunc(p.Usual.Charges, func(c profile.Charge) bool {
+		return c.Owner == subject.Owner && c.Part == evidence.PartDependency && s.isEdited(Subject{Owner: c.Client}, rollout)
+	})
 }
 
 // aroundOnset returns the time in which a change can have caused harm whose first window has a start and a step.

@@ -312,7 +312,7 @@ func (st *step) judge(s Subject) (v verdict) {
 
 	var most float64
 	for _, o := range pooled {
-		if st.isChronic(s.of(o.operation, Gross)) {
+		if st.isChronic(s.of(o.operation, Gross)) || st.hasOtherAlert(s, o.operation) {
 			continue
 		}
 
@@ -332,6 +332,19 @@ func (st *step) judge(s Subject) (v verdict) {
 		}
 	}
 	return v
+}
+
+// hasOtherAlert reports whether the harm of an operation belongs to another alert than the pooled test of a subject. It
+// must then neither escalate that alert nor keep it open.
+func (st *step) hasOtherAlert(pooled Subject, op profile.Operation) bool {
+	t := st.Tests[pooled]
+	if t == nil || t.Alert == 0 {
+		return false
+	}
+
+	own := st.alertOf(pooled, op)
+
+	return own != 0 && own != t.Alert
 }
 
 func (st *step) judgeOperation(s Subject, o *observation) (v verdict) {

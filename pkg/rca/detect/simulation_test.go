@@ -28,6 +28,8 @@ const (
 type route struct {
 	name      string
 	perSecond float64
+	// client, if set, replaces web. Its requests spend their time in the database db.
+	client string
 	// failing is the usual share of failures.
 	failing float64
 	faults  []fault
@@ -88,6 +90,10 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 	}
 
 	c := evidence.Charge{Owner: "web", OwnerKind: evidence.Service, Part: evidence.PartSelf}
+	if r.client != "" {
+		c = evidence.Charge{Owner: "db", OwnerKind: evidence.Database, Part: evidence.PartDependency, Client: r.client}
+	}
+
 	for _, column := range c.Columns() {
 		*column = []float64{0}
 	}
@@ -119,7 +125,7 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 	}
 
 	return &evidence.Entry{
-		Entity: "web", Operation: r.name, Kind: otlp.KindServer, Times: []evidence.Time{monday.Add(end)},
+		Entity: cmp.Or(r.client, "web"), Operation: r.name, Kind: otlp.KindServer, Times: []evidence.Time{monday.Add(end)},
 		Requests: []float64{requests}, Timed: c.Calls, Durations: [][]evidence.Bucket{durations}, Charges: []evidence.Charge{c},
 	}
 }

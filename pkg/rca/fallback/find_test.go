@@ -62,7 +62,7 @@ func TestOneIncidentPerFault(t *testing.T) {
 
 func TestFaultOfALaterDeployIsNotARelapse(t *testing.T) {
 	for deployed, want := range map[int][]outcome{160: {{"db", 100, 240}}, 180: {{"db", 100, 160}, {"db", 180, 240}}} {
-		s := newSystem(300)
+		s := newSystem(400)
 		s.chain(constant(10), healthy("api"), healthy("db").failing(0.5, 100, 160).failing(0.5, 180, 240))
 		s.Changes = []evidence.Change{{Time: at(deployed), Kind: evidence.Deploy, Entity: "db", Version: "2"}}
 		check(t, s.analyze(), want...)

@@ -80,7 +80,7 @@ func (g Graph) Affects(k Known, id string) bool {
 		other := g.components[named]
 		hasUnknownCalls := own == 0 || other == 0
 
-		if !hasUnknownCalls && own == other || hasUnknownCalls && mayShareNamespace(id, named) {
+		if !hasUnknownCalls && own == other || hasUnknownCalls && MayShareNamespace(id, named) {
 			return true
 		}
 	}
@@ -99,7 +99,7 @@ func (g Graph) Separates(a, b string) bool {
 func (g Graph) MaySeparate(a, b string) bool {
 	hasUnknownCalls := g.components[a] == 0 || g.components[b] == 0
 
-	return g.Separates(a, b) || hasUnknownCalls && !mayShareNamespace(a, b)
+	return g.Separates(a, b) || hasUnknownCalls && !MayShareNamespace(a, b)
 }
 
 // Times returns a function that gives the times of the known incidents that affect an entity. An ongoing
@@ -124,8 +124,8 @@ func (g Graph) Times(known []Known, t evidence.Time) func(entity string) []evide
 	}
 }
 
-// mayShareNamespace reports whether two entities have the same namespace, or one has none, as a host does.
-func mayShareNamespace(a, b string) bool {
+// MayShareNamespace reports whether two entities have the same namespace, or one has none, as a host does.
+func MayShareNamespace(a, b string) bool {
 	first, second := namespaceOf(a), namespaceOf(b)
 	return first == second || first == entity.Service{} || second == entity.Service{}
 }
