@@ -110,6 +110,9 @@ func groupByOnset(faults []Fault) (groups [][]Fault) {
 }
 
 func beganTogether(a, b *Fault) bool {
+	if a.closedBefore(b) || b.closedBefore(a) {
+		return false
+	}
 	return a.Chronic == b.Chronic && a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= baseline.Propagation
 }
 
@@ -269,9 +272,32 @@ func joinAll(together []Fault, minCount int, selected func(*Fault) bool) []Fault
 
 func (f *Fault) isStoppedConsumer() bool { return f.hasOnly(harm.Unfinished) }
 
-// isUnreachable reports whether the calls to the owner of f fail before it handles them.
-func (f *Fault) isUnreachable() bool {
-	return f.Size(harm.Failed, "")+f.Size(harm.Degraded, "") > 0 && f.isBacklog()
+// isUnreachable reports whether the calls to the owner of f fail before it handles them. An owner that answers nearly
+// all requests is reachable.
+func (f *Fault) isUnreachable(s *evidence.Snapshot) bool {
+	const minShare = 0.1
+
+	failed := f.Size(harm.Failed, "") + f.Size(harm.Degraded, "")
+	if failed <= 0 || !f.isBacklog() {
+		return false
+	}
+
+	var answered float64
+
+	for i := range s.Entries {
+		e := &s.Entries[i]
+
+		var calls float64
+		for j := range e.Charges {
+			if c := &e.Charges[j]; c.Owner == f.Owner {
+				calls = max(calls, e.Sum(c.Calls, f.Range))
+			}
+		}
+
+		answered += min(calls, e.Sum(e.Timed, f.Range))
+	}
+
+	return failed >= minShare*answered
 }
 
 // joinUnreachable joins the owners that became unreachable together, for the same known reason or for none.
@@ -282,7 +308,7 @@ func joinUnreachable(s *evidence.Snapshot, together []Fault) []Fault {
 	}
 
 	for _, reason := range slices.Sorted(maps.Keys(reasons)) {
-		together = joinAll(together, minShared, func(f *Fault) bool { return f.isUnreachable() && f.editedEntity(s) == reason })
+		together = joinAll(together, minShared, func(f *Fault) bool { return f.isUnreachable(s) && f.editedEntity(s) == reason })
 	}
 	return together
 }
@@ -315,7 +341,7 @@ func merge(owner string, faults []Fault) Fault {
 // explains reports whether the effect follows from the cause.
 func (g callGraph) explains(cause, effect *Fault) bool {
 	switch {
-	case cause.Owner == effect.Owner, !cause.Range.Overlaps(effect.Range), cause.IsBackgroundOf(effect), effect.Chronic:
+	case cause.Owner == effect.Owner, !cause.Range.Overlaps(effect.Range), cause.IsBackgroundOf(effect), effect.Chronic, cause.closedBefore(effect):
 		return false
 	case cause.stalls(effect):
 		return true
@@ -331,8 +357,26 @@ func (g callGraph) explains(cause, effect *Fault) bool {
 
 	// A service that waits for a faulty dependency retries, holds its workers and lets requests queue. That
 	// either begins with the fault of the dependency, or appears later as time in front of the service.
-	isLater := cause.Range.Start < effect.Range.Start
-	return g.dependsOn(effect.Owner, cause.Owner) && (beganTogether(cause, effect) || isLater && effect.isBacklog())
+	isLaterBacklog := cause.Range.Start < effect.Range.Start && effect.isBacklog()
+	if !g.dependsOn(effect.Owner, cause.Owner) || !beganTogether(cause, effect) && !isLaterBacklog {
+		return false
+	}
+
+	// A database may have many clients and a fault in one table, so timing alone suffices only nearby.
+	isNear := cause.sharesNamespace(effect) && cause.mayHaveSpreadTo(effect)
+
+	return isNear || cause.holdsUp(effect)
+}
+
+// holdsUp reports whether f harms requests in which the owner of another fault waits for that of f. Calls that fail at
+// once occupy no workers, but messages queue while they are retried.
+func (f *Fault) holdsUp(other *Fault) bool {
+	isQueued := other.isMostly(func(c *evidence.Charge) bool { return c.Part == evidence.PartQueue })
+	if f.hasOnly(harm.Failed) && f.failsFast() && !isQueued {
+		return false
+	}
+
+	return slices.ContainsFunc(f.Shares, func(s Share) bool { return slices.Contains(s.Entry.Reached(other.Owner), f.Owner) })
 }
 
 // isIndependentOf reports whether the timing of f rules out that it follows from the fault of a dependency:

@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/profile"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -25,6 +26,8 @@ type Share struct {
 	Charges []*evidence.Charge
 	// Grade is the severity of its alert.
 	Grade harm.Severity
+	// opened and closed are those of its alert, or 0 if it has none.
+	opened, closed evidence.Time
 }
 
 // Fault is the harm that arises in one place during one period.
@@ -102,7 +105,7 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 
 		charges := slices.DeleteFunc(harm.AllCharges(e), func(c *evidence.Charge) bool { return c.Owner != a.Owner })
 		if h, ok := f.Measure(h, charges); ok {
-			shares = append(shares, Share{Harm: h, Owner: a.Owner, Charges: charges, Grade: a.Severity})
+			shares = append(shares, Share{Harm: h, Owner: a.Owner, Charges: charges, Grade: a.Severity, opened: a.Opened, closed: a.Closed})
 		}
 	}
 	return shares
@@ -171,13 +174,49 @@ func lastContinuedBy(faults []Fault, later *Fault) *Fault {
 		isAdjacent := f.Owner == later.Owner && later.Range.Start.Sub(f.Range.End) <= baseline.Propagation
 		isNews := kind != harm.Missing && f.Size(kind, "") > 0 && (kind == harm.Failed || !f.Range.Overlaps(later.Range))
 
-		isElsewhere := later.Range.Start.Sub(f.Range.Start) > baseline.MaxSpread && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
+		isElsewhere := !f.mayHaveSpreadTo(later) && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
 
-		if isAdjacent && !isNews && !isElsewhere && !later.Chronic && !f.IsBackgroundOf(later) {
+		if isAdjacent && !isNews && !isElsewhere && !later.Chronic && !f.IsBackgroundOf(later) && !f.closedBefore(later) {
 			return f
 		}
 	}
 	return nil
+}
+
+// mayHaveSpreadTo reports whether another fault began early enough to follow from f without further evidence. In
+// another namespace, it must have begun together with f.
+func (f *Fault) mayHaveSpreadTo(later *Fault) bool {
+	limit := baseline.Propagation
+	if f.sharesNamespace(later) {
+		limit = baseline.MaxSpread
+	}
+	return later.Range.Start.Sub(f.Range.Start) <= limit
+}
+
+// sharesNamespace reports whether two faults may harm the operations of one namespace.
+func (f *Fault) sharesNamespace(other *Fault) bool {
+	for _, own := range f.Shares {
+		if slices.ContainsFunc(other.Shares, func(s Share) bool { return incident.MayShareNamespace(own.Entry.Entity, s.Entry.Entity) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// closedBefore reports whether users had been told of the end of f when another fault was detected. Mild harm is
+// detected long after its onset, and must not reopen f.
+func (f *Fault) closedBefore(other *Fault) bool {
+	var closed evidence.Time
+
+	for _, s := range f.Shares {
+		if s.Ongoing || s.closed == 0 {
+			return false
+		}
+
+		closed = max(closed, s.closed)
+	}
+
+	return !slices.ContainsFunc(other.Shares, func(s Share) bool { return s.opened.Sub(closed) <= baseline.Propagation })
 }
 
 // interruptsSlowdown reports whether f has failures that an established slowdown does not explain: they are no
@@ -231,7 +270,7 @@ func (f *Fault) Absorb(effect *Fault) bool {
 
 // Extend adds the shares of another fault if that began during f or as f ended. It reports whether it did.
 func (f *Fault) Extend(later *Fault) bool {
-	if later.Range.Start < f.Range.Start || !f.reaches(later.Range.Start) {
+	if later.Range.Start < f.Range.Start || !f.reaches(later.Range.Start) || f.closedBefore(later) {
 		return false
 	}
 

@@ -1,0 +1,99 @@
+package owner
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/profile"
+)
+
+const blog, shop = "api,namespace=blog", "api,namespace=shop"
+
+func second(n int) evidence.Time { return evidence.Time(n * 1000) }
+
+// call returns an entry of a client with one window, which ends at 110 s. Each request calls an owner.
+func call(client, owner string, succeeded, failed float64) *evidence.Entry {
+	c := evidence.Charge{Owner: owner, Client: client, Part: evidence.PartDependency}
+	for _, column := range c.Columns() {
+		*column = []float64{0}
+	}
+
+	c.Calls[0] = succeeded
+	c.Seconds[0] = succeeded
+	c.Failed[0] = failed
+
+	return &evidence.Entry{
+		Entity: client, Times: []evidence.Time{second(110)}, Requests: []float64{succeeded + failed}, Timed: []float64{succeeded},
+		Charges: []evidence.Charge{c},
+	}
+}
+
+// faultIn returns a fault that has ended. Its alert opened 20 s after its start, and closed 30 s after its end.
+func faultIn(e *evidence.Entry, kind harm.Kind, from, to int) Fault {
+	c := &e.Charges[0]
+
+	h := harm.Harm{Entry: e, Kind: kind, Normal: new(profile.Profile), Requests: e.Requests[0], Harmed: c.Failed[0], AddedSeconds: c.Seconds[0]}
+	h.Window.Fault = evidence.Range{Start: second(from), End: second(to)}
+
+	share := Share{Harm: h, Owner: c.Owner, Charges: []*evidence.Charge{c}, Grade: harm.Warning, opened: second(from + 20), closed: second(to + 30)}
+
+	return Fault{Owner: c.Owner, Shares: []Share{share}, Range: h.Window.Fault}
+}
+
+func joinAllOf(faults []Fault, others ...*evidence.Entry) []Fault {
+	s := new(evidence.Snapshot)
+
+	for _, f := range faults {
+		others = append(others, f.Shares[0].Entry)
+	}
+
+	for _, e := range others {
+		s.Entries = append(s.Entries, *e)
+	}
+
+	return join(s, joinKinds(s, faults))
+}
+
+func TestOwnerThatAnswersOtherRequestsIsNotUnreachable(t *testing.T) {
+	faults := func() (all []Fault) {
+		for _, owner := range []string{"db", "mail", "tax"} {
+			all = append(all, faultIn(call(shop, owner, 0, 10), harm.Failed, 100, 200))
+		}
+		return all
+	}
+
+	assert.Len(t, joinAllOf(faults()), 1)
+	assert.Len(t, joinAllOf(faults(), call(blog, "db", 1000, 0)), 3)
+}
+
+func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
+	for client, want := range map[string]int{shop: 1, blog: 2} {
+		failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
+		slowdown := faultIn(call(client, "db", 10, 0), harm.Slow, 100, 200)
+
+		assert.Len(t, joinAllOf([]Fault{failures, slowdown}), want, client)
+	}
+}
+
+func TestFailedQueriesExplainAnOutageOnlyInTheirNamespace(t *testing.T) {
+	for client, want := range map[string]int{shop: 1, blog: 2} {
+		queries := faultIn(call(client, "db", 0, 10), harm.Failed, 100, 200)
+		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
+
+		assert.Len(t, joinAllOf([]Fault{queries, outage}, call(shop, "db", 0, 0)), want, client)
+	}
+}
+
+func TestHarmThatIsDetectedAfterAResolutionIsAnotherFault(t *testing.T) {
+	for opened, want := range map[int]int{220: 1, 300: 2} {
+		e := call(shop, "db", 10, 10)
+
+		slowdown := faultIn(e, harm.Slow, 100, 400)
+		slowdown.Shares[0].opened = second(opened)
+
+		assert.Len(t, joinAllOf([]Fault{faultIn(e, harm.Failed, 100, 200), slowdown}), want, opened)
+	}
+}
