@@ -347,12 +347,12 @@ func (st *step) alertFor(s Subject, t *Test, severity harm.Severity) *Alert {
 // Otherwise it returns the first.
 func (st *step) nearest(alerts []*Alert, s Subject, t *Test) *Alert {
 	op := cmp.Or(s.Operation, t.Operation)
+	own := st.alertOf(s, op)
 
-	if own := st.alertOf(s, op); own != 0 {
-		return st.alert(own)
+	at := slices.IndexFunc(alerts, func(a *Alert) bool { return a.ID == own })
+	if at < 0 {
+		at = slices.IndexFunc(alerts, func(a *Alert) bool { return a.coversNamespace(op) })
 	}
-
-	at := slices.IndexFunc(alerts, func(a *Alert) bool { return a.coversNamespace(op) })
 
 	return alerts[max(0, at)]
 }

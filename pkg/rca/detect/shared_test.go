@@ -77,3 +77,13 @@ func TestDeployThatSlowsTheQueriesOfAClientIsARegression(t *testing.T) {
 	assert.True(t, periods[0].IsRegression)
 	assert.Equal(t, harm.Info, periods[0].Severity)
 }
+
+func TestChronicAlertIsNotEscalatedDuringAnotherAlertOfItsOwner(t *testing.T) {
+	chronic := route{name: "GET /beacon", perSecond: 4, failing: 0.6, faults: []fault{{from: 20 * minute, to: hour, failing: 0.4}}}
+
+	periods := ledger{routes: []route{chronic, busy(fault{from: 15 * minute, to: hour, failing: 1})}}.periods(40 * minute)
+	require.NotEmpty(t, periods)
+
+	assert.True(t, periods[0].Chronic)
+	assert.Equal(t, harm.Info, periods[0].Severity)
+}
