@@ -51,7 +51,7 @@ func TestOnlyCurrentFaultsInHistoryAreLive(t *testing.T) {
 
 func TestStreamIsLiveDespiteClockSkew(t *testing.T) {
 	for lag, live := range map[time.Duration]bool{
-		0: true, 3 * time.Minute: true, -3 * time.Minute: true, 10 * time.Minute: true, 9 * time.Hour: true, 48 * time.Hour: false, -time.Hour: false,
+		0: true, 3 * time.Minute: true, -9 * time.Minute: true, 10 * time.Minute: true, 9 * time.Hour: true, 48 * time.Hour: false, -time.Hour: false,
 	} {
 		h := newHarness(t, faults{"cart": minutes(3, 6)})
 		h.stream(0, 6, lag)

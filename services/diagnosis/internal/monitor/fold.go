@@ -16,6 +16,9 @@ import (
 // long lack of memory. Live data must not wait for more.
 const maxLiveCatchUp, maxCatchUp = time.Hour, 24 * time.Hour
 
+// maxCheckpointLead is how far ahead of the clock telemetry may be to enter a checkpoint.
+const maxCheckpointLead = 5 * time.Minute
+
 // resume selects the checkpoint from which the task is analyzed.
 func (t *taskRun) resume(ctx context.Context) (err error) {
 	if err := t.deps.Checkpoints.Rewind(t.task.Tenant, t.task.Range, t.started); err != nil {
@@ -69,7 +72,7 @@ func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
 	s, dismissed := f.Whole, incident.Dismissals(f.Known)
 
 	// A state from the future would ignore all windows until then.
-	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(maxStreamLead))).Add(-checkpoint.Lag)
+	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(maxCheckpointLead))).Add(-checkpoint.Lag)
 
 	isDue := settled.Sub(t.resumed.Time) >= checkpoint.Interval && settled > s.Range.Start
 	if !isDue && !t.isReplay() {

@@ -4,14 +4,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
 )
 
 const (
-	// A stream is at most maxStreamLag behind the clock, which covers a wrong time zone, and at most maxStreamLead ahead.
-	maxStreamLag, maxStreamLead = 24 * time.Hour, 5 * time.Minute
+	// A stream is at most maxStreamLag behind the clock, which covers a wrong time zone, and at most maxStreamLead
+	// ahead, from which timestamps count as invalid.
+	maxStreamLag, maxStreamLead = 24 * time.Hour, 10*time.Minute + eventtime.Step
 	// A stream is steady once it has advanced for minStreamAge, at most maxStreamSpeed times as fast as the clock. That
 	// allows for a queue that drains slowly. A recording is sent far faster.
 	minStreamAge, maxStreamSpeed = 2 * time.Minute, 2
