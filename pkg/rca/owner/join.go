@@ -362,8 +362,10 @@ func (g callGraph) explains(cause, effect *Fault) bool {
 		return false
 	}
 
-	// A database may have many clients and a fault in one table, so timing alone suffices only nearby.
-	isNear := cause.sharesNamespace(effect) && cause.mayHaveSpreadTo(effect)
+	// A database may have many clients and a fault in one table, so timing alone suffices only nearby. Minor
+	// harm to other clients explains nothing later.
+	isMinor := cause.Severity() == harm.Info && !beganTogether(cause, effect)
+	isNear := !isMinor && cause.sharesNamespace(effect) && cause.mayHaveSpreadTo(effect)
 
 	return isNear || cause.holdsUp(effect)
 }
@@ -372,11 +374,11 @@ func (g callGraph) explains(cause, effect *Fault) bool {
 // once occupy no workers, but messages queue while they are retried.
 func (f *Fault) holdsUp(other *Fault) bool {
 	isQueued := other.isMostly(func(c *evidence.Charge) bool { return c.Part == evidence.PartQueue })
-	if f.hasOnly(harm.Failed) && f.failsFast() && !isQueued {
+	if f.onlyFailsFast() && !isQueued {
 		return false
 	}
 
-	return slices.ContainsFunc(f.Shares, func(s Share) bool { return slices.Contains(s.Entry.Reached(other.Owner), f.Owner) })
+	return slices.ContainsFunc(f.sharesDuring(other), func(s Share) bool { return slices.Contains(s.Entry.Reached(other.Owner), f.Owner) })
 }
 
 // isIndependentOf reports whether the timing of f rules out that it follows from the fault of a dependency:
@@ -397,6 +399,8 @@ func (f *Fault) failsFast() bool {
 	}
 	return false
 }
+
+func (f *Fault) onlyFailsFast() bool { return f.hasOnly(harm.Failed) && f.failsFast() }
 
 // stalls reports whether a dependency only appears slow because the owner of f reads its responses late.
 // No other client finds it slow, and the owner became slow first or lost more time in its own work.

@@ -72,6 +72,8 @@ func TestOwnerThatAnswersOtherRequestsIsNotUnreachable(t *testing.T) {
 func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
 	for client, want := range map[string]int{shop: 1, blog: 2} {
 		failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
+		failures.Shares[0].Charges[0].FailedSeconds[0] = 100
+
 		slowdown := faultIn(call(client, "db", 10, 0), harm.Slow, 100, 200)
 
 		assert.Len(t, joinAllOf([]Fault{failures, slowdown}), want, client)
@@ -95,5 +97,35 @@ func TestHarmThatIsDetectedAfterAResolutionIsAnotherFault(t *testing.T) {
 		slowdown.Shares[0].opened = second(opened)
 
 		assert.Len(t, joinAllOf([]Fault{faultIn(e, harm.Failed, 100, 200), slowdown}), want, opened)
+	}
+}
+
+func TestFastFailuresDoNotExplainALaterSlowdownOfAnotherOperation(t *testing.T) {
+	failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
+	slowdown := faultIn(call(shop, "db", 10, 0), harm.Slow, 100, 200)
+
+	assert.Len(t, joinAllOf([]Fault{failures, slowdown}), 2)
+}
+
+func TestOperationThatJoinsAFaultLaterDoesNotRelateItToAnEarlierOne(t *testing.T) {
+	for since, want := range map[int]int{150: 1, 900: 2} {
+		checkout := call(shop, "db", 10, 10)
+
+		slowdown := faultIn(call(blog, "db", 10, 0), harm.Slow, 100, 1000)
+		slowdown.add(faultIn(checkout, harm.Slow, 100, 1000).Shares...)
+		slowdown.Shares[1].since = second(since)
+
+		assert.Len(t, joinAllOf([]Fault{faultIn(checkout, harm.Failed, 10, 200), slowdown}), want, since)
+	}
+}
+
+func TestMinorSlowdownOfAnotherClientDoesNotExplainALaterOutage(t *testing.T) {
+	for grade, want := range map[harm.Severity]int{harm.Warning: 1, harm.Info: 2} {
+		slowdown := faultIn(call("reports,namespace=shop", "db", 10, 0), harm.Slow, 10, 200)
+		slowdown.Shares[0].Grade = grade
+
+		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
+
+		assert.Len(t, joinAllOf([]Fault{slowdown, outage}, call(shop, "db", 0, 0)), want, grade)
 	}
 }

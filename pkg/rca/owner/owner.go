@@ -28,6 +28,8 @@ type Share struct {
 	Grade harm.Severity
 	// opened and closed are those of its alert, or 0 if it has none.
 	opened, closed evidence.Time
+	// since is the onset of the harm to its operation, which may have joined the alert long after the others.
+	since evidence.Time
 }
 
 // Fault is the harm that arises in one place during one period.
@@ -88,7 +90,8 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 		e := &s.Entries[i]
 		op := profile.OperationOf(e)
 
-		if len(e.Times) == 0 || !a.Covers(op) {
+		member := slices.IndexFunc(a.Members, func(m detect.Member) bool { return m.Operation == op })
+		if len(e.Times) == 0 || member < 0 {
 			continue
 		}
 
@@ -105,7 +108,9 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 
 		charges := slices.DeleteFunc(harm.AllCharges(e), func(c *evidence.Charge) bool { return c.Owner != a.Owner })
 		if h, ok := f.Measure(h, charges); ok {
-			shares = append(shares, Share{Harm: h, Owner: a.Owner, Charges: charges, Grade: a.Severity, opened: a.Opened, closed: a.Closed})
+			shares = append(shares, Share{
+				Harm: h, Owner: a.Owner, Charges: charges, Grade: a.Severity, opened: a.Opened, closed: a.Closed, since: a.Members[member].Since,
+			})
 		}
 	}
 	return shares
@@ -174,7 +179,9 @@ func lastContinuedBy(faults []Fault, later *Fault) *Fault {
 		isAdjacent := f.Owner == later.Owner && later.Range.Start.Sub(f.Range.End) <= baseline.Propagation
 		isNews := kind != harm.Missing && f.Size(kind, "") > 0 && (kind == harm.Failed || !f.Range.Overlaps(later.Range))
 
-		isElsewhere := !f.mayHaveSpreadTo(later) && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
+		// Requests that fail at once hold nothing that other operations need.
+		mayHaveSpread := f.mayHaveSpreadTo(later) && (!f.onlyFailsFast() || beganTogether(f, later))
+		isElsewhere := !mayHaveSpread && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
 
 		if isAdjacent && !isNews && !isElsewhere && !later.Chronic && !f.IsBackgroundOf(later) && !f.closedBefore(later) {
 			return f
@@ -193,10 +200,22 @@ func (f *Fault) mayHaveSpreadTo(later *Fault) bool {
 	return later.Range.Start.Sub(f.Range.Start) <= limit
 }
 
+// sharesDuring returns the shares of f whose harm had begun by the end of another fault. Later ones do not relate the two.
+func (f *Fault) sharesDuring(other *Fault) (shares []Share) {
+	for _, s := range f.Shares {
+		if s.since.Sub(other.Range.End) <= baseline.Propagation {
+			shares = append(shares, s)
+		}
+	}
+	return shares
+}
+
 // sharesNamespace reports whether two faults may harm the operations of one namespace.
 func (f *Fault) sharesNamespace(other *Fault) bool {
-	for _, own := range f.Shares {
-		if slices.ContainsFunc(other.Shares, func(s Share) bool { return incident.MayShareNamespace(own.Entry.Entity, s.Entry.Entity) }) {
+	others := other.sharesDuring(f)
+
+	for _, own := range f.sharesDuring(other) {
+		if slices.ContainsFunc(others, func(s Share) bool { return incident.MayShareNamespace(own.Entry.Entity, s.Entry.Entity) }) {
 			return true
 		}
 	}
@@ -247,8 +266,10 @@ func (f *Fault) drainsBacklogOf(earlier *Fault) bool {
 
 // sharesOperation reports whether two faults harm one operation.
 func (f *Fault) sharesOperation(other *Fault) bool {
-	for _, own := range f.Shares {
-		if slices.ContainsFunc(other.Shares, func(s Share) bool { return s.Entry == own.Entry }) {
+	others := other.sharesDuring(f)
+
+	for _, own := range f.sharesDuring(other) {
+		if slices.ContainsFunc(others, func(s Share) bool { return s.Entry == own.Entry }) {
 			return true
 		}
 	}
