@@ -435,15 +435,12 @@ func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
 		return false
 	}
 
-	tolerance := baseline.Propagation + imprecision(a.Step)
-	beganLater := p.WasNormalAfter(a.Burst.Add(tolerance))
-
 	if !a.coversNamespace(s.Operation) {
-		return beganLater || a.Range.Start.Sub(t.Range.Start) > tolerance
+		return !st.beganWith(t, a)
 	}
 
 	// One slowdown reaches the operations of an application at different times.
-	if s.Kind != harm.Failed || s.Level != Gross || !beganLater {
+	if s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation+imprecision(a.Step))) {
 		return false
 	}
 
@@ -453,6 +450,25 @@ func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
 		}
 	}
 	return true
+}
+
+// beganWith reports whether the harm of a test may have begun with the latest period of an alert, or with other gross
+// harm in its namespaces. The onset is less precise for an operation with few requests.
+func (st *step) beganWith(t *Test, a *Alert) bool {
+	const missedRequests = 5
+
+	distance := time.Duration(float64(t.Range.Duration()) / max(1, t.Total.Requests))
+	tolerance := max(baseline.Propagation+imprecision(a.Step), missedRequests*distance)
+
+	isNear := func(onset evidence.Time) bool { return t.Range.Start.Sub(onset).Abs() <= tolerance }
+
+	for s, other := range st.Tests {
+		isGross := a.concerns(s) && s.Level == Gross && !s.isPooled() && other.Evidence >= harmEvidence/2
+		if isGross && a.coversNamespace(s.Operation) && isNear(other.Range.Start) {
+			return true
+		}
+	}
+	return isNear(a.Burst)
 }
 
 // recurs reports whether the harm of a test is that of an alert which is no longer firing.

@@ -513,7 +513,7 @@ func (o *observation) countSlow(s Subject, charges []*evidence.Charge) (v verdic
 
 	if o.isSlowIn(s.Owner, v.AddedSeconds) {
 		v.Harmed = min(slow.count, v.Requests)
-		v.Abandoned = min(v.Harmed, harm.Abandoned(o.Entry.Entry, o.Index, o.profile.Seconds("")))
+		v.Abandoned = min(v.Harmed, o.abandoned())
 	}
 
 	usual := usualShare(v.history, o.profile.Weight)
@@ -526,6 +526,31 @@ func (o *observation) countSlow(s Subject, charges []*evidence.Charge) (v verdic
 	v.Expected = usual * v.Requests
 	v.Alternative = alternative * v.Requests
 	return v
+}
+
+// abandoned returns the number of requests that their clients gave up after an unusual wait. Node.js reports those as
+// successful (findings/node-aborted-request-status.sh), but they end before the calls that they usually wait for.
+func (o *observation) abandoned() float64 {
+	const almostNone = 0.01
+
+	usual := o.profile.Seconds("")
+	waited, marked := harm.UnusualWaits(o.Entry.Entry, o.Index, usual)
+
+	var inCalls float64
+
+	for i := range o.Charges {
+		if c := &o.Charges[i]; c.Owner != o.Entity {
+			inCalls += c.Seconds[o.Index]
+		}
+	}
+
+	usualInCalls := usual - o.profile.Seconds(o.Entity)
+	usuallyWaits := o.Kind == otlp.KindServer && 2*usualInCalls > usual
+
+	if usuallyWaits && inCalls <= almostNone*usualInCalls*o.Timed[o.Index] {
+		return waited
+	}
+	return marked
 }
 
 // lacksCalls reports whether an owner handled at least n fewer calls than usual.

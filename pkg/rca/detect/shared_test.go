@@ -37,6 +37,7 @@ func TestSlowdownInAnotherNamespaceIsAnotherAlertUnlessItBeganTogether(t *testin
 		alerts     int
 	}{
 		"together": {fault{from: 10 * minute, to: 30 * minute}, fault{from: 10 * minute, to: 30 * minute}, 1},
+		"shortly":  {fault{from: 10 * minute, to: 30 * minute}, fault{from: 10*minute + 25*time.Second, to: 25 * minute}, 2},
 		"during":   {fault{from: 10 * minute, to: 30 * minute}, fault{from: 20 * minute, to: 25 * minute}, 2},
 		"after":    {fault{from: 10 * minute, to: 15 * minute}, fault{from: 17 * minute, to: 25 * minute}, 2},
 	} {
@@ -86,4 +87,29 @@ func TestChronicAlertIsNotEscalatedDuringAnotherAlertOfItsOwner(t *testing.T) {
 
 	assert.True(t, periods[0].Chronic)
 	assert.Equal(t, harm.Info, periods[0].Severity)
+}
+
+func TestSlowdownOfAllNamespacesIsOneAlertDuringAMinorOne(t *testing.T) {
+	regression := fault{from: 10 * minute, to: hour, slower: 2.2}
+	all := fault{from: 20 * minute, to: 25 * minute, slower: 8}
+
+	periods := ledger{routes: []route{
+		{name: "GET /", client: blog, perSecond: 2, faults: []fault{all}},
+		{name: "GET /", client: shop, perSecond: 2, faults: []fault{regression, all}},
+	}}.periods(24 * minute)
+	require.Len(t, periods, 1)
+
+	assert.Less(t, periods[0].opened, all.from)
+	assert.Greater(t, periods[0].paged, all.from)
+}
+
+func TestRequestsThatEndBeforeTheirCallsAfterAnUnusualWaitHaveFailed(t *testing.T) {
+	for endsBeforeCalls, want := range map[bool]harm.Severity{true: harm.Critical, false: harm.Info} {
+		stall := fault{from: 10 * minute, to: 10*minute + 40*time.Second, slower: 20, endsBeforeCalls: endsBeforeCalls}
+
+		periods := ledger{routes: []route{{name: "GET /", client: "web", perSecond: 2, faults: []fault{stall}}}}.periods(12 * minute)
+		require.Len(t, periods, 1)
+
+		assert.Equal(t, want, periods[0].Severity)
+	}
 }

@@ -46,6 +46,8 @@ type fault struct {
 	isRamp          bool
 	// isAbandoned is true if the clients leave before the response.
 	isAbandoned bool
+	// endsBeforeCalls is true if the requests of a client end before their calls, and are charged to that client.
+	endsBeforeCalls bool
 }
 
 // ledger generates the windows of some routes.
@@ -90,7 +92,9 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 	}
 
 	c := evidence.Charge{Owner: "web", OwnerKind: evidence.Service, Part: evidence.PartSelf}
-	if r.client != "" {
+	if active.endsBeforeCalls {
+		c.Owner = r.client
+	} else if r.client != "" {
 		c = evidence.Charge{Owner: "db", OwnerKind: evidence.Database, Part: evidence.PartDependency, Client: r.client}
 	}
 

@@ -178,18 +178,31 @@ func (h Harm) measure(charges []*evidence.Charge) Harm {
 // Abandoned returns the number of requests in a window of e that their clients gave up after an unusual wait: several
 // times the usual seconds, and NoticeableDelay more. Users who leave sooner have not been harmed.
 func Abandoned(e *evidence.Entry, window int, usualSeconds float64) (requests float64) {
+	_, requests = UnusualWaits(e, window, usualSeconds)
+	return requests
+}
+
+// UnusualWaits returns the number of requests in a window of e that had an unusual wait, and the part that Abandoned
+// counts.
+func UnusualWaits(e *evidence.Entry, window int, usualSeconds float64) (requests, abandoned float64) {
 	if len(e.Durations) == 0 {
-		return 0
+		return 0, 0
 	}
 
 	wait := max(baseline.GrossFactor*usualSeconds, usualSeconds+NoticeableDelay.Seconds())
 
 	for _, b := range e.Durations[window] {
-		if b.Abandoned && float64(b.Index) >= evidence.BucketsPerOctave*math.Log2(wait) {
-			requests += b.Count
+		if float64(b.Index) < evidence.BucketsPerOctave*math.Log2(wait) {
+			continue
+		}
+
+		requests += b.Count
+
+		if b.Abandoned {
+			abandoned += b.Count
 		}
 	}
-	return requests
+	return requests, abandoned
 }
 
 // tally is a number of requests and of their failures.
