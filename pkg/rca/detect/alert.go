@@ -688,16 +688,26 @@ func (st *step) addMembers(a *Alert) {
 			minEvidence = 0
 		}
 
+		// The members decide about the namespace, so they must not change while the map is read.
+		var joining []Subject
+
 		for s, t := range st.Tests {
 			isOwn := a.concerns(s) && s.Level == level && !s.isPooled() && t.Alert == 0
 			contributes := isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start
 
-			// The harm of another namespace joins only if it began with the alert, or once its own test decides.
-			isNear := a.coversNamespace(s.Operation) || !st.isNews(s, t, a)
-
-			if contributes && isNear && st.alertOf(s, s.Operation) == 0 && !st.isChronic(s) && !st.isScan(s, t) {
-				st.addMember(a, s.Operation, t.Range.Start)
+			if !contributes || st.alertOf(s, s.Operation) != 0 || st.isChronic(s) || st.isScan(s, t) {
+				continue
 			}
+
+			if a.coversNamespace(s.Operation) || st.beganWith(t, a) {
+				joining = append(joining, s)
+			}
+		}
+
+		slices.SortFunc(joining, compareSubjects)
+
+		for _, s := range joining {
+			st.addMember(a, s.Operation, st.Tests[s].Range.Start)
 		}
 	}
 }
