@@ -174,7 +174,7 @@ func addEpisode(episodes []symptom.Episode, s owner.Share) []symptom.Episode {
 	for i := range episodes {
 		e := &episodes[i]
 		if e.Entity == s.Entry.Entity && e.Operation == s.Entry.Operation && e.Harm == string(s.Kind) && e.Peer == s.Owner {
-			e.Range.Start = min(e.Range.Start, s.Window.Fault.Start)
+			e.Range.Start = min(e.Range.Start, s.Period().Start)
 			e.Range.End = max(e.Range.End, s.Window.Fault.End)
 			e.Ongoing = e.Ongoing || s.Ongoing
 			e.Minor = e.Minor && min(s.Grade, s.Severity()) == harm.Info
@@ -184,7 +184,7 @@ func addEpisode(episodes []symptom.Episode, s owner.Share) []symptom.Episode {
 
 	return append(episodes, symptom.Episode{
 		Kind: s.Kind.Symptom(), Entity: s.Entry.Entity, Peer: s.Owner, Harm: string(s.Kind), Operation: s.Entry.Operation,
-		Range: s.Window.Fault, Ongoing: s.Ongoing, Minor: min(s.Grade, s.Severity()) == harm.Info,
+		Range: s.Period(), Ongoing: s.Ongoing, Minor: min(s.Grade, s.Severity()) == harm.Info,
 	})
 }
 

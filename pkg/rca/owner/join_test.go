@@ -116,6 +116,7 @@ func TestOperationThatJoinsAFaultLaterDoesNotRelateItToAnEarlierOne(t *testing.T
 		slowdown.Shares[1].since = second(since)
 
 		assert.Len(t, joinAllOf([]Fault{faultIn(checkout, harm.Failed, 10, 200), slowdown}), want, since)
+		assert.Equal(t, want == 2, slowdown.Shares[1].Period().Start == second(since))
 	}
 }
 

@@ -135,6 +135,16 @@ func (f *Fault) IsBackgroundOf(later *Fault) bool {
 	return f.Chronic || f.Severity() == harm.Info && later.Range.Start.Sub(f.Range.Start) > baseline.MaxSpread
 }
 
+// Period returns the time of the harm to the operation of s. It is that of the alert, unless the operation joined long
+// after its start.
+func (s Share) Period() evidence.Range {
+	period := s.Window.Fault
+	if s.since.Sub(period.Start) > baseline.MaxSpread && s.since < period.End {
+		period.Start = s.since
+	}
+	return period
+}
+
 // LargestCharge returns the charge with the largest part of s. For missing requests, it has only an owner.
 func (s Share) LargestCharge() *evidence.Charge {
 	if len(s.Charges) == 0 {
