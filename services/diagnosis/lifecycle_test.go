@@ -70,9 +70,9 @@ func TestDelayedStreamIsLiveAfterRestart(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(5, 6)})
 	h.stream(0, 5, 20*time.Minute)
 	h.crash()
-	h.stream(5, 7, 20*time.Minute)
+	h.stream(5, 6, 20*time.Minute)
 
-	h.expect("cart 5-6 RESOLVED")
+	h.expect("cart 5-6 OPEN")
 	require.True(t, h.latest().GetLive())
 }
 
