@@ -40,6 +40,10 @@ func httpServer(s *tracev1.Span, status string) *tracev1.Span {
 	return tagged(s, "http.request.method", "GET", "http.response.status_code", status)
 }
 
+func statement(s *tracev1.Span, text string) *tracev1.Span {
+	return tagged(dbCall(s, "db"), "db.query.text", text)
+}
+
 // connect returns a span that opens a connection.
 func connect(span, parent uint64, address string, start int) *tracev1.Span {
 	return tagged(NewSpan(1, span, parent, "tcp.connect", tracev1.Span_SPAN_KIND_INTERNAL, start, start+10), "server.address", address)
@@ -93,6 +97,14 @@ func chargeCases() []chargeCase {
 			NewSpan(1, 1, 0, "GET", KindServer, 0, 10), WithError(dbCall(NewSpan(1, 2, 1, "SELECT", KindClient, 0, 10), "db"), ""))},
 		seconds:  []string{"front postgresql@db dependency 0.01"},
 		outcomes: []string{"front degraded postgresql@db dependency 1"},
+	}, {
+		name: "query with a fallback is not the origin of a failure",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("front",
+			WithError(NewSpan(1, 1, 0, "GET", KindServer, 0, 10), ""),
+			WithError(statement(NewSpan(1, 2, 1, "query", KindClient, 0, 1), "SELECT 1"), "skip"),
+			statement(NewSpan(1, 3, 1, "prepared query", KindClient, 1, 10), "SELECT 1"))},
+		seconds:  []string{"front postgresql@db dependency 0.01"},
+		outcomes: []string{"front failed front self 1"},
 	}, {
 		name: "timeout is charged where the time went",
 		spans: []*tracev1.ResourceSpans{

@@ -37,6 +37,25 @@ func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 	}
 }
 
+// hasFallback reports whether the client sent the statement of failed call i to the same database in another way.
+// The error then concerns the way, and the later call has the outcome of the statement. A success of another
+// statement is no evidence, because a rollback also succeeds.
+func hasFallback(t *tree.Tree, nodes []Node, i int32, candidates []int32) bool {
+	n := &nodes[i]
+	if n.Outcome != Error || n.PeerKind != Database || n.Message == 0 || t.Parent[i] == tree.None {
+		return false
+	}
+
+	for _, j := range candidates {
+		later := &nodes[j]
+		sameStatement := later.Message == n.Message && later.Peer == n.Peer && t.Parent[j] == t.Parent[i]
+		if sameStatement && later.Name != n.Name && follows(t, j, i) {
+			return true
+		}
+	}
+	return false
+}
+
 // follows reports whether span i started after the earlier span had ended.
 func follows(t *tree.Tree, i, earlier int32) bool {
 	s, end := &t.Spans[i], t.Spans[earlier].End

@@ -83,6 +83,34 @@ func TestLaterCallRepairsFailedCall(t *testing.T) {
 	}
 }
 
+func TestFailedCallWithFallbackIsExcluded(t *testing.T) {
+	const query = "db.system.name=mysql server.address=db db.query.text=SELECT~1"
+
+	for name, c := range map[string]struct {
+		later      testSpan
+		wantFailed bool
+	}{
+		"fallback":       {later: testSpan{1, "prepared query", clientKind, 25, 90, unset, query}},
+		"fallback fails": {later: testSpan{1, "prepared query", clientKind, 25, 90, statusError, query}},
+		"retry":          {later: testSpan{1, "query", clientKind, 25, 90, statusError, query}, wantFailed: true},
+		"concurrent":     {later: testSpan{1, "prepared query", clientKind, 10, 90, unset, query}, wantFailed: true},
+		"rollback": {
+			later: testSpan{1, "exec", clientKind, 25, 90, unset, "db.system.name=mysql server.address=db db.query.text=ROLLBACK"}, wantFailed: true,
+		},
+		"other database": {
+			later: testSpan{1, "prepared query", clientKind, 25, 90, unset, "db.system.name=mysql server.address=replica db.query.text=SELECT~1"}, wantFailed: true,
+		},
+	} {
+		nodes := markSpans(t, []testSpan{
+			{0, "GET /", serverKind, 0, 100, statusError, ""},
+			{1, "query", clientKind, 5, 20, statusError, query},
+			c.later,
+		}, fixedHistory{})
+
+		require.Equal(t, c.wantFailed, nodes[1].Failed(), name)
+	}
+}
+
 func TestErrorInResultFailsRequestUnlessHandled(t *testing.T) {
 	const resolver, tool = "graphql.field.name=invoice ", "gen_ai.tool.name=search"
 	const get = "http.request.method=GET server.address=api http.response.status_code="

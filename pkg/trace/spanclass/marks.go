@@ -13,8 +13,8 @@ type Marks uint8
 
 const (
 	// Excluded spans count toward neither: probes and superseded calls with their descendants,
-	// requests that were rejected as the caller's mistake, the exports of an SDK, and optional
-	// handshakes that failed.
+	// requests that were rejected as the caller's mistake, the exports of an SDK, optional
+	// handshakes that failed, and failed calls that have a fallback.
 	Excluded Marks = 1 << iota
 	// Abandoned spans were canceled without a failure, as when a user leaves a page. They count only
 	// toward latency, which shows if users leave because responses are slow.
@@ -122,7 +122,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		case n.excludesSubtree, n.Purpose == Probe, n.Canceled && isSuperseded(t, nodes, i, nearby):
 			n.Marks = Excluded
 			n.excludesSubtree = true
-		case n.OwnExport, isFailedHandshake(t, nodes, i):
+		case n.OwnExport, isFailedHandshake(t, nodes, i), hasFallback(t, nodes, i, nearby):
 			n.Marks = Excluded
 		case n.Outcome == CallerError, request.Outcome == CallerError && t.Spans[i].Kind <= tree.Internal:
 			n.Marks = Excluded // but a call that fails may be the reason for a rejection

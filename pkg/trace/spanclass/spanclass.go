@@ -66,7 +66,8 @@ type Class struct {
 	// Canceled reports that the caller stopped waiting. Mark decides whether that was a timeout.
 	Canceled bool
 	Handling Handling
-	// Message is a hash of the ID of the message or job that a consumer span processes, or 0.
+	// Message is a hash of the ID of the message or job that a consumer span processes, or of the statement that a
+	// call sends to a database. It is 0 if the span has neither.
 	Message uint32
 	// Peer is the target of a call or connection, or the source of a message.
 	Peer Peer
@@ -115,6 +116,10 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	}
 
 	isClientCall := c.Role == Call && s.Kind == otlp.KindClient
+	if isClientCall && a.statement != nil {
+		c.Message = uint32(xxhash.Sum64(a.statement))
+	}
+
 	if isClientCall && !a.isRequest() && isGenericConnect(name) {
 		c.Role = Connect
 	}
