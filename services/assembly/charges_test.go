@@ -106,6 +106,14 @@ func chargeCases() []chargeCase {
 		seconds:  []string{"front postgresql@db dependency 0.01"},
 		outcomes: []string{"front failed front self 1"},
 	}, {
+		name: "error that arrives with the rows of a query",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("front",
+			WithError(NewSpan(1, 1, 0, "GET", KindServer, 0, 10), ""),
+			dbCall(NewSpan(1, 2, 1, "sql.stmt.query", KindClient, 0, 9), "db"),
+			WithError(dbCall(NewSpan(1, 3, 1, "sql.rows", KindClient, 9, 10), "db"), "Lock wait timeout exceeded"))},
+		seconds:  []string{"front postgresql@db dependency 0.01"},
+		outcomes: []string{"front failed postgresql@db dependency 1"},
+	}, {
 		name: "timeout is charged where the time went",
 		spans: []*tracev1.ResourceSpans{
 			ServiceSpans("front", WithError(NewSpan(1, 1, 0, "GET", KindServer, 0, 1000), ""), WithError(NewSpan(1, 2, 1, "call", KindClient, 0, 1000), "timeout")),

@@ -32,10 +32,13 @@ func isGenericConnect(name []byte) bool {
 	return string(name) == "connect" || string(name) == "CONNECT" || hasPrefix(name, "CONNECT ")
 }
 
-// isCallPhase matches client spans of otelsql and otelhttptrace that accompany the span of a call.
-func isCallPhase(name []byte) bool {
+// isCallPhase matches client spans of otelsql and otelhttptrace that accompany the span of a call. A failed phase
+// before or after a query is a call itself, because no other span has its error.
+func isCallPhase(name []byte, outcome Outcome) bool {
 	switch string(name) {
-	case "sql.rows", "sql.conn.reset_session", "sql.conn.prepare", "http.headers", "http.send", "http.receive":
+	case "sql.rows", "sql.conn.prepare":
+		return outcome == OK
+	case "sql.conn.reset_session", "http.headers", "http.send", "http.receive":
 		return true
 	}
 	return false

@@ -92,7 +92,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 		c.Role = Request
 	case IsConnect(s.Kind, name):
 		c.Role = Connect
-	case s.Kind == otlp.KindProducer, s.Kind == otlp.KindClient && !isCallPhase(name):
+	case s.Kind == otlp.KindProducer, s.Kind == otlp.KindClient && !isCallPhase(name, c.Outcome):
 		c.Role = Call
 	default:
 		if c.Outcome == Error {
