@@ -53,6 +53,9 @@ type Span struct {
 	Outcome Outcome
 	// Entry marks a request, job or message that someone waits for. Its parent does not wait for it.
 	Entry bool
+	// Awaited marks a job that is no entry, because the request that enqueued it waited for its end. Its parent is the
+	// call that enqueued it.
+	Awaited bool
 	// Canceled reports that the span ended because its caller stopped waiting.
 	Canceled bool
 	// Hidden marks a failed request whose response reports success, so that its callers pass it on.
@@ -137,7 +140,7 @@ func (d *Divider) linkWaits(topDown []int32) {
 		case s.Entry:
 		case parent == tree.None:
 			l.waiter = d.adopter(i)
-		case d.isTransparent(parent):
+		case s.Awaited, d.isTransparent(parent):
 			l.waiter = d.links[parent].waiter
 		default:
 			l.waiter = parent
@@ -285,7 +288,7 @@ func (d *Divider) waitsFor(i, c int32) bool {
 	switch {
 	case !d.tree.Timed(c):
 		return false
-	case d.spans[i].Role == Wait && d.spans[c].Role == Request:
+	case d.spans[c].Awaited, d.spans[i].Role == Wait && d.spans[c].Role == Request:
 		return true
 	case s.Start >= waiter.End+d.tree.RoundingError(i):
 		return false
@@ -298,16 +301,18 @@ func (d *Divider) waitsFor(i, c int32) bool {
 func (d *Divider) gaveUp(i int32) bool { return d.spans[i].Outcome == Failed || d.spans[i].Canceled }
 
 // align returns the time of span c on the clock of its waiter i. The request of a call is moved into
-// that call, unless the call failed while the request was running.
+// that call, and a job into its waiter, unless the waiter failed while span c was running.
 func (d *Divider) align(i, c int32) interval {
 	waiter, s := &d.tree.Spans[i], &d.tree.Spans[c]
 	startsWithin := waiter.Start <= s.Start && s.Start < waiter.End
 	duration := d.tree.Duration(c)
 
+	isEnclosed := d.spans[i].Role == Wait || d.spans[c].Awaited
+
 	start := s.Start
 	switch {
 	case d.spans[c].Role != Request:
-	case startsWithin && (d.gaveUp(i) || d.spans[i].Role != Wait):
+	case startsWithin && (d.gaveUp(i) || !isEnclosed):
 	case s.Start < waiter.Start, duration >= d.tree.Duration(i):
 		start = waiter.Start
 	case s.End > waiter.End:

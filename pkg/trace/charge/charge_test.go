@@ -60,6 +60,18 @@ func (e *example) origin() int32 {
 	return shares[0].Origin
 }
 
+func TestAwaitedJobHasTheTimeOfItsWaiter(t *testing.T) {
+	for name, skew := range map[string]int{"same clock": 0, "clock ahead": 50, "clock behind": -5000} {
+		var e example
+		request := e.add(tree.None, 0, 0, 100, Span{Role: Request})
+		enqueue := e.add(request, 0, 0, 0, Span{Role: Wait})
+		job := e.add(enqueue, 1, skew+5, skew+95, Span{Role: Request, Awaited: true})
+		e.add(job, 1, skew+10, skew+90, Span{Role: Wait})
+
+		assert.Equal(t, []uint64{10, 0, 10, 80}, e.milliseconds(), name)
+	}
+}
+
 func TestConcurrentCallsShareTheTime(t *testing.T) {
 	var e example
 	entry := e.add(tree.None, 1, 0, 100, Span{Role: Request})

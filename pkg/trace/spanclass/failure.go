@@ -175,7 +175,7 @@ func recordWait(t *tree.Tree, nodes []Node, i int32) {
 // retracted if a later attempt succeeds.
 func matchRetry(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 	n, job := &nodes[i], &t.Spans[i]
-	if job.Kind != tree.Consumer || n.Outcome < Error || t.Parent[i] == tree.None {
+	if job.Kind != tree.Consumer || n.Job != 0 || n.Outcome < Error || t.Parent[i] == tree.None {
 		return
 	}
 

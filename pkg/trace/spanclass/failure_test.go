@@ -31,12 +31,15 @@ const (
 
 // fixedHistory gives the same answers for all spans.
 type fixedHistory struct {
-	receivesTelemetry bool
-	timeout           PollTimeout
+	receivesTelemetry      bool
+	timeout                PollTimeout
+	isAsynchronous, awaits bool
 }
 
 func (h fixedHistory) ReceivesTelemetry(int32) bool  { return h.receivesTelemetry }
 func (h fixedHistory) PollTimeout(int32) PollTimeout { return h.timeout }
+func (h fixedHistory) IsAsynchronous(int32) bool     { return h.isAsynchronous }
+func (h fixedHistory) Awaits(_, _ int32) bool        { return h.awaits }
 
 // markSpans classifies and marks a trace.
 func markSpans(t *testing.T, spans []testSpan, history History) []Node {

@@ -14,7 +14,7 @@ type Marks uint8
 const (
 	// Excluded spans count toward neither: probes and superseded calls with their descendants,
 	// requests that were rejected as the caller's mistake, the exports of an SDK, optional
-	// handshakes that failed, and failed calls that have a fallback.
+	// handshakes that failed, failed calls that have a fallback, and the further attempts of an inferred job.
 	Excluded Marks = 1 << iota
 	// Abandoned spans were canceled without a failure, as when a user leaves a page. They count only
 	// toward latency, which shows if users leave because responses are slow.
@@ -29,18 +29,20 @@ const cancelDelay = uint64(20 * time.Millisecond)
 // Node is a span for Mark.
 type Node struct {
 	// Name is the span name. The following fields are those of the Class.
-	Name     string
-	Message  uint32
-	Purpose  Purpose
-	Outcome  Outcome
-	Handling Handling
-	Canceled bool
-	PeerKind PeerKind
+	Name          string
+	Message       uint32
+	Purpose       Purpose
+	Outcome       Outcome
+	Handling      Handling
+	Canceled      bool
+	LacksProtocol bool
+	PeerKind      PeerKind
 	// Peer is the result of Peer.AppendName.
 	Peer string
 
 	// The remaining fields are results.
 	Marks Marks
+	Job   Job
 	// Retry reports that the span processes a message again after a failed attempt.
 	Retry bool
 	// OwnExport is set for an export of the SDK and the spans of the same request below it.
@@ -64,24 +66,31 @@ type Node struct {
 	backend int32
 }
 
-// History answers questions about a client span that its trace cannot answer.
+// History answers questions about a span that its trace cannot answer.
 type History interface {
 	// ReceivesTelemetry reports whether the service of span i has server spans with the purpose Export.
 	ReceivesTelemetry(i int32) bool
 	// PollTimeout returns the timeout that the calls of the operation of span i have shown, if any.
 	PollTimeout(i int32) PollTimeout
+	// IsAsynchronous reports whether JobSample.Outlasts is usual for the operation of server or client span i.
+	IsAsynchronous(i int32) bool
+	// Awaits reports whether JobSample.RequestWaited is usual for the operations of a request and its call.
+	Awaits(request, call int32) bool
 }
 
 // NewNode returns the node of a span.
 func NewNode(name string, c *Class) Node {
 	return Node{
 		Name: name, Message: c.Message, Purpose: c.Purpose, Outcome: c.Outcome, Handling: c.Handling,
-		Canceled: c.Canceled, PeerKind: c.Peer.Kind, Peer: string(c.Peer.AppendName(nil)),
+		Canceled: c.Canceled, LacksProtocol: c.LacksProtocol, PeerKind: c.Peer.Kind, Peer: string(c.Peer.AppendName(nil)),
 	}
 }
 
 // Failed reports whether the span counts as an error.
 func (n *Node) Failed() bool { return n.Outcome >= Error && n.Marks&(Excluded|Abandoned) == 0 }
+
+// Request returns the local root of the span, or its highest ancestor if that is missing.
+func (n *Node) Request() int32 { return n.request }
 
 // Repaired reports whether a later attempt of the same request succeeded in place of the span.
 func (n *Node) Repaired() bool { return n.repaired }
@@ -89,6 +98,8 @@ func (n *Node) Repaired() bool { return n.repaired }
 // Mark sets the results of nodes, which is parallel to t.Spans, and corrects the outcomes of requests.
 // A request fails if it is overdue, if it is rejected because a call failed, or if a framework put the
 // error of an internal span into its result. A job without an error status succeeds if a later attempt does.
+//
+// In t, a server span that usually outlasts its call gets the kind Consumer, and that call the kind Producer.
 //
 // topDown lists all spans in breadth-first order. Mark takes linear time.
 func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
@@ -105,6 +116,10 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		n.backend = tree.None
 		if parent := t.Parent[i]; parent != tree.None && !t.LocalRoot(i) {
 			n.request = nodes[parent].request
+		}
+
+		if n.LacksProtocol {
+			inferJob(t, nodes, i, history)
 		}
 	}
 
@@ -132,6 +147,10 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 			n.Marks = Abandoned
 		case t.Spans[i].Kind == tree.Server && t.Parent[i] != tree.None:
 			n.Marks = nodes[t.Parent[i]].Marks & Abandoned // many servers report a cancellation as 500 or 200
+		}
+
+		if n.Job != 0 {
+			markAttempts(t, nodes, i, nearby)
 		}
 
 		recordCall(t, nodes, i)

@@ -66,6 +66,9 @@ type Class struct {
 	// Canceled reports that the caller stopped waiting. Mark decides whether that was a timeout.
 	Canceled bool
 	Handling Handling
+	// LacksProtocol marks a server span or a call that describes neither a request nor a peer. Its kind is then the only
+	// sign that the caller waits for a response.
+	LacksProtocol bool
 	// Message is a hash of the ID of the message or job that a consumer span processes, or of the statement that a
 	// call sends to a database. It is 0 if the span has neither.
 	Message uint32
@@ -123,6 +126,9 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	if isClientCall && !a.isRequest() && isGenericConnect(name) {
 		c.Role = Connect
 	}
+
+	claimsCall := s.Kind == otlp.KindServer || isClientCall && c.Role == Call
+	c.LacksProtocol = claimsCall && c.Peer.Kind == NoPeer && !a.isRequest() && a.httpStatus == 0
 
 	if c.Peer.Kind == Queue && c.Role != Connect {
 		c.Operation = a.messagingOperation(s.Kind)

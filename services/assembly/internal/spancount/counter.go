@@ -127,6 +127,8 @@ func (c *Counter) countTrace(first *fragment) {
 // whether any changed.
 func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 	results := c.graph.build(key, t.spans)
+	c.graph.learnJobs()
+
 	for i := range t.spans {
 		if s := &t.spans[i]; s.end > since && s.counted != results[i] {
 			c.countResult(s, retract)

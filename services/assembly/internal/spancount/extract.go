@@ -112,7 +112,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 	latest, from := uint64(r.Received.Add(eventtime.MaxSkew).UnixNano()), 0
 	for n, i := range r.Spans {
 		in, s := &r.View.Spans[i], &b.spans[n]
-		*s = span{id: in.ID, parent: in.Parent, weight: x.weight(r.View.BytesOf(in.TraceState)), message: r.Classes[i].Message}
+		*s = span{id: in.ID, parent: in.Parent, weight: x.weight(r.View.BytesOf(in.TraceState)), message: r.Classes[i].Message, isNew: true}
 		if in.End <= latest {
 			s.start, s.end = in.End, in.End
 			if in.Start != 0 && in.Start < in.End && in.End-in.Start <= maxDuration {
@@ -185,6 +185,7 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 	key = le.AppendUint32(le.AppendUint32(key, uint32(s.end>>periodBits)), t.process)
 	key = append(key, in.Kind, in.Status, byte(t.Role), byte(t.Operation), byte(t.Outcome), byte(t.Peer.Kind), byte(min(in.End, 1)+min(s.end, 1)))
 	key = codec.AppendBool(codec.AppendBool(append(key, byte(t.Purpose), byte(t.Handling)), t.Canceled), t.emptyBatch)
+	key = codec.AppendBool(key, t.LacksProtocol)
 	if p := &t.Peer; p.Kind != spanclass.NoPeer {
 		p.System, p.Location = truncate.Prefix(p.System, maxLabelBytes), truncate.Prefix(p.Location, maxLabelBytes)
 		key = codec.AppendBytes(codec.AppendBytes(le.AppendUint16(codec.AppendBool(key, p.IsHost), p.Port), p.System), p.Location)

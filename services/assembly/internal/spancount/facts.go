@@ -25,7 +25,7 @@ const (
 //   - that messages from a queue have process spans, so receive spans must not be counted too.
 //
 // Other facts are that a service receives telemetry, and for an operation: its timeout if it is a long
-// poll, its usual children, and that its callers send spans.
+// poll, its usual children, that its callers send spans, that it is a job or starts one, and that it waits for a job.
 type Fact struct {
 	Tenant uint64
 	ID     string
@@ -34,6 +34,8 @@ type Fact struct {
 	// second service behind a proxy.
 	Seen, Conflict uint64
 	Poll           spanclass.PollTimeout `json:",omitzero"`
+	// Lead is that of the spans that show a behavior over those that do not; see factTable.vote.
+	Lead int `json:",omitempty"`
 	// Children is not modified after the fact is stored.
 	Children []Child `json:",omitempty"`
 

@@ -27,6 +27,7 @@ type graphBuilder struct {
 
 	key       uint64
 	spans     []span
+	inferred  []span // the copy to which applyInferredKinds sets spans
 	results   []result
 	states    []spanState
 	nodes     []spanclass.Node
@@ -58,9 +59,10 @@ type spanState struct {
 func (g *graphBuilder) build(key uint64, spans []span) []result {
 	g.reset(key, spans)
 	spanclass.Mark(g.tree, g.topDown, g.nodes, g)
+	g.applyInferredKinds()
 
 	for _, i := range g.topDown {
-		switch op := spans[i].op; {
+		switch op := g.spans[i].op; {
 		case op.Kind == otlp.KindServer:
 			g.matchServer(i)
 		case op.consumes():
@@ -73,19 +75,19 @@ func (g *graphBuilder) build(key uint64, spans []span) []result {
 	}
 
 	for _, i := range g.topDown {
-		if spans[i].op.Role == spanclass.Call {
+		if g.spans[i].op.Role == spanclass.Call {
 			g.markTransport(i)
 		}
 	}
 
 	for _, i := range slices.Backward(g.topDown) {
-		if spans[i].op.Role == spanclass.Call {
+		if g.spans[i].op.Role == spanclass.Call {
 			g.countCall(i)
 		}
 	}
 
 	for _, i := range g.topDown {
-		if spans[i].op.Role == spanclass.Connect {
+		if g.spans[i].op.Role == spanclass.Connect {
 			g.countConnect(i)
 		}
 	}
@@ -105,7 +107,7 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 		g.results, g.states = append(g.results, result{}), append(g.states, spanState{outer: tree.None, server: tree.None})
 		g.nodes = append(g.nodes, spanclass.Node{
 			Name: op.Name, Message: s.message, Purpose: op.Purpose, Outcome: op.Outcome, Handling: op.Handling,
-			Canceled: op.Canceled, PeerKind: op.PeerKind, Peer: op.Peer,
+			Canceled: op.Canceled, LacksProtocol: op.LacksProtocol, PeerKind: op.PeerKind, Peer: op.Peer,
 		})
 		g.treeSpans = append(g.treeSpans, tree.Span{
 			ID: s.id, Parent: s.parent, Start: s.start, End: s.end, Kind: tree.Kind(op.Kind),

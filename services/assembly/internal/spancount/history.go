@@ -5,7 +5,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 func receiverFact(service uint64) uint64 { return hash(service, "telemetry", "receiver") }
@@ -75,8 +74,7 @@ func (c *Counter) ReceivesTelemetry(tenant, service string) bool {
 // PollTimeout returns the timeout of the calls from a service to a peer that have the given span name.
 // It is safe for concurrent use.
 func (c *Counter) PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout {
-	name = string(truncate.Prefix([]byte(name), maxLabelBytes))
-	key := pollFact(hash(tenantKey(c.salt, tenant), service), name, string(peer.AppendName(nil)))
+	key := pollFact(hash(tenantKey(c.salt, tenant), service), label(name), string(peer.AppendName(nil)))
 
 	c.facts.mu.RLock()
 	defer c.facts.mu.RUnlock()

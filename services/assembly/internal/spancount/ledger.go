@@ -8,6 +8,9 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
+// maxJobDepth bounds the nesting of awaited jobs that are posted, and so the work for a trace.
+const maxJobDepth = 8
+
 // ledgerBuilder holds the state for computing the postings of a trace.
 type ledgerBuilder struct {
 	accounts accountTable
@@ -17,6 +20,8 @@ type ledgerBuilder struct {
 	// next links the spans of each entry, beginning with the entry.
 	next     []int32
 	postings []posting
+	// jobs has the awaited jobs that are being posted.
+	jobs []int32
 
 	// entry is the entry that is being posted, and first the index of its first posting.
 	entry namedEntry
@@ -44,37 +49,83 @@ func (g *graphBuilder) post() []posting {
 		}
 	}
 
+	g.postAwaitedJobs()
+
 	if late.entry != tree.None {
 		g.postProvisional(late)
 	}
 	return l.postings
 }
 
-// divide computes the share of each span in its entry. It reports whether the trace has an entry.
+// postAwaitedJobs posts the jobs that were a part of the entry that waited for them. They are also entries, because a
+// workflow may wait for days or never end. Each round posts the outermost of the remaining jobs.
+func (g *graphBuilder) postAwaitedJobs() {
+	l := &g.ledger
+
+	for range maxJobDepth {
+		l.jobs = l.jobs[:0]
+		for _, i := range g.topDown {
+			if l.spans[i].Awaited && g.isOutermostAwaited(i) {
+				l.jobs = append(l.jobs, i)
+			}
+		}
+		if len(l.jobs) == 0 {
+			return
+		}
+
+		for _, i := range l.jobs {
+			l.spans[i].Awaited = false
+			l.spans[i].Entry = true
+		}
+
+		g.computeShares()
+
+		for _, i := range l.jobs {
+			g.postEntry(i, unrevised)
+		}
+	}
+}
+
+// isOutermostAwaited reports whether the request that waited for job i is not itself an awaited job that remains to
+// be posted.
+func (g *graphBuilder) isOutermostAwaited(i int32) bool {
+	request := g.nodes[g.tree.Parent[i]].Request()
+	return !g.ledger.spans[request].Awaited
+}
+
+// divide computes the share of each span in its entry. It reports whether the trace has an entry or an awaited job.
 func (g *graphBuilder) divide() bool {
 	l := &g.ledger
 	l.spans = l.spans[:0]
-	l.next = l.next[:0]
 
 	hasEntry := false
 	for i := range int32(len(g.spans)) {
 		g.learnUsual(i)
 		l.spans = append(l.spans, g.describeForLedger(i))
-		l.next = append(l.next, tree.None)
-		hasEntry = hasEntry || l.spans[i].Entry
-	}
-	if !hasEntry {
-		return false
+		hasEntry = hasEntry || l.spans[i].Entry || l.spans[i].Awaited
 	}
 
+	if hasEntry {
+		g.computeShares()
+	}
+	return hasEntry
+}
+
+func (g *graphBuilder) computeShares() {
+	l := &g.ledger
 	l.shares = l.divider.Divide(g.tree, g.topDown, l.spans)
+
+	l.next = l.next[:0]
+	for range l.spans {
+		l.next = append(l.next, tree.None)
+	}
+
 	for _, i := range g.topDown {
 		if entry := l.shares[i].Entry; entry != tree.None && entry != i {
 			l.next[i] = l.next[entry]
 			l.next[entry] = i
 		}
 	}
-	return true
 }
 
 // learnUsual records the relation of span i to its parent and its peer.
@@ -85,6 +136,7 @@ func (g *graphBuilder) learnUsual(i int32) {
 	case s.op.Role == spanclass.Call && s.op.PeerKind == spanclass.Endpoint:
 		g.facts.learnChild(s, &s.op.peer)
 	case parent == tree.None:
+	case g.nodes[i].Job != 0: // it may sleep on a timer, so the absence of its span is no evidence
 	case s.op.consumes() && g.spans[parent].op.produces():
 		g.facts.learnChild(&g.spans[parent], &s.op.service)
 	case s.op.Kind == otlp.KindServer && g.spans[parent].op.ServiceKey != s.op.ServiceKey:
@@ -98,7 +150,11 @@ func (g *graphBuilder) learnUsual(i int32) {
 
 func (g *graphBuilder) describeForLedger(i int32) charge.Span {
 	n := &g.nodes[i]
-	out := charge.Span{Role: g.roleInLedger(i), Entry: g.isEntry(i), Canceled: n.Canceled}
+	out := charge.Span{Role: g.roleInLedger(i), Entry: g.isEntry(i), Canceled: n.Canceled || n.Job.TimedOut()}
+	if out.Entry && n.Job&spanclass.Awaited != 0 {
+		out.Entry = false
+		out.Awaited = true
+	}
 
 	switch {
 	case n.Repaired():

@@ -32,6 +32,8 @@ type span struct {
 	linkSpan  id.Span
 	// message is spanclass.Class.Message.
 	message uint32
+	// isNew is set during the update in which the span arrives. It is not stored.
+	isNew bool
 	// counted is the result that has been added to the series.
 	counted result
 }
@@ -130,6 +132,7 @@ type operationFields struct {
 	Purpose                spanclass.Purpose
 	Canceled               bool
 	Handling               spanclass.Handling
+	LacksProtocol          bool `json:",omitempty"`
 	// EmptyBatch marks a receive operation that returned no messages.
 	EmptyBatch bool
 	// Overflow is set if a label was replaced.
@@ -145,6 +148,8 @@ type operation struct {
 	peerFact, hostFact uint64
 	// childFact is the key of the fact about the children of the spans, and parentFact that about their parents.
 	childFact, parentFact uint64
+	// asynchronousFact is the key of the fact that the spans are jobs or start them.
+	asynchronousFact uint64
 	// duration belongs to the Extractor.
 	duration movingMean
 	// The remaining fields belong to the Counter.
@@ -154,6 +159,8 @@ type operation struct {
 	// learned is the last child that was learned, and hadParent the last period with a parent, plus one.
 	learned   learnedChild
 	hadParent uint64
+	// asynchronous is the same operation with the kind producer or consumer. It is created on first use.
+	asynchronous *operation
 }
 
 func newOperation(f operationFields) *operation {
@@ -168,13 +175,14 @@ func newOperation(f operationFields) *operation {
 	}
 
 	return &operation{
-		operationFields: f,
-		service:         newNode(f.Service, spanclass.NoPeer),
-		peer:            newNode(f.PeerID, f.PeerKind),
-		peerFact:        hash(f.ServiceKey, subject),
-		hostFact:        hash(f.ServiceKey, host, "port"),
-		childFact:       childFact(f.ServiceKey, f.Name, f.Kind),
-		parentFact:      hash(f.ServiceKey, f.Name, spanKinds[f.Kind], "parent"),
+		operationFields:  f,
+		service:          newNode(f.Service, spanclass.NoPeer),
+		peer:             newNode(f.PeerID, f.PeerKind),
+		peerFact:         hash(f.ServiceKey, subject),
+		hostFact:         hash(f.ServiceKey, host, "port"),
+		childFact:        childFact(f.ServiceKey, f.Name, f.Kind),
+		parentFact:       hash(f.ServiceKey, f.Name, spanKinds[f.Kind], "parent"),
+		asynchronousFact: asynchronousFact(f.ServiceKey, f.Name, tree.Kind(f.Kind)),
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
 	"github.com/triflow/triflow/services/assembly/internal/journal"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
@@ -256,6 +257,16 @@ func (rec *Recorder) ReceivesTelemetry(tenant, service string) bool {
 // PollTimeout is as in spancount.Counter.
 func (rec *Recorder) PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout {
 	return rec.counter.PollTimeout(tenant, service, name, peer)
+}
+
+// IsAsynchronous is as in spancount.Counter.
+func (rec *Recorder) IsAsynchronous(tenant, service, name string, kind tree.Kind, at uint64) bool {
+	return rec.counter.IsAsynchronous(tenant, service, name, kind, at)
+}
+
+// Awaits is as in spancount.Counter.
+func (rec *Recorder) Awaits(tenant, service, request, call string, at uint64) bool {
+	return rec.counter.Awaits(tenant, service, request, call, at)
 }
 
 // Uncounted returns the numbers of a tenant's spans that span metrics exclude, by reason.

@@ -22,6 +22,8 @@ const maxTextBytes = 256
 type Facts interface {
 	ReceivesTelemetry(tenant, service string) bool
 	PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout
+	IsAsynchronous(tenant, service, name string, kind tree.Kind, at uint64) bool
+	Awaits(tenant, service, request, call string, at uint64) bool
 }
 
 // history implements spanclass.History for one trace.
@@ -40,8 +42,18 @@ func (h *history) PollTimeout(i int32) spanclass.PollTimeout {
 	return h.facts.PollTimeout(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), &h.classes[i].Peer)
 }
 
+func (h *history) IsAsynchronous(i int32) bool {
+	tv, s := h.view, &h.view.Tree.Spans[i]
+	return h.facts.IsAsynchronous(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), s.Kind, s.End)
+}
+
+func (h *history) Awaits(request, call int32) bool {
+	tv := h.view
+	return h.facts.Awaits(tv.Tenant(), tv.ServiceID(request), tv.Operation(request), tv.Operation(call), tv.Tree.Spans[request].End)
+}
+
 // Convert returns the evidence of a trace, with its spans in breadth-first order. An entry has the name of its
-// operation in the request ledger.
+// operation in the request ledger. Jobs and the calls that start them have their inferred kinds, also in tv.Tree.
 func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *evidencev1.Trace {
 	t := tv.Tree
 	out := &evidencev1.Trace{Id: trace[:], Start: int64(t.Start) / int64(time.Millisecond), Weight: weight}
@@ -104,7 +116,9 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 		out.Query = queryText(tv, i)
 	}
 
-	if out.GetFailed() && node.Cause != tree.None {
+	if out.GetFailed() && node.Job&spanclass.Repeated != 0 {
+		out.Error = "job was attempted again"
+	} else if out.GetFailed() && node.Cause != tree.None {
 		out.Error = truncate.Valid(errorText(tv, node.Cause, spanclass.Error), maxTextBytes)
 	} else if out.GetFailed() {
 		out.Error = truncate.Valid(errorText(tv, i, class.Outcome), maxTextBytes)

@@ -8,6 +8,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -20,6 +21,10 @@ func (noFacts) ReceivesTelemetry(_, _ string) bool { return false }
 func (noFacts) PollTimeout(_, _, _ string, _ *spanclass.Peer) spanclass.PollTimeout {
 	return spanclass.PollTimeout{}
 }
+
+func (noFacts) IsAsynchronous(_, _, _ string, _ tree.Kind, _ uint64) bool { return false }
+
+func (noFacts) Awaits(_, _, _, _ string, _ uint64) bool { return false }
 
 func evidenceOf(t *testing.T, spans ...*tracev1.Span) (*model.TraceView, []*evidencev1.Span) {
 	tv, err := model.ParseView([]model.Spans{{Request: EncodeRequest(t, ServiceSpans("api", spans...))}})
