@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // Index joins the resources that describe the same thing. It never chooses between two candidates.
@@ -22,6 +24,8 @@ type Index struct {
 	exporters, addresses Unique[target, string]
 	brokers              Unique[string, Service] // by system
 	hosts                Unique[key, string]     // by pod and by address
+	// sameServer maps the further names of a database to the one that identifies it.
+	sameServer map[Service]Service
 }
 
 // key is a value by which entities are found.
@@ -55,14 +59,17 @@ func NewIndex(traced, others []Resource) *Index {
 		byKey: map[key][]Resource{}, resolved: map[Resource]Resource{}, traced: map[Service]bool{}, namespaces: map[string]bool{},
 		namespaceOf: Unique[string, string]{}, joined: Unique[Service, Resource]{}, exporters: Unique[target, string]{},
 		addresses: Unique[target, string]{}, brokers: Unique[string, Service]{}, hosts: Unique[key, string]{},
+		sameServer: map[Service]Service{},
 	}
 	all := slices.Concat(traced, others)
 	for _, r := range all {
 		x.observe(r)
 	}
 
+	x.joinDatabases(traced)
+
 	for _, r := range traced {
-		if r.Dependency != External && !x.isSidecar(r) {
+		if r.Dependency != External && !x.isSidecar(r) && x.sameServer[r.Service] == (Service{}) {
 			x.traced[r.Service] = true
 			x.add(r)
 		}
@@ -103,6 +110,44 @@ func (x *Index) observe(r Resource) {
 
 	if isBroker(r.Exporter) && r.Target != "" {
 		x.brokers.Add(r.Exporter, r.jobOrWorkload())
+	}
+}
+
+// joinDatabases finds the databases that clients name differently, such as after their driver. Only one server can
+// listen at an address. A name with the default port of its system takes precedence, because that system is known.
+func (x *Index) joinDatabases(traced []Resource) {
+	type address struct {
+		host, namespace, environment string
+		port                         uint16
+	}
+
+	names := map[address][]Service{}
+	for _, r := range traced {
+		if r.Dependency != Database {
+			continue
+		}
+
+		at := x.locate(r.Service)
+		port := cmp.Or(at.port, spanclass.DefaultPort(at.system))
+		if port != 0 {
+			_, written, _ := strings.Cut(r.Service.Name, "@")
+			host, _ := splitAddress(written)
+			a := address{host: host, namespace: r.Service.Namespace, environment: r.Service.Environment, port: port}
+			names[a] = append(names[a], r.Service)
+		}
+	}
+
+	byPrecedence := func(a, b Service) int {
+		return cmp.Or(cmp.Compare(x.locate(a).port, x.locate(b).port), cmp.Compare(a.Name, b.Name))
+	}
+
+	for _, all := range names {
+		identity := slices.MinFunc(all, byPrecedence)
+		for _, name := range all {
+			if name != identity {
+				x.sameServer[name] = identity
+			}
+		}
 	}
 }
 
@@ -355,6 +400,9 @@ func (x *Index) endpoint(address Service) Resource {
 
 // store returns the database or queue that differs from a monitored one only in unknown parts.
 func (x *Index) store(monitored Service) Resource {
+	if identity, ok := x.sameServer[monitored]; ok {
+		return Resource{Service: identity, Dependency: Database}
+	}
 	if x.traced[monitored] {
 		return Resource{}
 	}

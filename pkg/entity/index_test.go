@@ -115,3 +115,27 @@ func TestTwoBrokersStayApartFromTheQueue(t *testing.T) {
 	brokers := []Resource{parse(scrape("east", "a:15692", "exporter=rabbitmq")), parse(scrape("west", "b:15692", "exporter=rabbitmq"))}
 	assert.Equal(t, "east", NewIndex(tracedResources(), brokers).Resolve(brokers[0]).Service.Name)
 }
+
+func TestDatabasesAtOneAddressAreOneEntity(t *testing.T) {
+	want := map[string]string{
+		"mysql@sql":                          "mysql@sql",
+		"driver@sql:3306":                    "mysql@sql",
+		"driver@sql:3307":                    "driver@sql:3307",
+		"mysql@sql:3307":                     "driver@sql:3307",
+		"driver@sql:3306,environment=remote": "driver@sql:3306,environment=remote",
+		"redis@sql":                          "redis@sql",
+		"valkey@sql":                         "redis@sql",
+	}
+
+	var traced []Resource
+	for id := range want {
+		traced = append(traced, Resource{Service: ParseService(id), Dependency: Database})
+	}
+
+	x := NewIndex(traced, nil)
+	for id, identity := range want {
+		assert.Equal(t, identity, x.ResolveID(id, Database).Service.ID(), id)
+	}
+
+	assert.Equal(t, "mysql@sql", x.ResolveID("sql:3306", External).Service.ID())
+}

@@ -149,6 +149,7 @@ systemNames:
   maxdb: sap.maxdb
   mongo: mongodb
   mssql: microsoft.sql_server
+  mysql2: mysql
   netezza: ibm.netezza
   oracle: oracle.db
   pgsql: postgresql

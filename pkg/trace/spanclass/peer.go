@@ -64,6 +64,9 @@ func (p *Peer) AppendName(dst []byte) []byte {
 	return strconv.AppendUint(append(dst, ':'), uint64(p.Port), 10)
 }
 
+// DefaultPort returns the port that the name of a dependency omits for a system, or 0 if the system is unknown.
+func DefaultPort(system string) uint16 { return known.DefaultPorts[system] }
+
 func appendLower(dst, text []byte) []byte {
 	for _, c := range text {
 		dst = append(dst, toLower(c))
