@@ -18,7 +18,12 @@ import (
 func isLostTelemetry(s *evidence.Snapshot, prepared []series.Prepared, f owner.Fault) bool {
 	for _, share := range f.Shares {
 		isAbsence := share.Kind == harm.Unfinished || share.Kind == harm.Missing
-		if !isAbsence || !silence.IsLostWithHost(s, prepared, share.Owner, share.Window.Fault) {
+		if !isAbsence {
+			return false
+		}
+
+		r := share.Window.Fault
+		if !silence.DropsSpans(s, share.Owner, r) && !silence.IsLostWithHost(s, prepared, share.Owner, r) {
 			return false
 		}
 	}

@@ -88,6 +88,9 @@ type Snapshot struct {
 	Omitted []string `json:"omitted,omitempty"`
 	// AttributesSince, if set, is the start before which traces may lack their attributes.
 	AttributesSince Time `json:"attributesSince,omitempty"`
+	// Drops has the periods in which the SDK of a service reported that it dropped spans. Those of one service do not
+	// overlap.
+	Drops []Drop `json:"drops,omitempty"`
 	// Warnings describes evidence that was unavailable or truncated.
 	Warnings []string `json:"warnings,omitempty"`
 	// Partial is true if traces or logs are missing because their store was unavailable.

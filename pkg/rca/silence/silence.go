@@ -163,6 +163,10 @@ func (f *finder) explain(s silence) Reason {
 		return Lost
 	}
 
+	if s.source == evidence.Spans && DropsSpans(f.Snapshot, s.entity, s.Range) {
+		return Lost
+	}
+
 	if f.isStalledWorker(s) && !isStopped {
 		return Down // the demand for a worker is its own schedule
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/silence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/truncate"
@@ -52,6 +53,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out.Impact.OtherOperations = text(otherOperations(s, in))
 	out.Impact.Errors = errorGroups(s, in)
 	setWorstOperation(out.GetImpact(), s, in)
+	out.Warnings = append(out.Warnings, silence.Warnings(s, in.Impact.Entities, fault)...)
 
 	if c := FirstCause(out); c != nil {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))

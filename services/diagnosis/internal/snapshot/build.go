@@ -65,6 +65,8 @@ func Build(in *Input) *evidence.Snapshot {
 
 	entities, templates := newDirectory(in), newTemplateTable(in.Templates)
 	overhead := findOverhead(in)
+	drops := findDrops(in.Series, entities)
+
 	kept := in.Series[:0]
 	for i := range in.Series {
 		s := &in.Series[i]
@@ -80,7 +82,7 @@ func Build(in *Input) *evidence.Snapshot {
 	setTemplateVersions(in.Series)
 	out := &evidence.Snapshot{
 		Range: in.Range, Complete: in.Complete, Series: limitOperations(mergeSeries(withEarlierZeros(in.Series))),
-		Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))), Partial: in.Partial,
+		Drops: drops, Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))), Partial: in.Partial,
 	}
 	out.Traces, out.Edges = buildTraces(in, entities, templates)
 	out.Edges = edges(in.Series, entities, out.Edges)
