@@ -38,6 +38,8 @@ func demandOf(s *evidence.Snapshot, prepared []series.Prepared, entity string, r
 		// minCalls exceeds the last few calls or messages of a sender that also stops.
 		minCalls = 3
 	)
+	hasJobs := hasUnhandledJobs(s, entity, r)
+
 	r.Start = r.Start.Add(min(settling, r.Duration()/2))
 	targets := targetsOf(s, entity)
 	var calls, failed, messages float64
@@ -68,7 +70,7 @@ func demandOf(s *evidence.Snapshot, prepared []series.Prepared, entity string, r
 		return metDemand
 	case failed >= minCalls && 2*failed >= calls:
 		return failedDemand
-	case messages >= minCalls:
+	case messages >= minCalls, hasJobs:
 		return queuedDemand
 	case calls >= minCalls && result == noDemand:
 		return metDemand

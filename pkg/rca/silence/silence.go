@@ -128,7 +128,7 @@ func (f *finder) isIdle(s silence) bool {
 	if f.wasScaled(s) {
 		return true
 	}
-	if f.isCalled(s.entity, asynchronously) {
+	if f.isCalled(s.entity, asynchronously) || hasUnhandledJobs(f.Snapshot, s.entity, s.Range) {
 		return f.senders.Sends(s.entity, s.inner(), evidence.Spans)
 	}
 	return f.senders.Sends(s.entity, s.inner())
