@@ -1,11 +1,15 @@
 package silence
 
 import (
+	"fmt"
 	"math"
+	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -48,6 +52,27 @@ func hasUnhandledJobs(s *evidence.Snapshot, consumer string, r evidence.Range) b
 		}
 	}
 	return false
+}
+
+// stalledConsumer returns the lag of a service that still sends metrics, but handles none of its jobs.
+// It is running, so its silence does not mean that it is down.
+func (o *observer) stalledConsumer(id string) (lag symptom.Observation, ok bool) {
+	spans := o.senders.Activity(baseline.Sender{Entity: id}, evidence.Spans)
+
+	g, hasBaseline := spans.Compare(spans.Longest(o.window.Fault, maxLead), o.window.Fault.Start, o.window.Baseline...)
+	if !hasBaseline || !g.IsSuspect() || !hasUnhandledJobs(o.snapshot, id, g.Range) {
+		return symptom.Observation{}, false
+	}
+
+	secondHalf := evidence.Range{Start: g.Start.Add(g.Duration() / 2), End: g.End}
+	if !o.senders.Sends(id, secondHalf, evidence.Metrics) {
+		return symptom.Observation{}, false
+	}
+
+	return symptom.Observation{
+		Kind: symptom.Lag, Entity: id, Series: o.items(id, nil, evidence.Spans), Strength: g.Strength(), Score: scorePerPause * g.Pauses(), Onset: g.Start,
+		Statement: fmt.Sprintf("%s is running, but completed no job for %s while messages were still sent.", entity.ServiceName(id), g.Duration().Round(time.Second)),
+	}, true
 }
 
 func matchesAny(jobs []float64, messages float64) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/silence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // entry returns an entry with a constant number of requests per window until a second.
@@ -55,6 +56,13 @@ func TestUnlinkedJobsStopWhileTheirProducerContinues(t *testing.T) {
 			isDown = isDown || p.Entity == "worker" && p.Reason == silence.Down
 		}
 
+		hasLag := false
+		w := symptom.Window{Baseline: []evidence.Range{{End: at(stop)}}, Fault: evidence.Range{Start: at(stop), End: at(last)}}
+		for _, o := range silence.Observe(s, series.Prepare(s), w) {
+			hasLag = hasLag || o.Entity == "worker" && o.Kind == symptom.Lag
+		}
+
 		assert.Equal(t, test.isDown, isDown, name)
+		assert.Equal(t, test.isDown, hasLag, name)
 	}
 }

@@ -39,6 +39,11 @@ func Observe(s *evidence.Snapshot, prepared []series.Prepared, w symptom.Window)
 	o := observer{snapshot: s, senders: baseline.NewSenders(s), window: w}
 
 	for _, id := range o.senders.Entities() {
+		if lag, ok := o.stalledConsumer(id); ok {
+			observations = append(observations, lag)
+			continue
+		}
+
 		g, ok := o.longestGap(baseline.Sender{Entity: id})
 		if !ok {
 			continue
