@@ -290,7 +290,7 @@ func (d *Divider) waitsFor(i, c int32) bool {
 		return false
 	case d.spans[c].Awaited, d.spans[i].Role == Wait && d.spans[c].Role == Request:
 		return true
-	case s.Start >= waiter.End+d.tree.RoundingError(i):
+	case s.End > waiter.End && s.Start >= waiter.End+d.tree.RoundingError(i):
 		return false
 	case isRemote, d.gaveUp(i), d.links[i].abandoned:
 		return true

@@ -60,6 +60,14 @@ func (e *example) origin() int32 {
 	return shares[0].Origin
 }
 
+func TestFailedCallAtTheEndOfItsRequestIsTheOrigin(t *testing.T) {
+	var e example
+	request := e.add(tree.None, 0, 0, 100, Span{Role: Request, Outcome: Failed})
+	call := e.add(request, 0, 100, 100, Span{Role: Wait, Outcome: Failed})
+
+	assert.Equal(t, call, e.origin())
+}
+
 func TestAwaitedJobHasTheTimeOfItsWaiter(t *testing.T) {
 	for name, skew := range map[string]int{"same clock": 0, "clock ahead": 50, "clock behind": -5000} {
 		var e example
