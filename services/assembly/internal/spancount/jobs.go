@@ -33,6 +33,10 @@ func (f *Fact) isUsualAt(t uint64) bool { return f != nil && f.Seen != 0 && t <=
 // changes.
 func (t *factTable) vote(key uint64, s *span, isShown bool) {
 	f := t.all[key]
+	if !isShown && f != nil && f.Lead == -maxLead {
+		return
+	}
+
 	next := Fact{Tenant: s.op.TenantKey}
 	if f != nil {
 		next = *f
@@ -123,10 +127,18 @@ func (g *graphBuilder) Awaits(request, call int32) bool {
 	return g.isUsual(awaitsFact(waiter.op.ServiceKey, waiter.op.Name, g.spans[call].op.Name), waiter)
 }
 
-// isUsual reports whether a behavior is usual at the end of s, and records the dependency on its fact.
+// isUsual reports whether a behavior is usual at the end of s. It records the dependency on the fact only while that
+// is undecided, so the traces of ordinary calls need no tag.
 func (g *graphBuilder) isUsual(fact uint64, s *span) bool {
-	g.tag(fact)
-	return g.facts.all[fact].isUsualAt(s.end)
+	f := g.facts.all[fact]
+	if f.isUsualAt(s.end) {
+		return true
+	}
+
+	if f == nil || f.Lead > -maxLead {
+		g.tag(fact)
+	}
+	return false
 }
 
 // IsAsynchronous reports whether the server spans of a service with the given name are jobs, or its client spans
