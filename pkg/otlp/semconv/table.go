@@ -62,6 +62,7 @@ const (
 	URLScheme
 	URLPath
 	URLQuery
+	URLTemplate
 	HTTPMethod
 	HTTPRoute
 	HTTPStatusCode
@@ -73,6 +74,7 @@ const (
 	RPCStatusCode
 
 	DBSystem
+	DBCollection
 	DBNamespace
 	DBOperation
 	DBQueryText
@@ -167,6 +169,7 @@ var spellings = [...][]string{
 	URLScheme:            {"url.scheme", "http.scheme"},
 	URLPath:              {"url.path", "http.target"}, // the older one includes the query
 	URLQuery:             {"url.query"},
+	URLTemplate:          {"url.template"},
 	HTTPMethod:           {"http.request.method", "http.method"},
 	HTTPRoute:            {"http.route"},
 	HTTPStatusCode:       {"http.response.status_code", "http.status_code"},
@@ -180,6 +183,7 @@ var spellings = [...][]string{
 
 	// Databases.
 	DBSystem:          {"db.system.name", "db.system"},
+	DBCollection:      {"db.collection.name", "db.sql.table", "db.mongodb.collection"},
 	DBNamespace:       {"db.namespace", "db.name"},
 	DBOperation:       {"db.operation.name", "db.operation"},
 	DBQueryText:       {"db.query.text", "db.statement"},

@@ -18,6 +18,10 @@ metrics:
   - {source: *golang, names: [go_gc_duration_seconds], class: memory, unit: s, indirect: true}
   - {source: *golang, names: [go_goroutines, go_threads, process_open_fds], class: unknown, harmful: up, indirect: true}
   - {source: *golang, names: [go_sql_wait_duration_seconds_total, go_sql_wait_count_total], class: pool, min_change: 0.1}
+  - source: https://github.com/go-gorm/opentelemetry
+    names: [go.sql.connections_wait_count]
+    class: pool
+    min_change: 0.1
   - source: *golang
     class: ignored
     names: [go_info, go_build_info, go_memstats_*, go_gc_*, go_sched_*, go_cgo_*, go_cpu_classes_*, go_godebug_*, go_sync_*,
