@@ -4801,6 +4801,221 @@ func (x *GetBottlenecksRequest) GetMinShare() float64 {
 	return 0
 }
 
+// ListStatementsRequest selects a database and the traces to read.
+type ListStatementsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID or name of the database, such as "postgresql@db". Required.
+	Dependency string `protobuf:"bytes,1,opt,name=dependency,proto3" json:"dependency,omitempty"`
+	// Selects kept traces, newest first. Pagination fields are ignored.
+	Traces *SearchTracesRequest `protobuf:"bytes,2,opt,name=traces,proto3" json:"traces,omitempty"`
+	// Maximum traces to read, 1 to 5000. Defaults to 500.
+	MaxTraces     int32 `protobuf:"varint,3,opt,name=max_traces,json=maxTraces,proto3" json:"max_traces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListStatementsRequest) Reset() {
+	*x = ListStatementsRequest{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListStatementsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListStatementsRequest) ProtoMessage() {}
+
+func (x *ListStatementsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListStatementsRequest.ProtoReflect.Descriptor instead.
+func (*ListStatementsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ListStatementsRequest) GetDependency() string {
+	if x != nil {
+		return x.Dependency
+	}
+	return ""
+}
+
+func (x *ListStatementsRequest) GetTraces() *SearchTracesRequest {
+	if x != nil {
+		return x.Traces
+	}
+	return nil
+}
+
+func (x *ListStatementsRequest) GetMaxTraces() int32 {
+	if x != nil {
+		return x.MaxTraces
+	}
+	return 0
+}
+
+// ListStatementsResponse has the statements of a database.
+type ListStatementsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 200, by descending total time.
+	Statements []*Statement `protobuf:"bytes,1,rep,name=statements,proto3" json:"statements,omitempty"`
+	// Whether statements with less time are omitted.
+	More          bool      `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	Traces        *TraceSet `protobuf:"bytes,3,opt,name=traces,proto3" json:"traces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListStatementsResponse) Reset() {
+	*x = ListStatementsResponse{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListStatementsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListStatementsResponse) ProtoMessage() {}
+
+func (x *ListStatementsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListStatementsResponse.ProtoReflect.Descriptor instead.
+func (*ListStatementsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *ListStatementsResponse) GetStatements() []*Statement {
+	if x != nil {
+		return x.Statements
+	}
+	return nil
+}
+
+func (x *ListStatementsResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *ListStatementsResponse) GetTraces() *TraceSet {
+	if x != nil {
+		return x.Traces
+	}
+	return nil
+}
+
+// Statement has the totals of the calls that differ only in their literals. They are adjusted for sampling.
+type Statement struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SQL with ? in place of its literals. For other query languages, the operation and its collection.
+	Text        string  `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Calls       float64 `protobuf:"fixed64,2,opt,name=calls,proto3" json:"calls,omitempty"`
+	FailedCalls float64 `protobuf:"fixed64,3,opt,name=failed_calls,json=failedCalls,proto3" json:"failed_calls,omitempty"`
+	// The sum of the durations.
+	Seconds float64 `protobuf:"fixed64,4,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	// The longest call, and the ID of its trace.
+	MaxDuration    *durationpb.Duration `protobuf:"bytes,5,opt,name=max_duration,json=maxDuration,proto3" json:"max_duration,omitempty"`
+	SlowestTraceId string               `protobuf:"bytes,6,opt,name=slowest_trace_id,json=slowestTraceId,proto3" json:"slowest_trace_id,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Statement) Reset() {
+	*x = Statement{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Statement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Statement) ProtoMessage() {}
+
+func (x *Statement) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Statement.ProtoReflect.Descriptor instead.
+func (*Statement) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *Statement) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Statement) GetCalls() float64 {
+	if x != nil {
+		return x.Calls
+	}
+	return 0
+}
+
+func (x *Statement) GetFailedCalls() float64 {
+	if x != nil {
+		return x.FailedCalls
+	}
+	return 0
+}
+
+func (x *Statement) GetSeconds() float64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+func (x *Statement) GetMaxDuration() *durationpb.Duration {
+	if x != nil {
+		return x.MaxDuration
+	}
+	return nil
+}
+
+func (x *Statement) GetSlowestTraceId() string {
+	if x != nil {
+		return x.SlowestTraceId
+	}
+	return ""
+}
+
 // GetControlFlowRequest identifies a trace.
 type GetControlFlowRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4812,7 +5027,7 @@ type GetControlFlowRequest struct {
 
 func (x *GetControlFlowRequest) Reset() {
 	*x = GetControlFlowRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4824,7 +5039,7 @@ func (x *GetControlFlowRequest) String() string {
 func (*GetControlFlowRequest) ProtoMessage() {}
 
 func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4837,7 +5052,7 @@ func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowRequest.ProtoReflect.Descriptor instead.
 func (*GetControlFlowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetControlFlowRequest) GetTraceId() string {
@@ -4861,7 +5076,7 @@ type GetControlFlowResponse struct {
 
 func (x *GetControlFlowResponse) Reset() {
 	*x = GetControlFlowResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +5088,7 @@ func (x *GetControlFlowResponse) String() string {
 func (*GetControlFlowResponse) ProtoMessage() {}
 
 func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +5101,7 @@ func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowResponse.ProtoReflect.Descriptor instead.
 func (*GetControlFlowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetControlFlowResponse) GetState() ControlState {
@@ -4924,7 +5139,7 @@ type ControlFlow struct {
 
 func (x *ControlFlow) Reset() {
 	*x = ControlFlow{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4936,7 +5151,7 @@ func (x *ControlFlow) String() string {
 func (*ControlFlow) ProtoMessage() {}
 
 func (x *ControlFlow) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4949,7 +5164,7 @@ func (x *ControlFlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFlow.ProtoReflect.Descriptor instead.
 func (*ControlFlow) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ControlFlow) GetKind() FlowKind {
@@ -4987,7 +5202,7 @@ type ControlTransition struct {
 
 func (x *ControlTransition) Reset() {
 	*x = ControlTransition{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5214,7 @@ func (x *ControlTransition) String() string {
 func (*ControlTransition) ProtoMessage() {}
 
 func (x *ControlTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5227,7 @@ func (x *ControlTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTransition.ProtoReflect.Descriptor instead.
 func (*ControlTransition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{46}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ControlTransition) GetEvent() ControlEvent {
@@ -5056,7 +5271,7 @@ type ListControlFaultsRequest struct {
 
 func (x *ListControlFaultsRequest) Reset() {
 	*x = ListControlFaultsRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5068,7 +5283,7 @@ func (x *ListControlFaultsRequest) String() string {
 func (*ListControlFaultsRequest) ProtoMessage() {}
 
 func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5081,7 +5296,7 @@ func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{47}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListControlFaultsRequest) GetPattern() ControlPattern {
@@ -5140,7 +5355,7 @@ type ListControlFaultsResponse struct {
 
 func (x *ListControlFaultsResponse) Reset() {
 	*x = ListControlFaultsResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5367,7 @@ func (x *ListControlFaultsResponse) String() string {
 func (*ListControlFaultsResponse) ProtoMessage() {}
 
 func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5380,7 @@ func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{48}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListControlFaultsResponse) GetFaults() []*ControlFault {
@@ -5217,7 +5432,7 @@ type ControlFault struct {
 
 func (x *ControlFault) Reset() {
 	*x = ControlFault{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5229,7 +5444,7 @@ func (x *ControlFault) String() string {
 func (*ControlFault) ProtoMessage() {}
 
 func (x *ControlFault) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[49]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5242,7 +5457,7 @@ func (x *ControlFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFault.ProtoReflect.Descriptor instead.
 func (*ControlFault) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{49}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ControlFault) GetPattern() ControlPattern {
@@ -5345,7 +5560,7 @@ type ListQualityRequest struct {
 
 func (x *ListQualityRequest) Reset() {
 	*x = ListQualityRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5357,7 +5572,7 @@ func (x *ListQualityRequest) String() string {
 func (*ListQualityRequest) ProtoMessage() {}
 
 func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[50]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5370,7 +5585,7 @@ func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityRequest.ProtoReflect.Descriptor instead.
 func (*ListQualityRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{50}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{53}
 }
 
 // ListQualityResponse lists up to 1000 services, ordered by name.
@@ -5383,7 +5598,7 @@ type ListQualityResponse struct {
 
 func (x *ListQualityResponse) Reset() {
 	*x = ListQualityResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +5610,7 @@ func (x *ListQualityResponse) String() string {
 func (*ListQualityResponse) ProtoMessage() {}
 
 func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[51]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5623,7 @@ func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityResponse.ProtoReflect.Descriptor instead.
 func (*ListQualityResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{51}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListQualityResponse) GetServices() []*TraceQuality {
@@ -5434,7 +5649,7 @@ type TraceQuality struct {
 
 func (x *TraceQuality) Reset() {
 	*x = TraceQuality{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5661,7 @@ func (x *TraceQuality) String() string {
 func (*TraceQuality) ProtoMessage() {}
 
 func (x *TraceQuality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[52]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5674,7 @@ func (x *TraceQuality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceQuality.ProtoReflect.Descriptor instead.
 func (*TraceQuality) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{52}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TraceQuality) GetServiceId() string {
@@ -5499,7 +5714,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[53]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5511,7 +5726,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[53]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5524,7 +5739,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{53}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{56}
 }
 
 // GetLedgerResponse counts spans over the lifetime of the store. Counts remain exact across
@@ -5561,7 +5776,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[54]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5573,7 +5788,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[54]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5586,7 +5801,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{54}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -5679,7 +5894,7 @@ type DroppedCount struct {
 
 func (x *DroppedCount) Reset() {
 	*x = DroppedCount{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[55]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +5906,7 @@ func (x *DroppedCount) String() string {
 func (*DroppedCount) ProtoMessage() {}
 
 func (x *DroppedCount) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[55]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +5919,7 @@ func (x *DroppedCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedCount.ProtoReflect.Descriptor instead.
 func (*DroppedCount) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{55}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DroppedCount) GetReason() string {
@@ -6084,7 +6299,27 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"max_traces\x18\x03 \x01(\x05R\tmaxTraces\x12 \n" +
 	"\tmin_share\x18\x04 \x01(\x01H\x00R\bminShare\x88\x01\x01B\f\n" +
 	"\n" +
-	"_min_share\"2\n" +
+	"_min_share\"\x98\x01\n" +
+	"\x15ListStatementsRequest\x12\x1e\n" +
+	"\n" +
+	"dependency\x18\x01 \x01(\tR\n" +
+	"dependency\x12@\n" +
+	"\x06traces\x18\x02 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\x12\x1d\n" +
+	"\n" +
+	"max_traces\x18\x03 \x01(\x05R\tmaxTraces\"\xa3\x01\n" +
+	"\x16ListStatementsResponse\x12>\n" +
+	"\n" +
+	"statements\x18\x01 \x03(\v2\x1e.triflow.assembly.v1.StatementR\n" +
+	"statements\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x125\n" +
+	"\x06traces\x18\x03 \x01(\v2\x1d.triflow.assembly.v1.TraceSetR\x06traces\"\xda\x01\n" +
+	"\tStatement\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x14\n" +
+	"\x05calls\x18\x02 \x01(\x01R\x05calls\x12!\n" +
+	"\ffailed_calls\x18\x03 \x01(\x01R\vfailedCalls\x12\x18\n" +
+	"\aseconds\x18\x04 \x01(\x01R\aseconds\x12<\n" +
+	"\fmax_duration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\vmaxDuration\x12(\n" +
+	"\x10slowest_trace_id\x18\x06 \x01(\tR\x0eslowestTraceId\"2\n" +
 	"\x15GetControlFlowRequest\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\xc7\x01\n" +
 	"\x16GetControlFlowResponse\x127\n" +
@@ -6254,7 +6489,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x17FLOW_KIND_MESSAGE_QUEUE\x10\x02\x12\x1d\n" +
 	"\x19FLOW_KIND_BACKGROUND_TASK\x10\x03\x12\x13\n" +
 	"\x0fFLOW_KIND_BATCH\x10\x04\x12\x19\n" +
-	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\x98\x14\n" +
+	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xa0\x15\n" +
 	"\x0fAssemblyService\x12}\n" +
 	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x81\x01\n" +
 	"\n" +
@@ -6270,7 +6505,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\rGetFlameGraph\x12).triflow.assembly.v1.GetFlameGraphRequest\x1a*.triflow.assembly.v1.GetFlameGraphResponse\"D\x82\xd3\xe4\x93\x02>Z'\x12%/api/v1/traces/{trace_id}/flame-graph\x12\x13/api/v1/flame-graph\x12\x82\x01\n" +
 	"\rCompareTraces\x12).triflow.assembly.v1.CompareTracesRequest\x1a*.triflow.assembly.v1.CompareTracesResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/comparison\x12\x9d\x01\n" +
 	"\x10CompareTwoTraces\x12,.triflow.assembly.v1.CompareTwoTracesRequest\x1a-.triflow.assembly.v1.CompareTwoTracesResponse\",\x82\xd3\xe4\x93\x02&\x12$/api/v1/traces/{trace_id}/comparison\x12\x86\x01\n" +
-	"\x0eGetBottlenecks\x12*.triflow.assembly.v1.GetBottlenecksRequest\x1a+.triflow.assembly.v1.GetBottlenecksResponse\"\x1b\x82\xd3\xe4\x93\x02\x15\x12\x13/api/v1/bottlenecks\x12\x94\x01\n" +
+	"\x0eGetBottlenecks\x12*.triflow.assembly.v1.GetBottlenecksRequest\x1a+.triflow.assembly.v1.GetBottlenecksResponse\"\x1b\x82\xd3\xe4\x93\x02\x15\x12\x13/api/v1/bottlenecks\x12\x85\x01\n" +
+	"\x0eListStatements\x12*.triflow.assembly.v1.ListStatementsRequest\x1a+.triflow.assembly.v1.ListStatementsResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/statements\x12\x94\x01\n" +
 	"\x0eGetControlFlow\x12*.triflow.assembly.v1.GetControlFlowRequest\x1a+.triflow.assembly.v1.GetControlFlowResponse\")\x82\xd3\xe4\x93\x02#\x12!/api/v1/traces/{trace_id}/control\x12\x92\x01\n" +
 	"\x11ListControlFaults\x12-.triflow.assembly.v1.ListControlFaultsRequest\x1a..triflow.assembly.v1.ListControlFaultsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/control/faults\x12\x87\x01\n" +
 	"\x10ListClockOffsets\x12,.triflow.assembly.v1.ListClockOffsetsRequest\x1a-.triflow.assembly.v1.ListClockOffsetsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/clocks\x12`\n" +
@@ -6291,7 +6527,7 @@ func file_triflow_assembly_v1_assembly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(NodeKind)(0),                     // 0: triflow.assembly.v1.NodeKind
 	(ChargePart)(0),                   // 1: triflow.assembly.v1.ChargePart
@@ -6351,129 +6587,133 @@ var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(*GetFlameGraphResponse)(nil),     // 55: triflow.assembly.v1.GetFlameGraphResponse
 	(*CompareTracesRequest)(nil),      // 56: triflow.assembly.v1.CompareTracesRequest
 	(*GetBottlenecksRequest)(nil),     // 57: triflow.assembly.v1.GetBottlenecksRequest
-	(*GetControlFlowRequest)(nil),     // 58: triflow.assembly.v1.GetControlFlowRequest
-	(*GetControlFlowResponse)(nil),    // 59: triflow.assembly.v1.GetControlFlowResponse
-	(*ControlFlow)(nil),               // 60: triflow.assembly.v1.ControlFlow
-	(*ControlTransition)(nil),         // 61: triflow.assembly.v1.ControlTransition
-	(*ListControlFaultsRequest)(nil),  // 62: triflow.assembly.v1.ListControlFaultsRequest
-	(*ListControlFaultsResponse)(nil), // 63: triflow.assembly.v1.ListControlFaultsResponse
-	(*ControlFault)(nil),              // 64: triflow.assembly.v1.ControlFault
-	(*ListQualityRequest)(nil),        // 65: triflow.assembly.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),       // 66: triflow.assembly.v1.ListQualityResponse
-	(*TraceQuality)(nil),              // 67: triflow.assembly.v1.TraceQuality
-	(*GetLedgerRequest)(nil),          // 68: triflow.assembly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),         // 69: triflow.assembly.v1.GetLedgerResponse
-	(*DroppedCount)(nil),              // 70: triflow.assembly.v1.DroppedCount
-	nil,                               // 71: triflow.assembly.v1.SpanSummary.AttributesEntry
-	nil,                               // 72: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	(*durationpb.Duration)(nil),       // 73: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 74: google.protobuf.Timestamp
-	(v1.Span_SpanKind)(0),             // 75: opentelemetry.proto.trace.v1.Span.SpanKind
-	(*ClockOffset)(nil),               // 76: triflow.assembly.v1.ClockOffset
-	(*v1.Status)(nil),                 // 77: opentelemetry.proto.trace.v1.Status
-	(*v1.ResourceSpans)(nil),          // 78: opentelemetry.proto.trace.v1.ResourceSpans
-	(*ListEntitiesRequest)(nil),       // 79: triflow.assembly.v1.ListEntitiesRequest
-	(*CompareTwoTracesRequest)(nil),   // 80: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),   // 81: triflow.assembly.v1.ListClockOffsetsRequest
-	(*ListEntitiesResponse)(nil),      // 82: triflow.assembly.v1.ListEntitiesResponse
-	(*CompareTracesResponse)(nil),     // 83: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),  // 84: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),    // 85: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),  // 86: triflow.assembly.v1.ListClockOffsetsResponse
+	(*ListStatementsRequest)(nil),     // 58: triflow.assembly.v1.ListStatementsRequest
+	(*ListStatementsResponse)(nil),    // 59: triflow.assembly.v1.ListStatementsResponse
+	(*Statement)(nil),                 // 60: triflow.assembly.v1.Statement
+	(*GetControlFlowRequest)(nil),     // 61: triflow.assembly.v1.GetControlFlowRequest
+	(*GetControlFlowResponse)(nil),    // 62: triflow.assembly.v1.GetControlFlowResponse
+	(*ControlFlow)(nil),               // 63: triflow.assembly.v1.ControlFlow
+	(*ControlTransition)(nil),         // 64: triflow.assembly.v1.ControlTransition
+	(*ListControlFaultsRequest)(nil),  // 65: triflow.assembly.v1.ListControlFaultsRequest
+	(*ListControlFaultsResponse)(nil), // 66: triflow.assembly.v1.ListControlFaultsResponse
+	(*ControlFault)(nil),              // 67: triflow.assembly.v1.ControlFault
+	(*ListQualityRequest)(nil),        // 68: triflow.assembly.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),       // 69: triflow.assembly.v1.ListQualityResponse
+	(*TraceQuality)(nil),              // 70: triflow.assembly.v1.TraceQuality
+	(*GetLedgerRequest)(nil),          // 71: triflow.assembly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),         // 72: triflow.assembly.v1.GetLedgerResponse
+	(*DroppedCount)(nil),              // 73: triflow.assembly.v1.DroppedCount
+	nil,                               // 74: triflow.assembly.v1.SpanSummary.AttributesEntry
+	nil,                               // 75: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	(*durationpb.Duration)(nil),       // 76: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 77: google.protobuf.Timestamp
+	(v1.Span_SpanKind)(0),             // 78: opentelemetry.proto.trace.v1.Span.SpanKind
+	(*ClockOffset)(nil),               // 79: triflow.assembly.v1.ClockOffset
+	(*v1.Status)(nil),                 // 80: opentelemetry.proto.trace.v1.Status
+	(*v1.ResourceSpans)(nil),          // 81: opentelemetry.proto.trace.v1.ResourceSpans
+	(*TraceSet)(nil),                  // 82: triflow.assembly.v1.TraceSet
+	(*ListEntitiesRequest)(nil),       // 83: triflow.assembly.v1.ListEntitiesRequest
+	(*CompareTwoTracesRequest)(nil),   // 84: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),   // 85: triflow.assembly.v1.ListClockOffsetsRequest
+	(*ListEntitiesResponse)(nil),      // 86: triflow.assembly.v1.ListEntitiesResponse
+	(*CompareTracesResponse)(nil),     // 87: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),  // 88: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),    // 89: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),  // 90: triflow.assembly.v1.ListClockOffsetsResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
-	73,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
-	73,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
-	73,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
-	73,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
-	73,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
-	73,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
-	73,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	76,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
+	76,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
+	76,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
+	76,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
+	76,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	76,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	76,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
 	0,   // 7: triflow.assembly.v1.Service.kind:type_name -> triflow.assembly.v1.NodeKind
 	15,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
-	74,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
+	77,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
 	15,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
-	74,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
+	77,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
 	15,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
-	74,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
+	77,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
 	15,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
 	15,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
 	16,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
 	16,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
-	73,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
-	74,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
-	74,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
+	76,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
+	77,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
 	17,  // 21: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
-	73,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
-	74,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
-	74,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
+	76,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
+	77,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
 	17,  // 25: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
 	20,  // 26: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
 	21,  // 27: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
 	21,  // 28: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
 	18,  // 29: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
 	19,  // 30: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
-	73,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
-	74,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
-	74,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
+	76,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
+	77,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
 	17,  // 34: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
 	21,  // 35: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
-	73,  // 36: triflow.assembly.v1.ListChargesRequest.window:type_name -> google.protobuf.Duration
-	74,  // 37: triflow.assembly.v1.ListChargesRequest.start_time:type_name -> google.protobuf.Timestamp
-	74,  // 38: triflow.assembly.v1.ListChargesRequest.end_time:type_name -> google.protobuf.Timestamp
+	76,  // 36: triflow.assembly.v1.ListChargesRequest.window:type_name -> google.protobuf.Duration
+	77,  // 37: triflow.assembly.v1.ListChargesRequest.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 38: triflow.assembly.v1.ListChargesRequest.end_time:type_name -> google.protobuf.Timestamp
 	30,  // 39: triflow.assembly.v1.ListChargesResponse.entries:type_name -> triflow.assembly.v1.EntryOperation
-	75,  // 40: triflow.assembly.v1.EntryOperation.span_kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
+	78,  // 40: triflow.assembly.v1.EntryOperation.span_kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
 	31,  // 41: triflow.assembly.v1.EntryOperation.charges:type_name -> triflow.assembly.v1.Charge
 	0,   // 42: triflow.assembly.v1.Charge.owner_kind:type_name -> triflow.assembly.v1.NodeKind
 	1,   // 43: triflow.assembly.v1.Charge.part:type_name -> triflow.assembly.v1.ChargePart
-	74,  // 44: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
-	73,  // 45: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
+	77,  // 44: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
+	76,  // 45: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
 	2,   // 46: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
 	3,   // 47: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
-	74,  // 48: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
-	76,  // 49: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
-	73,  // 50: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
-	73,  // 51: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
+	77,  // 48: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
+	79,  // 49: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
+	76,  // 50: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
+	76,  // 51: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
 	4,   // 52: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
-	74,  // 53: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
-	74,  // 54: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
+	77,  // 53: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 54: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
 	32,  // 55: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
 	33,  // 56: triflow.assembly.v1.TailSpansRequest.spans:type_name -> triflow.assembly.v1.SearchTracesRequest
 	37,  // 57: triflow.assembly.v1.TailSpansResponse.spans:type_name -> triflow.assembly.v1.SpanSummary
-	75,  // 58: triflow.assembly.v1.SpanSummary.kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
-	74,  // 59: triflow.assembly.v1.SpanSummary.start_time:type_name -> google.protobuf.Timestamp
-	73,  // 60: triflow.assembly.v1.SpanSummary.duration:type_name -> google.protobuf.Duration
-	77,  // 61: triflow.assembly.v1.SpanSummary.status:type_name -> opentelemetry.proto.trace.v1.Status
-	71,  // 62: triflow.assembly.v1.SpanSummary.attributes:type_name -> triflow.assembly.v1.SpanSummary.AttributesEntry
+	78,  // 58: triflow.assembly.v1.SpanSummary.kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
+	77,  // 59: triflow.assembly.v1.SpanSummary.start_time:type_name -> google.protobuf.Timestamp
+	76,  // 60: triflow.assembly.v1.SpanSummary.duration:type_name -> google.protobuf.Duration
+	80,  // 61: triflow.assembly.v1.SpanSummary.status:type_name -> opentelemetry.proto.trace.v1.Status
+	74,  // 62: triflow.assembly.v1.SpanSummary.attributes:type_name -> triflow.assembly.v1.SpanSummary.AttributesEntry
 	5,   // 63: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
 	6,   // 64: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
-	74,  // 65: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
-	74,  // 66: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
-	73,  // 67: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
-	74,  // 68: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
-	73,  // 69: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
+	77,  // 65: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
+	77,  // 66: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
+	76,  // 67: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
+	77,  // 68: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
+	76,  // 69: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
 	7,   // 70: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
 	32,  // 71: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
-	78,  // 72: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
+	81,  // 72: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
 	39,  // 73: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
 	40,  // 74: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
 	41,  // 75: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
 	42,  // 76: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
-	74,  // 77: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
-	73,  // 78: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
-	73,  // 79: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
+	77,  // 77: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
+	76,  // 78: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
+	76,  // 79: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
 	45,  // 80: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
 	46,  // 81: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
 	8,   // 82: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
 	10,  // 83: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
-	73,  // 84: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
-	73,  // 85: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
-	73,  // 86: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
-	73,  // 87: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
-	73,  // 88: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
-	73,  // 89: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
-	73,  // 90: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
-	73,  // 91: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
+	76,  // 84: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
+	76,  // 85: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
+	76,  // 86: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
+	76,  // 87: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
+	76,  // 88: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
+	76,  // 89: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
+	76,  // 90: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
+	76,  // 91: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
 	49,  // 92: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
 	51,  // 93: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
 	9,   // 94: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
@@ -6481,75 +6721,81 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	33,  // 96: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
 	33,  // 97: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
 	11,  // 98: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
-	73,  // 99: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
-	73,  // 100: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
-	73,  // 101: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
-	73,  // 102: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
-	73,  // 103: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
-	73,  // 104: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
+	76,  // 99: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
+	76,  // 100: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
+	76,  // 101: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
+	76,  // 102: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
+	76,  // 103: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
+	76,  // 104: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
 	54,  // 105: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
 	33,  // 106: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
 	33,  // 107: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
 	33,  // 108: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	12,  // 109: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
-	60,  // 110: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
-	61,  // 111: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
-	14,  // 112: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
-	13,  // 113: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
-	74,  // 114: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
-	7,   // 115: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	74,  // 116: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
-	74,  // 117: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
-	64,  // 118: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	7,   // 119: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	74,  // 120: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
-	74,  // 121: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
-	67,  // 122: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
-	70,  // 123: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
-	72,  // 124: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	22,  // 125: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
-	24,  // 126: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
-	26,  // 127: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	28,  // 128: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
-	79,  // 129: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
-	33,  // 130: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	35,  // 131: triflow.assembly.v1.AssemblyService.TailSpans:input_type -> triflow.assembly.v1.TailSpansRequest
-	38,  // 132: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	44,  // 133: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	48,  // 134: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	53,  // 135: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	56,  // 136: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	80,  // 137: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	57,  // 138: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	58,  // 139: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	62,  // 140: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	81,  // 141: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	65,  // 142: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	68,  // 143: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	23,  // 144: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	25,  // 145: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	27,  // 146: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	29,  // 147: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
-	82,  // 148: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	34,  // 149: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	36,  // 150: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
-	43,  // 151: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	47,  // 152: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	52,  // 153: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	55,  // 154: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	83,  // 155: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	84,  // 156: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	85,  // 157: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	59,  // 158: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	63,  // 159: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	86,  // 160: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	66,  // 161: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	69,  // 162: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	144, // [144:163] is the sub-list for method output_type
-	125, // [125:144] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	33,  // 109: triflow.assembly.v1.ListStatementsRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	60,  // 110: triflow.assembly.v1.ListStatementsResponse.statements:type_name -> triflow.assembly.v1.Statement
+	82,  // 111: triflow.assembly.v1.ListStatementsResponse.traces:type_name -> triflow.assembly.v1.TraceSet
+	76,  // 112: triflow.assembly.v1.Statement.max_duration:type_name -> google.protobuf.Duration
+	12,  // 113: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
+	63,  // 114: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
+	64,  // 115: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
+	14,  // 116: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
+	13,  // 117: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
+	77,  // 118: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
+	7,   // 119: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	77,  // 120: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 121: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
+	67,  // 122: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	7,   // 123: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	77,  // 124: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
+	77,  // 125: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
+	70,  // 126: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
+	73,  // 127: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
+	75,  // 128: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	22,  // 129: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
+	24,  // 130: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
+	26,  // 131: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
+	28,  // 132: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
+	83,  // 133: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
+	33,  // 134: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	35,  // 135: triflow.assembly.v1.AssemblyService.TailSpans:input_type -> triflow.assembly.v1.TailSpansRequest
+	38,  // 136: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	44,  // 137: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	48,  // 138: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	53,  // 139: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	56,  // 140: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	84,  // 141: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	57,  // 142: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	58,  // 143: triflow.assembly.v1.AssemblyService.ListStatements:input_type -> triflow.assembly.v1.ListStatementsRequest
+	61,  // 144: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	65,  // 145: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	85,  // 146: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	68,  // 147: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	71,  // 148: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	23,  // 149: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	25,  // 150: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	27,  // 151: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	29,  // 152: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
+	86,  // 153: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	34,  // 154: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	36,  // 155: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
+	43,  // 156: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	47,  // 157: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	52,  // 158: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	55,  // 159: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	87,  // 160: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	88,  // 161: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	89,  // 162: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	59,  // 163: triflow.assembly.v1.AssemblyService.ListStatements:output_type -> triflow.assembly.v1.ListStatementsResponse
+	62,  // 164: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	66,  // 165: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	90,  // 166: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	69,  // 167: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	72,  // 168: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	149, // [149:169] is the sub-list for method output_type
+	129, // [129:149] is the sub-list for method input_type
+	129, // [129:129] is the sub-list for extension type_name
+	129, // [129:129] is the sub-list for extension extendee
+	0,   // [0:129] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_assembly_proto_init() }
@@ -6569,7 +6815,7 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_assembly_proto_rawDesc), len(file_triflow_assembly_v1_assembly_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   58,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

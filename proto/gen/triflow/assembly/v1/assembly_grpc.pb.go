@@ -35,6 +35,7 @@ const (
 	AssemblyService_CompareTraces_FullMethodName     = "/triflow.assembly.v1.AssemblyService/CompareTraces"
 	AssemblyService_CompareTwoTraces_FullMethodName  = "/triflow.assembly.v1.AssemblyService/CompareTwoTraces"
 	AssemblyService_GetBottlenecks_FullMethodName    = "/triflow.assembly.v1.AssemblyService/GetBottlenecks"
+	AssemblyService_ListStatements_FullMethodName    = "/triflow.assembly.v1.AssemblyService/ListStatements"
 	AssemblyService_GetControlFlow_FullMethodName    = "/triflow.assembly.v1.AssemblyService/GetControlFlow"
 	AssemblyService_ListControlFaults_FullMethodName = "/triflow.assembly.v1.AssemblyService/ListControlFaults"
 	AssemblyService_ListClockOffsets_FullMethodName  = "/triflow.assembly.v1.AssemblyService/ListClockOffsets"
@@ -106,6 +107,9 @@ type AssemblyServiceClient interface {
 	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
 	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(ctx context.Context, in *GetBottlenecksRequest, opts ...grpc.CallOption) (*GetBottlenecksResponse, error)
+	// ListStatements returns the statements of a database in the latest kept traces, by descending total time.
+	// Errors: INVALID_ARGUMENT.
+	ListStatements(ctx context.Context, in *ListStatementsRequest, opts ...grpc.CallOption) (*ListStatementsResponse, error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(ctx context.Context, in *GetControlFlowRequest, opts ...grpc.CallOption) (*GetControlFlowResponse, error)
@@ -279,6 +283,16 @@ func (c *assemblyServiceClient) GetBottlenecks(ctx context.Context, in *GetBottl
 	return out, nil
 }
 
+func (c *assemblyServiceClient) ListStatements(ctx context.Context, in *ListStatementsRequest, opts ...grpc.CallOption) (*ListStatementsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListStatementsResponse)
+	err := c.cc.Invoke(ctx, AssemblyService_ListStatements_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *assemblyServiceClient) GetControlFlow(ctx context.Context, in *GetControlFlowRequest, opts ...grpc.CallOption) (*GetControlFlowResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetControlFlowResponse)
@@ -393,6 +407,9 @@ type AssemblyServiceServer interface {
 	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
 	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(context.Context, *GetBottlenecksRequest) (*GetBottlenecksResponse, error)
+	// ListStatements returns the statements of a database in the latest kept traces, by descending total time.
+	// Errors: INVALID_ARGUMENT.
+	ListStatements(context.Context, *ListStatementsRequest) (*ListStatementsResponse, error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(context.Context, *GetControlFlowRequest) (*GetControlFlowResponse, error)
@@ -458,6 +475,9 @@ func (UnimplementedAssemblyServiceServer) CompareTwoTraces(context.Context, *Com
 }
 func (UnimplementedAssemblyServiceServer) GetBottlenecks(context.Context, *GetBottlenecksRequest) (*GetBottlenecksResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetBottlenecks not implemented")
+}
+func (UnimplementedAssemblyServiceServer) ListStatements(context.Context, *ListStatementsRequest) (*ListStatementsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListStatements not implemented")
 }
 func (UnimplementedAssemblyServiceServer) GetControlFlow(context.Context, *GetControlFlowRequest) (*GetControlFlowResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetControlFlow not implemented")
@@ -740,6 +760,24 @@ func _AssemblyService_GetBottlenecks_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AssemblyService_ListStatements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListStatementsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AssemblyServiceServer).ListStatements(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AssemblyService_ListStatements_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AssemblyServiceServer).ListStatements(ctx, req.(*ListStatementsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AssemblyService_GetControlFlow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetControlFlowRequest)
 	if err := dec(in); err != nil {
@@ -888,6 +926,10 @@ var AssemblyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetBottlenecks",
 			Handler:    _AssemblyService_GetBottlenecks_Handler,
+		},
+		{
+			MethodName: "ListStatements",
+			Handler:    _AssemblyService_ListStatements_Handler,
 		},
 		{
 			MethodName: "GetControlFlow",

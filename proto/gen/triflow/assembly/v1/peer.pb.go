@@ -257,6 +257,201 @@ func (x *LiveTracePart) GetState() ControlState {
 	return ControlState_CONTROL_STATE_UNSPECIFIED
 }
 
+// ReadDroppedTracesRequest selects the traces with some IDs, or else a sample.
+type ReadDroppedTracesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 bytes each, at most 1000.
+	TraceIds [][]byte `protobuf:"bytes,1,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
+	// The traces of a sample start after start and not after end, in Unix milliseconds.
+	Start int64 `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	End   int64 `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	// Maximum size of a sample, 0 to 1000.
+	Limit         int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadDroppedTracesRequest) Reset() {
+	*x = ReadDroppedTracesRequest{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadDroppedTracesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadDroppedTracesRequest) ProtoMessage() {}
+
+func (x *ReadDroppedTracesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadDroppedTracesRequest.ProtoReflect.Descriptor instead.
+func (*ReadDroppedTracesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReadDroppedTracesRequest) GetTraceIds() [][]byte {
+	if x != nil {
+		return x.TraceIds
+	}
+	return nil
+}
+
+func (x *ReadDroppedTracesRequest) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *ReadDroppedTracesRequest) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *ReadDroppedTracesRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+// ReadDroppedTracesResponse omits the traces that the replica does not hold.
+type ReadDroppedTracesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Traces        []*DroppedTrace        `protobuf:"bytes,2,rep,name=traces,proto3" json:"traces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadDroppedTracesResponse) Reset() {
+	*x = ReadDroppedTracesResponse{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadDroppedTracesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadDroppedTracesResponse) ProtoMessage() {}
+
+func (x *ReadDroppedTracesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadDroppedTracesResponse.ProtoReflect.Descriptor instead.
+func (*ReadDroppedTracesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReadDroppedTracesResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ReadDroppedTracesResponse) GetTraces() []*DroppedTrace {
+	if x != nil {
+		return x.Traces
+	}
+	return nil
+}
+
+// DroppedTrace is a trace that was not stored.
+type DroppedTrace struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TraceId []byte                 `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	Part    *LiveTracePart         `protobuf:"bytes,2,opt,name=part,proto3" json:"part,omitempty"`
+	Failed  bool                   `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
+	// The number of dropped traces that it represents.
+	Weight        float64 `protobuf:"fixed64,4,opt,name=weight,proto3" json:"weight,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DroppedTrace) Reset() {
+	*x = DroppedTrace{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedTrace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedTrace) ProtoMessage() {}
+
+func (x *DroppedTrace) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedTrace.ProtoReflect.Descriptor instead.
+func (*DroppedTrace) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DroppedTrace) GetTraceId() []byte {
+	if x != nil {
+		return x.TraceId
+	}
+	return nil
+}
+
+func (x *DroppedTrace) GetPart() *LiveTracePart {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+func (x *DroppedTrace) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
+func (x *DroppedTrace) GetWeight() float64 {
+	if x != nil {
+		return x.Weight
+	}
+	return 0
+}
+
 // TailLocalSpansRequest is as TailSpansRequest.
 type TailLocalSpansRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -267,7 +462,7 @@ type TailLocalSpansRequest struct {
 
 func (x *TailLocalSpansRequest) Reset() {
 	*x = TailLocalSpansRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -279,7 +474,7 @@ func (x *TailLocalSpansRequest) String() string {
 func (*TailLocalSpansRequest) ProtoMessage() {}
 
 func (x *TailLocalSpansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -292,7 +487,7 @@ func (x *TailLocalSpansRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TailLocalSpansRequest.ProtoReflect.Descriptor instead.
 func (*TailLocalSpansRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TailLocalSpansRequest) GetSpans() *SearchTracesRequest {
@@ -313,7 +508,7 @@ type TailLocalSpansResponse struct {
 
 func (x *TailLocalSpansResponse) Reset() {
 	*x = TailLocalSpansResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +520,7 @@ func (x *TailLocalSpansResponse) String() string {
 func (*TailLocalSpansResponse) ProtoMessage() {}
 
 func (x *TailLocalSpansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +533,7 @@ func (x *TailLocalSpansResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TailLocalSpansResponse.ProtoReflect.Descriptor instead.
 func (*TailLocalSpansResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TailLocalSpansResponse) GetSpans() []*SpanSummary {
@@ -365,7 +560,7 @@ type SearchLiveRequest struct {
 
 func (x *SearchLiveRequest) Reset() {
 	*x = SearchLiveRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +572,7 @@ func (x *SearchLiveRequest) String() string {
 func (*SearchLiveRequest) ProtoMessage() {}
 
 func (x *SearchLiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +585,7 @@ func (x *SearchLiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLiveRequest.ProtoReflect.Descriptor instead.
 func (*SearchLiveRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SearchLiveRequest) GetTraces() *SearchTracesRequest {
@@ -414,7 +609,7 @@ type SearchLiveResponse struct {
 
 func (x *SearchLiveResponse) Reset() {
 	*x = SearchLiveResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +621,7 @@ func (x *SearchLiveResponse) String() string {
 func (*SearchLiveResponse) ProtoMessage() {}
 
 func (x *SearchLiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +634,7 @@ func (x *SearchLiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLiveResponse.ProtoReflect.Descriptor instead.
 func (*SearchLiveResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SearchLiveResponse) GetNode() string {
@@ -476,7 +671,7 @@ type LiveTracePosition struct {
 
 func (x *LiveTracePosition) Reset() {
 	*x = LiveTracePosition{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +683,7 @@ func (x *LiveTracePosition) String() string {
 func (*LiveTracePosition) ProtoMessage() {}
 
 func (x *LiveTracePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +696,7 @@ func (x *LiveTracePosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveTracePosition.ProtoReflect.Descriptor instead.
 func (*LiveTracePosition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LiveTracePosition) GetTraceId() []byte {
@@ -527,7 +722,7 @@ type ReadCountsRequest struct {
 
 func (x *ReadCountsRequest) Reset() {
 	*x = ReadCountsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +734,7 @@ func (x *ReadCountsRequest) String() string {
 func (*ReadCountsRequest) ProtoMessage() {}
 
 func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +747,7 @@ func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsRequest.ProtoReflect.Descriptor instead.
 func (*ReadCountsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 // ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -567,7 +762,7 @@ type ReadCountsResponse struct {
 
 func (x *ReadCountsResponse) Reset() {
 	*x = ReadCountsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +774,7 @@ func (x *ReadCountsResponse) String() string {
 func (*ReadCountsResponse) ProtoMessage() {}
 
 func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +787,7 @@ func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsResponse.ProtoReflect.Descriptor instead.
 func (*ReadCountsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadCountsResponse) GetNode() string {
@@ -625,7 +820,7 @@ type ReadFaultsRequest struct {
 
 func (x *ReadFaultsRequest) Reset() {
 	*x = ReadFaultsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +832,7 @@ func (x *ReadFaultsRequest) String() string {
 func (*ReadFaultsRequest) ProtoMessage() {}
 
 func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +845,7 @@ func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ReadFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 // ReadFaultsResponse contains the faults, latest first.
@@ -664,7 +859,7 @@ type ReadFaultsResponse struct {
 
 func (x *ReadFaultsResponse) Reset() {
 	*x = ReadFaultsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +871,7 @@ func (x *ReadFaultsResponse) String() string {
 func (*ReadFaultsResponse) ProtoMessage() {}
 
 func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +884,7 @@ func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ReadFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReadFaultsResponse) GetNode() string {
@@ -715,7 +910,7 @@ type DeleteDerivedRequest struct {
 
 func (x *DeleteDerivedRequest) Reset() {
 	*x = DeleteDerivedRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +922,7 @@ func (x *DeleteDerivedRequest) String() string {
 func (*DeleteDerivedRequest) ProtoMessage() {}
 
 func (x *DeleteDerivedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +935,7 @@ func (x *DeleteDerivedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDerivedRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDerivedRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 // DeleteDerivedResponse confirms a deletion.
@@ -753,7 +948,7 @@ type DeleteDerivedResponse struct {
 
 func (x *DeleteDerivedResponse) Reset() {
 	*x = DeleteDerivedResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +960,7 @@ func (x *DeleteDerivedResponse) String() string {
 func (*DeleteDerivedResponse) ProtoMessage() {}
 
 func (x *DeleteDerivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +973,7 @@ func (x *DeleteDerivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDerivedResponse.ProtoReflect.Descriptor instead.
 func (*DeleteDerivedResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteDerivedResponse) GetNode() string {
@@ -803,7 +998,20 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x05parts\x18\x02 \x03(\v2\".triflow.assembly.v1.LiveTracePartR\x05parts\"^\n" +
 	"\rLiveTracePart\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\fR\x05spans\x127\n" +
-	"\x05state\x18\x02 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"W\n" +
+	"\x05state\x18\x02 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"u\n" +
+	"\x18ReadDroppedTracesRequest\x12\x1b\n" +
+	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x10\n" +
+	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\x05R\x05limit\"j\n" +
+	"\x19ReadDroppedTracesResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
+	"\x06traces\x18\x02 \x03(\v2!.triflow.assembly.v1.DroppedTraceR\x06traces\"\x91\x01\n" +
+	"\fDroppedTrace\x12\x19\n" +
+	"\btrace_id\x18\x01 \x01(\fR\atraceId\x126\n" +
+	"\x04part\x18\x02 \x01(\v2\".triflow.assembly.v1.LiveTracePartR\x04part\x12\x16\n" +
+	"\x06failed\x18\x03 \x01(\bR\x06failed\x12\x16\n" +
+	"\x06weight\x18\x04 \x01(\x01R\x06weight\"W\n" +
 	"\x15TailLocalSpansRequest\x12>\n" +
 	"\x05spans\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x05spans\"j\n" +
 	"\x16TailLocalSpansResponse\x126\n" +
@@ -829,10 +1037,11 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x06faults\x18\x02 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\"\x16\n" +
 	"\x14DeleteDerivedRequest\"+\n" +
 	"\x15DeleteDerivedResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node2\xc3\x05\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node2\xb7\x06\n" +
 	"\vPeerService\x12W\n" +
 	"\bIdentify\x12$.triflow.assembly.v1.IdentifyRequest\x1a%.triflow.assembly.v1.IdentifyResponse\x12i\n" +
-	"\x0eReadLiveTraces\x12*.triflow.assembly.v1.ReadLiveTracesRequest\x1a+.triflow.assembly.v1.ReadLiveTracesResponse\x12]\n" +
+	"\x0eReadLiveTraces\x12*.triflow.assembly.v1.ReadLiveTracesRequest\x1a+.triflow.assembly.v1.ReadLiveTracesResponse\x12r\n" +
+	"\x11ReadDroppedTraces\x12-.triflow.assembly.v1.ReadDroppedTracesRequest\x1a..triflow.assembly.v1.ReadDroppedTracesResponse\x12]\n" +
 	"\n" +
 	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12k\n" +
 	"\x0eTailLocalSpans\x12*.triflow.assembly.v1.TailLocalSpansRequest\x1a+.triflow.assembly.v1.TailLocalSpansResponse0\x01\x12]\n" +
@@ -855,60 +1064,67 @@ func file_triflow_assembly_v1_peer_proto_rawDescGZIP() []byte {
 	return file_triflow_assembly_v1_peer_proto_rawDescData
 }
 
-var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_triflow_assembly_v1_peer_proto_goTypes = []any{
-	(*IdentifyRequest)(nil),        // 0: triflow.assembly.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),       // 1: triflow.assembly.v1.IdentifyResponse
-	(*ReadLiveTracesRequest)(nil),  // 2: triflow.assembly.v1.ReadLiveTracesRequest
-	(*ReadLiveTracesResponse)(nil), // 3: triflow.assembly.v1.ReadLiveTracesResponse
-	(*LiveTracePart)(nil),          // 4: triflow.assembly.v1.LiveTracePart
-	(*TailLocalSpansRequest)(nil),  // 5: triflow.assembly.v1.TailLocalSpansRequest
-	(*TailLocalSpansResponse)(nil), // 6: triflow.assembly.v1.TailLocalSpansResponse
-	(*SearchLiveRequest)(nil),      // 7: triflow.assembly.v1.SearchLiveRequest
-	(*SearchLiveResponse)(nil),     // 8: triflow.assembly.v1.SearchLiveResponse
-	(*LiveTracePosition)(nil),      // 9: triflow.assembly.v1.LiveTracePosition
-	(*ReadCountsRequest)(nil),      // 10: triflow.assembly.v1.ReadCountsRequest
-	(*ReadCountsResponse)(nil),     // 11: triflow.assembly.v1.ReadCountsResponse
-	(*ReadFaultsRequest)(nil),      // 12: triflow.assembly.v1.ReadFaultsRequest
-	(*ReadFaultsResponse)(nil),     // 13: triflow.assembly.v1.ReadFaultsResponse
-	(*DeleteDerivedRequest)(nil),   // 14: triflow.assembly.v1.DeleteDerivedRequest
-	(*DeleteDerivedResponse)(nil),  // 15: triflow.assembly.v1.DeleteDerivedResponse
-	(ControlState)(0),              // 16: triflow.assembly.v1.ControlState
-	(*SearchTracesRequest)(nil),    // 17: triflow.assembly.v1.SearchTracesRequest
-	(*SpanSummary)(nil),            // 18: triflow.assembly.v1.SpanSummary
-	(*GetLedgerResponse)(nil),      // 19: triflow.assembly.v1.GetLedgerResponse
-	(*ListQualityResponse)(nil),    // 20: triflow.assembly.v1.ListQualityResponse
-	(*ControlFault)(nil),           // 21: triflow.assembly.v1.ControlFault
+	(*IdentifyRequest)(nil),           // 0: triflow.assembly.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),          // 1: triflow.assembly.v1.IdentifyResponse
+	(*ReadLiveTracesRequest)(nil),     // 2: triflow.assembly.v1.ReadLiveTracesRequest
+	(*ReadLiveTracesResponse)(nil),    // 3: triflow.assembly.v1.ReadLiveTracesResponse
+	(*LiveTracePart)(nil),             // 4: triflow.assembly.v1.LiveTracePart
+	(*ReadDroppedTracesRequest)(nil),  // 5: triflow.assembly.v1.ReadDroppedTracesRequest
+	(*ReadDroppedTracesResponse)(nil), // 6: triflow.assembly.v1.ReadDroppedTracesResponse
+	(*DroppedTrace)(nil),              // 7: triflow.assembly.v1.DroppedTrace
+	(*TailLocalSpansRequest)(nil),     // 8: triflow.assembly.v1.TailLocalSpansRequest
+	(*TailLocalSpansResponse)(nil),    // 9: triflow.assembly.v1.TailLocalSpansResponse
+	(*SearchLiveRequest)(nil),         // 10: triflow.assembly.v1.SearchLiveRequest
+	(*SearchLiveResponse)(nil),        // 11: triflow.assembly.v1.SearchLiveResponse
+	(*LiveTracePosition)(nil),         // 12: triflow.assembly.v1.LiveTracePosition
+	(*ReadCountsRequest)(nil),         // 13: triflow.assembly.v1.ReadCountsRequest
+	(*ReadCountsResponse)(nil),        // 14: triflow.assembly.v1.ReadCountsResponse
+	(*ReadFaultsRequest)(nil),         // 15: triflow.assembly.v1.ReadFaultsRequest
+	(*ReadFaultsResponse)(nil),        // 16: triflow.assembly.v1.ReadFaultsResponse
+	(*DeleteDerivedRequest)(nil),      // 17: triflow.assembly.v1.DeleteDerivedRequest
+	(*DeleteDerivedResponse)(nil),     // 18: triflow.assembly.v1.DeleteDerivedResponse
+	(ControlState)(0),                 // 19: triflow.assembly.v1.ControlState
+	(*SearchTracesRequest)(nil),       // 20: triflow.assembly.v1.SearchTracesRequest
+	(*SpanSummary)(nil),               // 21: triflow.assembly.v1.SpanSummary
+	(*GetLedgerResponse)(nil),         // 22: triflow.assembly.v1.GetLedgerResponse
+	(*ListQualityResponse)(nil),       // 23: triflow.assembly.v1.ListQualityResponse
+	(*ControlFault)(nil),              // 24: triflow.assembly.v1.ControlFault
 }
 var file_triflow_assembly_v1_peer_proto_depIdxs = []int32{
 	4,  // 0: triflow.assembly.v1.ReadLiveTracesResponse.parts:type_name -> triflow.assembly.v1.LiveTracePart
-	16, // 1: triflow.assembly.v1.LiveTracePart.state:type_name -> triflow.assembly.v1.ControlState
-	17, // 2: triflow.assembly.v1.TailLocalSpansRequest.spans:type_name -> triflow.assembly.v1.SearchTracesRequest
-	18, // 3: triflow.assembly.v1.TailLocalSpansResponse.spans:type_name -> triflow.assembly.v1.SpanSummary
-	17, // 4: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	9,  // 5: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
-	19, // 6: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
-	20, // 7: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
-	21, // 8: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	0,  // 9: triflow.assembly.v1.PeerService.Identify:input_type -> triflow.assembly.v1.IdentifyRequest
-	2,  // 10: triflow.assembly.v1.PeerService.ReadLiveTraces:input_type -> triflow.assembly.v1.ReadLiveTracesRequest
-	7,  // 11: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
-	5,  // 12: triflow.assembly.v1.PeerService.TailLocalSpans:input_type -> triflow.assembly.v1.TailLocalSpansRequest
-	10, // 13: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
-	12, // 14: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
-	14, // 15: triflow.assembly.v1.PeerService.DeleteDerived:input_type -> triflow.assembly.v1.DeleteDerivedRequest
-	1,  // 16: triflow.assembly.v1.PeerService.Identify:output_type -> triflow.assembly.v1.IdentifyResponse
-	3,  // 17: triflow.assembly.v1.PeerService.ReadLiveTraces:output_type -> triflow.assembly.v1.ReadLiveTracesResponse
-	8,  // 18: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
-	6,  // 19: triflow.assembly.v1.PeerService.TailLocalSpans:output_type -> triflow.assembly.v1.TailLocalSpansResponse
-	11, // 20: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
-	13, // 21: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
-	15, // 22: triflow.assembly.v1.PeerService.DeleteDerived:output_type -> triflow.assembly.v1.DeleteDerivedResponse
-	16, // [16:23] is the sub-list for method output_type
-	9,  // [9:16] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	19, // 1: triflow.assembly.v1.LiveTracePart.state:type_name -> triflow.assembly.v1.ControlState
+	7,  // 2: triflow.assembly.v1.ReadDroppedTracesResponse.traces:type_name -> triflow.assembly.v1.DroppedTrace
+	4,  // 3: triflow.assembly.v1.DroppedTrace.part:type_name -> triflow.assembly.v1.LiveTracePart
+	20, // 4: triflow.assembly.v1.TailLocalSpansRequest.spans:type_name -> triflow.assembly.v1.SearchTracesRequest
+	21, // 5: triflow.assembly.v1.TailLocalSpansResponse.spans:type_name -> triflow.assembly.v1.SpanSummary
+	20, // 6: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	12, // 7: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
+	22, // 8: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
+	23, // 9: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
+	24, // 10: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	0,  // 11: triflow.assembly.v1.PeerService.Identify:input_type -> triflow.assembly.v1.IdentifyRequest
+	2,  // 12: triflow.assembly.v1.PeerService.ReadLiveTraces:input_type -> triflow.assembly.v1.ReadLiveTracesRequest
+	5,  // 13: triflow.assembly.v1.PeerService.ReadDroppedTraces:input_type -> triflow.assembly.v1.ReadDroppedTracesRequest
+	10, // 14: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
+	8,  // 15: triflow.assembly.v1.PeerService.TailLocalSpans:input_type -> triflow.assembly.v1.TailLocalSpansRequest
+	13, // 16: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
+	15, // 17: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
+	17, // 18: triflow.assembly.v1.PeerService.DeleteDerived:input_type -> triflow.assembly.v1.DeleteDerivedRequest
+	1,  // 19: triflow.assembly.v1.PeerService.Identify:output_type -> triflow.assembly.v1.IdentifyResponse
+	3,  // 20: triflow.assembly.v1.PeerService.ReadLiveTraces:output_type -> triflow.assembly.v1.ReadLiveTracesResponse
+	6,  // 21: triflow.assembly.v1.PeerService.ReadDroppedTraces:output_type -> triflow.assembly.v1.ReadDroppedTracesResponse
+	11, // 22: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
+	9,  // 23: triflow.assembly.v1.PeerService.TailLocalSpans:output_type -> triflow.assembly.v1.TailLocalSpansResponse
+	14, // 24: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
+	16, // 25: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
+	18, // 26: triflow.assembly.v1.PeerService.DeleteDerived:output_type -> triflow.assembly.v1.DeleteDerivedResponse
+	19, // [19:27] is the sub-list for method output_type
+	11, // [11:19] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_peer_proto_init() }
@@ -923,7 +1139,7 @@ func file_triflow_assembly_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_peer_proto_rawDesc), len(file_triflow_assembly_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

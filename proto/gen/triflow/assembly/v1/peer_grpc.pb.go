@@ -19,13 +19,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	PeerService_Identify_FullMethodName       = "/triflow.assembly.v1.PeerService/Identify"
-	PeerService_ReadLiveTraces_FullMethodName = "/triflow.assembly.v1.PeerService/ReadLiveTraces"
-	PeerService_SearchLive_FullMethodName     = "/triflow.assembly.v1.PeerService/SearchLive"
-	PeerService_TailLocalSpans_FullMethodName = "/triflow.assembly.v1.PeerService/TailLocalSpans"
-	PeerService_ReadCounts_FullMethodName     = "/triflow.assembly.v1.PeerService/ReadCounts"
-	PeerService_ReadFaults_FullMethodName     = "/triflow.assembly.v1.PeerService/ReadFaults"
-	PeerService_DeleteDerived_FullMethodName  = "/triflow.assembly.v1.PeerService/DeleteDerived"
+	PeerService_Identify_FullMethodName          = "/triflow.assembly.v1.PeerService/Identify"
+	PeerService_ReadLiveTraces_FullMethodName    = "/triflow.assembly.v1.PeerService/ReadLiveTraces"
+	PeerService_ReadDroppedTraces_FullMethodName = "/triflow.assembly.v1.PeerService/ReadDroppedTraces"
+	PeerService_SearchLive_FullMethodName        = "/triflow.assembly.v1.PeerService/SearchLive"
+	PeerService_TailLocalSpans_FullMethodName    = "/triflow.assembly.v1.PeerService/TailLocalSpans"
+	PeerService_ReadCounts_FullMethodName        = "/triflow.assembly.v1.PeerService/ReadCounts"
+	PeerService_ReadFaults_FullMethodName        = "/triflow.assembly.v1.PeerService/ReadFaults"
+	PeerService_DeleteDerived_FullMethodName     = "/triflow.assembly.v1.PeerService/DeleteDerived"
 )
 
 // PeerServiceClient is the client API for PeerService service.
@@ -44,6 +45,9 @@ type PeerServiceClient interface {
 	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
 	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadLiveTraces(ctx context.Context, in *ReadLiveTracesRequest, opts ...grpc.CallOption) (*ReadLiveTracesResponse, error)
+	// ReadDroppedTraces returns traces from the in-memory sample of those that sampling has dropped.
+	// Errors: INVALID_ARGUMENT.
+	ReadDroppedTraces(ctx context.Context, in *ReadDroppedTracesRequest, opts ...grpc.CallOption) (*ReadDroppedTracesResponse, error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(ctx context.Context, in *SearchLiveRequest, opts ...grpc.CallOption) (*SearchLiveResponse, error)
 	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
@@ -52,7 +56,8 @@ type PeerServiceClient interface {
 	ReadCounts(ctx context.Context, in *ReadCountsRequest, opts ...grpc.CallOption) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(ctx context.Context, in *ReadFaultsRequest, opts ...grpc.CallOption) (*ReadFaultsResponse, error)
-	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	// DeleteDerived deletes the tenant's control flow faults, quality counters, clock offsets and
+	// dropped traces.
 	DeleteDerived(ctx context.Context, in *DeleteDerivedRequest, opts ...grpc.CallOption) (*DeleteDerivedResponse, error)
 }
 
@@ -78,6 +83,16 @@ func (c *peerServiceClient) ReadLiveTraces(ctx context.Context, in *ReadLiveTrac
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadLiveTracesResponse)
 	err := c.cc.Invoke(ctx, PeerService_ReadLiveTraces_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerServiceClient) ReadDroppedTraces(ctx context.Context, in *ReadDroppedTracesRequest, opts ...grpc.CallOption) (*ReadDroppedTracesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadDroppedTracesResponse)
+	err := c.cc.Invoke(ctx, PeerService_ReadDroppedTraces_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -159,6 +174,9 @@ type PeerServiceServer interface {
 	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
 	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadLiveTraces(context.Context, *ReadLiveTracesRequest) (*ReadLiveTracesResponse, error)
+	// ReadDroppedTraces returns traces from the in-memory sample of those that sampling has dropped.
+	// Errors: INVALID_ARGUMENT.
+	ReadDroppedTraces(context.Context, *ReadDroppedTracesRequest) (*ReadDroppedTracesResponse, error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error)
 	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
@@ -167,7 +185,8 @@ type PeerServiceServer interface {
 	ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *ReadFaultsRequest) (*ReadFaultsResponse, error)
-	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	// DeleteDerived deletes the tenant's control flow faults, quality counters, clock offsets and
+	// dropped traces.
 	DeleteDerived(context.Context, *DeleteDerivedRequest) (*DeleteDerivedResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
@@ -184,6 +203,9 @@ func (UnimplementedPeerServiceServer) Identify(context.Context, *IdentifyRequest
 }
 func (UnimplementedPeerServiceServer) ReadLiveTraces(context.Context, *ReadLiveTracesRequest) (*ReadLiveTracesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadLiveTraces not implemented")
+}
+func (UnimplementedPeerServiceServer) ReadDroppedTraces(context.Context, *ReadDroppedTracesRequest) (*ReadDroppedTracesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadDroppedTraces not implemented")
 }
 func (UnimplementedPeerServiceServer) SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchLive not implemented")
@@ -253,6 +275,24 @@ func _PeerService_ReadLiveTraces_Handler(srv interface{}, ctx context.Context, d
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServiceServer).ReadLiveTraces(ctx, req.(*ReadLiveTracesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _PeerService_ReadDroppedTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadDroppedTracesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).ReadDroppedTraces(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_ReadDroppedTraces_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).ReadDroppedTraces(ctx, req.(*ReadDroppedTracesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -354,6 +394,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadLiveTraces",
 			Handler:    _PeerService_ReadLiveTraces_Handler,
+		},
+		{
+			MethodName: "ReadDroppedTraces",
+			Handler:    _PeerService_ReadDroppedTraces_Handler,
 		},
 		{
 			MethodName: "SearchLive",

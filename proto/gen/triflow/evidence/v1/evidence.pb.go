@@ -1232,7 +1232,7 @@ type SampleTracesRequest struct {
 	// Whether to set Span.attributes.
 	WithAttributes bool `protobuf:"varint,3,opt,name=with_attributes,json=withAttributes,proto3" json:"with_attributes,omitempty"`
 	// If set, these traces are returned instead of a sample, each with the weight 1. At most limit IDs of 16
-	// bytes each. A trace that is no longer stored is omitted.
+	// bytes each. A trace that is no longer available is omitted.
 	TraceIds [][]byte `protobuf:"bytes,4,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
 	// If set, spans that end after this time, in Unix milliseconds, are omitted.
 	Until         int64 `protobuf:"varint,5,opt,name=until,proto3" json:"until,omitempty"`
@@ -1368,13 +1368,15 @@ func (x *SampleTracesResponse) GetNextEnd() int64 {
 	return 0
 }
 
-// Trace is a stored trace.
+// Trace is a sampled trace.
 type Trace struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Start         int64                  `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
-	Weight        float64                `protobuf:"fixed64,3,opt,name=weight,proto3" json:"weight,omitempty"`
-	Spans         []*Span                `protobuf:"bytes,4,rep,name=spans,proto3" json:"spans,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Start  int64                  `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	Weight float64                `protobuf:"fixed64,3,opt,name=weight,proto3" json:"weight,omitempty"`
+	Spans  []*Span                `protobuf:"bytes,4,rep,name=spans,proto3" json:"spans,omitempty"`
+	// Whether a sampling policy has dropped the trace. Users cannot open such a trace.
+	Dropped       bool `protobuf:"varint,5,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1437,6 +1439,13 @@ func (x *Trace) GetSpans() []*Span {
 	return nil
 }
 
+func (x *Trace) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
+}
+
 // Span is a span with times in nanoseconds.
 type Span struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1464,7 +1473,11 @@ type Span struct {
 	// The attributes that may define a cohort. A trace has at most 256.
 	Attributes []*Attribute `protobuf:"bytes,19,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	// The response refuses the credentials of the caller.
-	Denied        bool `protobuf:"varint,20,opt,name=denied,proto3" json:"denied,omitempty"`
+	Denied bool `protobuf:"varint,20,opt,name=denied,proto3" json:"denied,omitempty"`
+	// The frame of application code in which the exception of a failed span arose.
+	Frame string `protobuf:"bytes,21,opt,name=frame,proto3" json:"frame,omitempty"`
+	// For an HTTP call that no span answers, its method and its path with * in place of identifiers.
+	Route         string `protobuf:"bytes,22,opt,name=route,proto3" json:"route,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1637,6 +1650,20 @@ func (x *Span) GetDenied() bool {
 		return x.Denied
 	}
 	return false
+}
+
+func (x *Span) GetFrame() string {
+	if x != nil {
+		return x.Frame
+	}
+	return ""
+}
+
+func (x *Span) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
 }
 
 // Attribute is an attribute of a span, of its events or of its resource.
@@ -2332,12 +2359,13 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x14SampleTracesResponse\x122\n" +
 	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06traces\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x19\n" +
-	"\bnext_end\x18\x03 \x01(\x03R\anextEnd\"v\n" +
+	"\bnext_end\x18\x03 \x01(\x03R\anextEnd\"\x90\x01\n" +
 	"\x05Trace\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x16\n" +
 	"\x06weight\x18\x03 \x01(\x01R\x06weight\x12/\n" +
-	"\x05spans\x18\x04 \x03(\v2\x19.triflow.evidence.v1.SpanR\x05spans\"\x94\x04\n" +
+	"\x05spans\x18\x04 \x03(\v2\x19.triflow.evidence.v1.SpanR\x05spans\x12\x18\n" +
+	"\adropped\x18\x05 \x01(\bR\adropped\"\xc0\x04\n" +
 	"\x04Span\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\x11R\x06parent\x12\x16\n" +
@@ -2361,7 +2389,9 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\n" +
 	"attributes\x18\x13 \x03(\v2\x1e.triflow.evidence.v1.AttributeR\n" +
 	"attributes\x12\x16\n" +
-	"\x06denied\x18\x14 \x01(\bR\x06denied\"O\n" +
+	"\x06denied\x18\x14 \x01(\bR\x06denied\x12\x14\n" +
+	"\x05frame\x18\x15 \x01(\tR\x05frame\x12\x14\n" +
+	"\x05route\x18\x16 \x01(\tR\x05route\"O\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1a\n" +

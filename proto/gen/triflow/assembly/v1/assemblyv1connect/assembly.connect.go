@@ -76,6 +76,9 @@ const (
 	// AssemblyServiceGetBottlenecksProcedure is the fully-qualified name of the AssemblyService's
 	// GetBottlenecks RPC.
 	AssemblyServiceGetBottlenecksProcedure = "/triflow.assembly.v1.AssemblyService/GetBottlenecks"
+	// AssemblyServiceListStatementsProcedure is the fully-qualified name of the AssemblyService's
+	// ListStatements RPC.
+	AssemblyServiceListStatementsProcedure = "/triflow.assembly.v1.AssemblyService/ListStatements"
 	// AssemblyServiceGetControlFlowProcedure is the fully-qualified name of the AssemblyService's
 	// GetControlFlow RPC.
 	AssemblyServiceGetControlFlowProcedure = "/triflow.assembly.v1.AssemblyService/GetControlFlow"
@@ -147,6 +150,9 @@ type AssemblyServiceClient interface {
 	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
 	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(context.Context, *connect.Request[v1.GetBottlenecksRequest]) (*connect.Response[v1.GetBottlenecksResponse], error)
+	// ListStatements returns the statements of a database in the latest kept traces, by descending total time.
+	// Errors: INVALID_ARGUMENT.
+	ListStatements(context.Context, *connect.Request[v1.ListStatementsRequest]) (*connect.Response[v1.ListStatementsResponse], error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(context.Context, *connect.Request[v1.GetControlFlowRequest]) (*connect.Response[v1.GetControlFlowResponse], error)
@@ -258,6 +264,12 @@ func NewAssemblyServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(assemblyServiceMethods.ByName("GetBottlenecks")),
 			connect.WithClientOptions(opts...),
 		),
+		listStatements: connect.NewClient[v1.ListStatementsRequest, v1.ListStatementsResponse](
+			httpClient,
+			baseURL+AssemblyServiceListStatementsProcedure,
+			connect.WithSchema(assemblyServiceMethods.ByName("ListStatements")),
+			connect.WithClientOptions(opts...),
+		),
 		getControlFlow: connect.NewClient[v1.GetControlFlowRequest, v1.GetControlFlowResponse](
 			httpClient,
 			baseURL+AssemblyServiceGetControlFlowProcedure,
@@ -307,6 +319,7 @@ type assemblyServiceClient struct {
 	compareTraces     *connect.Client[v1.CompareTracesRequest, v1.CompareTracesResponse]
 	compareTwoTraces  *connect.Client[v1.CompareTwoTracesRequest, v1.CompareTwoTracesResponse]
 	getBottlenecks    *connect.Client[v1.GetBottlenecksRequest, v1.GetBottlenecksResponse]
+	listStatements    *connect.Client[v1.ListStatementsRequest, v1.ListStatementsResponse]
 	getControlFlow    *connect.Client[v1.GetControlFlowRequest, v1.GetControlFlowResponse]
 	listControlFaults *connect.Client[v1.ListControlFaultsRequest, v1.ListControlFaultsResponse]
 	listClockOffsets  *connect.Client[v1.ListClockOffsetsRequest, v1.ListClockOffsetsResponse]
@@ -382,6 +395,11 @@ func (c *assemblyServiceClient) CompareTwoTraces(ctx context.Context, req *conne
 // GetBottlenecks calls triflow.assembly.v1.AssemblyService.GetBottlenecks.
 func (c *assemblyServiceClient) GetBottlenecks(ctx context.Context, req *connect.Request[v1.GetBottlenecksRequest]) (*connect.Response[v1.GetBottlenecksResponse], error) {
 	return c.getBottlenecks.CallUnary(ctx, req)
+}
+
+// ListStatements calls triflow.assembly.v1.AssemblyService.ListStatements.
+func (c *assemblyServiceClient) ListStatements(ctx context.Context, req *connect.Request[v1.ListStatementsRequest]) (*connect.Response[v1.ListStatementsResponse], error) {
+	return c.listStatements.CallUnary(ctx, req)
 }
 
 // GetControlFlow calls triflow.assembly.v1.AssemblyService.GetControlFlow.
@@ -463,6 +481,9 @@ type AssemblyServiceHandler interface {
 	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
 	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(context.Context, *connect.Request[v1.GetBottlenecksRequest]) (*connect.Response[v1.GetBottlenecksResponse], error)
+	// ListStatements returns the statements of a database in the latest kept traces, by descending total time.
+	// Errors: INVALID_ARGUMENT.
+	ListStatements(context.Context, *connect.Request[v1.ListStatementsRequest]) (*connect.Response[v1.ListStatementsResponse], error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(context.Context, *connect.Request[v1.GetControlFlowRequest]) (*connect.Response[v1.GetControlFlowResponse], error)
@@ -570,6 +591,12 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 		connect.WithSchema(assemblyServiceMethods.ByName("GetBottlenecks")),
 		connect.WithHandlerOptions(opts...),
 	)
+	assemblyServiceListStatementsHandler := connect.NewUnaryHandler(
+		AssemblyServiceListStatementsProcedure,
+		svc.ListStatements,
+		connect.WithSchema(assemblyServiceMethods.ByName("ListStatements")),
+		connect.WithHandlerOptions(opts...),
+	)
 	assemblyServiceGetControlFlowHandler := connect.NewUnaryHandler(
 		AssemblyServiceGetControlFlowProcedure,
 		svc.GetControlFlow,
@@ -630,6 +657,8 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 			assemblyServiceCompareTwoTracesHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetBottlenecksProcedure:
 			assemblyServiceGetBottlenecksHandler.ServeHTTP(w, r)
+		case AssemblyServiceListStatementsProcedure:
+			assemblyServiceListStatementsHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetControlFlowProcedure:
 			assemblyServiceGetControlFlowHandler.ServeHTTP(w, r)
 		case AssemblyServiceListControlFaultsProcedure:
@@ -703,6 +732,10 @@ func (UnimplementedAssemblyServiceHandler) CompareTwoTraces(context.Context, *co
 
 func (UnimplementedAssemblyServiceHandler) GetBottlenecks(context.Context, *connect.Request[v1.GetBottlenecksRequest]) (*connect.Response[v1.GetBottlenecksResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.GetBottlenecks is not implemented"))
+}
+
+func (UnimplementedAssemblyServiceHandler) ListStatements(context.Context, *connect.Request[v1.ListStatementsRequest]) (*connect.Response[v1.ListStatementsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.ListStatements is not implemented"))
 }
 
 func (UnimplementedAssemblyServiceHandler) GetControlFlow(context.Context, *connect.Request[v1.GetControlFlowRequest]) (*connect.Response[v1.GetControlFlowResponse], error) {

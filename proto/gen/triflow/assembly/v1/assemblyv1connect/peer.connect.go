@@ -38,6 +38,9 @@ const (
 	// PeerServiceReadLiveTracesProcedure is the fully-qualified name of the PeerService's
 	// ReadLiveTraces RPC.
 	PeerServiceReadLiveTracesProcedure = "/triflow.assembly.v1.PeerService/ReadLiveTraces"
+	// PeerServiceReadDroppedTracesProcedure is the fully-qualified name of the PeerService's
+	// ReadDroppedTraces RPC.
+	PeerServiceReadDroppedTracesProcedure = "/triflow.assembly.v1.PeerService/ReadDroppedTraces"
 	// PeerServiceSearchLiveProcedure is the fully-qualified name of the PeerService's SearchLive RPC.
 	PeerServiceSearchLiveProcedure = "/triflow.assembly.v1.PeerService/SearchLive"
 	// PeerServiceTailLocalSpansProcedure is the fully-qualified name of the PeerService's
@@ -59,6 +62,9 @@ type PeerServiceClient interface {
 	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
 	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error)
+	// ReadDroppedTraces returns traces from the in-memory sample of those that sampling has dropped.
+	// Errors: INVALID_ARGUMENT.
+	ReadDroppedTraces(context.Context, *connect.Request[v1.ReadDroppedTracesRequest]) (*connect.Response[v1.ReadDroppedTracesResponse], error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
 	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
@@ -67,7 +73,8 @@ type PeerServiceClient interface {
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *connect.Request[v1.ReadFaultsRequest]) (*connect.Response[v1.ReadFaultsResponse], error)
-	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	// DeleteDerived deletes the tenant's control flow faults, quality counters, clock offsets and
+	// dropped traces.
 	DeleteDerived(context.Context, *connect.Request[v1.DeleteDerivedRequest]) (*connect.Response[v1.DeleteDerivedResponse], error)
 }
 
@@ -92,6 +99,12 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			httpClient,
 			baseURL+PeerServiceReadLiveTracesProcedure,
 			connect.WithSchema(peerServiceMethods.ByName("ReadLiveTraces")),
+			connect.WithClientOptions(opts...),
+		),
+		readDroppedTraces: connect.NewClient[v1.ReadDroppedTracesRequest, v1.ReadDroppedTracesResponse](
+			httpClient,
+			baseURL+PeerServiceReadDroppedTracesProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("ReadDroppedTraces")),
 			connect.WithClientOptions(opts...),
 		),
 		searchLive: connect.NewClient[v1.SearchLiveRequest, v1.SearchLiveResponse](
@@ -129,13 +142,14 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // peerServiceClient implements PeerServiceClient.
 type peerServiceClient struct {
-	identify       *connect.Client[v1.IdentifyRequest, v1.IdentifyResponse]
-	readLiveTraces *connect.Client[v1.ReadLiveTracesRequest, v1.ReadLiveTracesResponse]
-	searchLive     *connect.Client[v1.SearchLiveRequest, v1.SearchLiveResponse]
-	tailLocalSpans *connect.Client[v1.TailLocalSpansRequest, v1.TailLocalSpansResponse]
-	readCounts     *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
-	readFaults     *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
-	deleteDerived  *connect.Client[v1.DeleteDerivedRequest, v1.DeleteDerivedResponse]
+	identify          *connect.Client[v1.IdentifyRequest, v1.IdentifyResponse]
+	readLiveTraces    *connect.Client[v1.ReadLiveTracesRequest, v1.ReadLiveTracesResponse]
+	readDroppedTraces *connect.Client[v1.ReadDroppedTracesRequest, v1.ReadDroppedTracesResponse]
+	searchLive        *connect.Client[v1.SearchLiveRequest, v1.SearchLiveResponse]
+	tailLocalSpans    *connect.Client[v1.TailLocalSpansRequest, v1.TailLocalSpansResponse]
+	readCounts        *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
+	readFaults        *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
+	deleteDerived     *connect.Client[v1.DeleteDerivedRequest, v1.DeleteDerivedResponse]
 }
 
 // Identify calls triflow.assembly.v1.PeerService.Identify.
@@ -146,6 +160,11 @@ func (c *peerServiceClient) Identify(ctx context.Context, req *connect.Request[v
 // ReadLiveTraces calls triflow.assembly.v1.PeerService.ReadLiveTraces.
 func (c *peerServiceClient) ReadLiveTraces(ctx context.Context, req *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error) {
 	return c.readLiveTraces.CallUnary(ctx, req)
+}
+
+// ReadDroppedTraces calls triflow.assembly.v1.PeerService.ReadDroppedTraces.
+func (c *peerServiceClient) ReadDroppedTraces(ctx context.Context, req *connect.Request[v1.ReadDroppedTracesRequest]) (*connect.Response[v1.ReadDroppedTracesResponse], error) {
+	return c.readDroppedTraces.CallUnary(ctx, req)
 }
 
 // SearchLive calls triflow.assembly.v1.PeerService.SearchLive.
@@ -180,6 +199,9 @@ type PeerServiceHandler interface {
 	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
 	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error)
+	// ReadDroppedTraces returns traces from the in-memory sample of those that sampling has dropped.
+	// Errors: INVALID_ARGUMENT.
+	ReadDroppedTraces(context.Context, *connect.Request[v1.ReadDroppedTracesRequest]) (*connect.Response[v1.ReadDroppedTracesResponse], error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
 	// TailLocalSpans is AssemblyService.TailSpans for the spans of this replica only.
@@ -188,7 +210,8 @@ type PeerServiceHandler interface {
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *connect.Request[v1.ReadFaultsRequest]) (*connect.Response[v1.ReadFaultsResponse], error)
-	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	// DeleteDerived deletes the tenant's control flow faults, quality counters, clock offsets and
+	// dropped traces.
 	DeleteDerived(context.Context, *connect.Request[v1.DeleteDerivedRequest]) (*connect.Response[v1.DeleteDerivedResponse], error)
 }
 
@@ -209,6 +232,12 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		PeerServiceReadLiveTracesProcedure,
 		svc.ReadLiveTraces,
 		connect.WithSchema(peerServiceMethods.ByName("ReadLiveTraces")),
+		connect.WithHandlerOptions(opts...),
+	)
+	peerServiceReadDroppedTracesHandler := connect.NewUnaryHandler(
+		PeerServiceReadDroppedTracesProcedure,
+		svc.ReadDroppedTraces,
+		connect.WithSchema(peerServiceMethods.ByName("ReadDroppedTraces")),
 		connect.WithHandlerOptions(opts...),
 	)
 	peerServiceSearchLiveHandler := connect.NewUnaryHandler(
@@ -247,6 +276,8 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 			peerServiceIdentifyHandler.ServeHTTP(w, r)
 		case PeerServiceReadLiveTracesProcedure:
 			peerServiceReadLiveTracesHandler.ServeHTTP(w, r)
+		case PeerServiceReadDroppedTracesProcedure:
+			peerServiceReadDroppedTracesHandler.ServeHTTP(w, r)
 		case PeerServiceSearchLiveProcedure:
 			peerServiceSearchLiveHandler.ServeHTTP(w, r)
 		case PeerServiceTailLocalSpansProcedure:
@@ -272,6 +303,10 @@ func (UnimplementedPeerServiceHandler) Identify(context.Context, *connect.Reques
 
 func (UnimplementedPeerServiceHandler) ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.ReadLiveTraces is not implemented"))
+}
+
+func (UnimplementedPeerServiceHandler) ReadDroppedTraces(context.Context, *connect.Request[v1.ReadDroppedTracesRequest]) (*connect.Response[v1.ReadDroppedTracesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.ReadDroppedTraces is not implemented"))
 }
 
 func (UnimplementedPeerServiceHandler) SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error) {

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/assembly/v1/peer.proto.
  */
 export const file_triflow_assembly_v1_peer: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiEQoPSWRlbnRpZnlSZXF1ZXN0IiAKEElkZW50aWZ5UmVzcG9uc2USDAoEbm9kZRgBIAEoCSIqChVSZWFkTGl2ZVRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMIlkKFlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIxCgVwYXJ0cxgCIAMoCzIiLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUGFydCJQCg1MaXZlVHJhY2VQYXJ0Eg0KBXNwYW5zGAEgAygMEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5hc3NlbWJseS52MS5Db250cm9sU3RhdGUiUAoVVGFpbExvY2FsU3BhbnNSZXF1ZXN0EjcKBXNwYW5zGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0IloKFlRhaWxMb2NhbFNwYW5zUmVzcG9uc2USLwoFc3BhbnMYASADKAsyIC50cmlmbG93LmFzc2VtYmx5LnYxLlNwYW5TdW1tYXJ5Eg8KB2Ryb3BwZWQYAiABKAQiTQoRU2VhcmNoTGl2ZVJlcXVlc3QSOAoGdHJhY2VzGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0ImsKElNlYXJjaExpdmVSZXNwb25zZRIMCgRub2RlGAEgASgJEjkKCXBvc2l0aW9ucxgCIAMoCzImLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUG9zaXRpb24SDAoEbW9yZRgDIAEoCCI0ChFMaXZlVHJhY2VQb3NpdGlvbhIQCgh0cmFjZV9pZBgBIAEoDBINCgVzdGFydBgCIAEoECITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IhYKFERlbGV0ZURlcml2ZWRSZXF1ZXN0IiUKFURlbGV0ZURlcml2ZWRSZXNwb25zZRIMCgRub2RlGAEgASgJMsMFCgtQZWVyU2VydmljZRJXCghJZGVudGlmeRIkLnRyaWZsb3cuYXNzZW1ibHkudjEuSWRlbnRpZnlSZXF1ZXN0GiUudHJpZmxvdy5hc3NlbWJseS52MS5JZGVudGlmeVJlc3BvbnNlEmkKDlJlYWRMaXZlVHJhY2VzEioudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkTGl2ZVRyYWNlc1JlcXVlc3QaKy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USXQoKU2VhcmNoTGl2ZRImLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaExpdmVSZXNwb25zZRJrCg5UYWlsTG9jYWxTcGFucxIqLnRyaWZsb3cuYXNzZW1ibHkudjEuVGFpbExvY2FsU3BhbnNSZXF1ZXN0GisudHJpZmxvdy5hc3NlbWJseS52MS5UYWlsTG9jYWxTcGFuc1Jlc3BvbnNlMAESXQoKUmVhZENvdW50cxImLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1JlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRDb3VudHNSZXNwb25zZRJdCgpSZWFkRmF1bHRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZEZhdWx0c1Jlc3BvbnNlEmYKDURlbGV0ZURlcml2ZWQSKS50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZURlcml2ZWRSZXF1ZXN0GioudHJpZmxvdy5hc3NlbWJseS52MS5EZWxldGVEZXJpdmVkUmVzcG9uc2VC1wEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQglQZWVyUHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYXNzZW1ibHkvdjE7YXNzZW1ibHl2MaICA1RBWKoCE1RyaWZsb3cuQXNzZW1ibHkuVjHKAhNUcmlmbG93XEFzc2VtYmx5XFYx4gIfVHJpZmxvd1xBc3NlbWJseVxWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OkFzc2VtYmx5OjpWMWIGcHJvdG8z", [file_triflow_assembly_v1_assembly]);
+  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiEQoPSWRlbnRpZnlSZXF1ZXN0IiAKEElkZW50aWZ5UmVzcG9uc2USDAoEbm9kZRgBIAEoCSIqChVSZWFkTGl2ZVRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMIlkKFlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIxCgVwYXJ0cxgCIAMoCzIiLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUGFydCJQCg1MaXZlVHJhY2VQYXJ0Eg0KBXNwYW5zGAEgAygMEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5hc3NlbWJseS52MS5Db250cm9sU3RhdGUiWAoYUmVhZERyb3BwZWRUcmFjZXNSZXF1ZXN0EhEKCXRyYWNlX2lkcxgBIAMoDBINCgVzdGFydBgCIAEoAxILCgNlbmQYAyABKAMSDQoFbGltaXQYBCABKAUiXAoZUmVhZERyb3BwZWRUcmFjZXNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBnRyYWNlcxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuRHJvcHBlZFRyYWNlInIKDERyb3BwZWRUcmFjZRIQCgh0cmFjZV9pZBgBIAEoDBIwCgRwYXJ0GAIgASgLMiIudHJpZmxvdy5hc3NlbWJseS52MS5MaXZlVHJhY2VQYXJ0Eg4KBmZhaWxlZBgDIAEoCBIOCgZ3ZWlnaHQYBCABKAEiUAoVVGFpbExvY2FsU3BhbnNSZXF1ZXN0EjcKBXNwYW5zGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0IloKFlRhaWxMb2NhbFNwYW5zUmVzcG9uc2USLwoFc3BhbnMYASADKAsyIC50cmlmbG93LmFzc2VtYmx5LnYxLlNwYW5TdW1tYXJ5Eg8KB2Ryb3BwZWQYAiABKAQiTQoRU2VhcmNoTGl2ZVJlcXVlc3QSOAoGdHJhY2VzGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0ImsKElNlYXJjaExpdmVSZXNwb25zZRIMCgRub2RlGAEgASgJEjkKCXBvc2l0aW9ucxgCIAMoCzImLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUG9zaXRpb24SDAoEbW9yZRgDIAEoCCI0ChFMaXZlVHJhY2VQb3NpdGlvbhIQCgh0cmFjZV9pZBgBIAEoDBINCgVzdGFydBgCIAEoECITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IhYKFERlbGV0ZURlcml2ZWRSZXF1ZXN0IiUKFURlbGV0ZURlcml2ZWRSZXNwb25zZRIMCgRub2RlGAEgASgJMrcGCgtQZWVyU2VydmljZRJXCghJZGVudGlmeRIkLnRyaWZsb3cuYXNzZW1ibHkudjEuSWRlbnRpZnlSZXF1ZXN0GiUudHJpZmxvdy5hc3NlbWJseS52MS5JZGVudGlmeVJlc3BvbnNlEmkKDlJlYWRMaXZlVHJhY2VzEioudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkTGl2ZVRyYWNlc1JlcXVlc3QaKy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRMaXZlVHJhY2VzUmVzcG9uc2UScgoRUmVhZERyb3BwZWRUcmFjZXMSLS50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWREcm9wcGVkVHJhY2VzUmVxdWVzdBouLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZERyb3BwZWRUcmFjZXNSZXNwb25zZRJdCgpTZWFyY2hMaXZlEiYudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hMaXZlUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlc3BvbnNlEmsKDlRhaWxMb2NhbFNwYW5zEioudHJpZmxvdy5hc3NlbWJseS52MS5UYWlsTG9jYWxTcGFuc1JlcXVlc3QaKy50cmlmbG93LmFzc2VtYmx5LnYxLlRhaWxMb2NhbFNwYW5zUmVzcG9uc2UwARJdCgpSZWFkQ291bnRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkQ291bnRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1Jlc3BvbnNlEl0KClJlYWRGYXVsdHMSJi50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRGYXVsdHNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVzcG9uc2USZgoNRGVsZXRlRGVyaXZlZBIpLnRyaWZsb3cuYXNzZW1ibHkudjEuRGVsZXRlRGVyaXZlZFJlcXVlc3QaKi50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZURlcml2ZWRSZXNwb25zZULXAQoXY29tLnRyaWZsb3cuYXNzZW1ibHkudjFCCVBlZXJQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_triflow_assembly_v1_assembly]);
 
 /**
  * IdentifyRequest has no fields.
@@ -122,6 +122,106 @@ export const LiveTracePartSchema: GenMessage<LiveTracePart> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 4);
 
 /**
+ * ReadDroppedTracesRequest selects the traces with some IDs, or else a sample.
+ *
+ * @generated from message triflow.assembly.v1.ReadDroppedTracesRequest
+ */
+export type ReadDroppedTracesRequest = Message<"triflow.assembly.v1.ReadDroppedTracesRequest"> & {
+  /**
+   * 16 bytes each, at most 1000.
+   *
+   * @generated from field: repeated bytes trace_ids = 1;
+   */
+  traceIds: Uint8Array[];
+
+  /**
+   * The traces of a sample start after start and not after end, in Unix milliseconds.
+   *
+   * @generated from field: int64 start = 2;
+   */
+  start: bigint;
+
+  /**
+   * @generated from field: int64 end = 3;
+   */
+  end: bigint;
+
+  /**
+   * Maximum size of a sample, 0 to 1000.
+   *
+   * @generated from field: int32 limit = 4;
+   */
+  limit: number;
+};
+
+/**
+ * Describes the message triflow.assembly.v1.ReadDroppedTracesRequest.
+ * Use `create(ReadDroppedTracesRequestSchema)` to create a new message.
+ */
+export const ReadDroppedTracesRequestSchema: GenMessage<ReadDroppedTracesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 5);
+
+/**
+ * ReadDroppedTracesResponse omits the traces that the replica does not hold.
+ *
+ * @generated from message triflow.assembly.v1.ReadDroppedTracesResponse
+ */
+export type ReadDroppedTracesResponse = Message<"triflow.assembly.v1.ReadDroppedTracesResponse"> & {
+  /**
+   * @generated from field: string node = 1;
+   */
+  node: string;
+
+  /**
+   * @generated from field: repeated triflow.assembly.v1.DroppedTrace traces = 2;
+   */
+  traces: DroppedTrace[];
+};
+
+/**
+ * Describes the message triflow.assembly.v1.ReadDroppedTracesResponse.
+ * Use `create(ReadDroppedTracesResponseSchema)` to create a new message.
+ */
+export const ReadDroppedTracesResponseSchema: GenMessage<ReadDroppedTracesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 6);
+
+/**
+ * DroppedTrace is a trace that was not stored.
+ *
+ * @generated from message triflow.assembly.v1.DroppedTrace
+ */
+export type DroppedTrace = Message<"triflow.assembly.v1.DroppedTrace"> & {
+  /**
+   * @generated from field: bytes trace_id = 1;
+   */
+  traceId: Uint8Array;
+
+  /**
+   * @generated from field: triflow.assembly.v1.LiveTracePart part = 2;
+   */
+  part?: LiveTracePart | undefined;
+
+  /**
+   * @generated from field: bool failed = 3;
+   */
+  failed: boolean;
+
+  /**
+   * The number of dropped traces that it represents.
+   *
+   * @generated from field: double weight = 4;
+   */
+  weight: number;
+};
+
+/**
+ * Describes the message triflow.assembly.v1.DroppedTrace.
+ * Use `create(DroppedTraceSchema)` to create a new message.
+ */
+export const DroppedTraceSchema: GenMessage<DroppedTrace> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 7);
+
+/**
  * TailLocalSpansRequest is as TailSpansRequest.
  *
  * @generated from message triflow.assembly.v1.TailLocalSpansRequest
@@ -138,7 +238,7 @@ export type TailLocalSpansRequest = Message<"triflow.assembly.v1.TailLocalSpansR
  * Use `create(TailLocalSpansRequestSchema)` to create a new message.
  */
 export const TailLocalSpansRequestSchema: GenMessage<TailLocalSpansRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 5);
+  messageDesc(file_triflow_assembly_v1_peer, 8);
 
 /**
  * TailLocalSpansResponse is as TailSpansResponse.
@@ -162,7 +262,7 @@ export type TailLocalSpansResponse = Message<"triflow.assembly.v1.TailLocalSpans
  * Use `create(TailLocalSpansResponseSchema)` to create a new message.
  */
 export const TailLocalSpansResponseSchema: GenMessage<TailLocalSpansResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 6);
+  messageDesc(file_triflow_assembly_v1_peer, 9);
 
 /**
  * SearchLiveRequest is an unpaginated search.
@@ -181,7 +281,7 @@ export type SearchLiveRequest = Message<"triflow.assembly.v1.SearchLiveRequest">
  * Use `create(SearchLiveRequestSchema)` to create a new message.
  */
 export const SearchLiveRequestSchema: GenMessage<SearchLiveRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 7);
+  messageDesc(file_triflow_assembly_v1_peer, 10);
 
 /**
  * SearchLiveResponse lists matches among up to 10,000 live traces and those awaiting a decision.
@@ -214,7 +314,7 @@ export type SearchLiveResponse = Message<"triflow.assembly.v1.SearchLiveResponse
  * Use `create(SearchLiveResponseSchema)` to create a new message.
  */
 export const SearchLiveResponseSchema: GenMessage<SearchLiveResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 8);
+  messageDesc(file_triflow_assembly_v1_peer, 11);
 
 /**
  * LiveTracePosition is the sort key of a live trace.
@@ -242,7 +342,7 @@ export type LiveTracePosition = Message<"triflow.assembly.v1.LiveTracePosition">
  * Use `create(LiveTracePositionSchema)` to create a new message.
  */
 export const LiveTracePositionSchema: GenMessage<LiveTracePosition> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 9);
+  messageDesc(file_triflow_assembly_v1_peer, 12);
 
 /**
  * ReadCountsRequest has no fields.
@@ -257,7 +357,7 @@ export type ReadCountsRequest = Message<"triflow.assembly.v1.ReadCountsRequest">
  * Use `create(ReadCountsRequestSchema)` to create a new message.
  */
 export const ReadCountsRequestSchema: GenMessage<ReadCountsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 10);
+  messageDesc(file_triflow_assembly_v1_peer, 13);
 
 /**
  * ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -286,7 +386,7 @@ export type ReadCountsResponse = Message<"triflow.assembly.v1.ReadCountsResponse
  * Use `create(ReadCountsResponseSchema)` to create a new message.
  */
 export const ReadCountsResponseSchema: GenMessage<ReadCountsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 11);
+  messageDesc(file_triflow_assembly_v1_peer, 14);
 
 /**
  * ReadFaultsRequest has no fields.
@@ -301,7 +401,7 @@ export type ReadFaultsRequest = Message<"triflow.assembly.v1.ReadFaultsRequest">
  * Use `create(ReadFaultsRequestSchema)` to create a new message.
  */
 export const ReadFaultsRequestSchema: GenMessage<ReadFaultsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 12);
+  messageDesc(file_triflow_assembly_v1_peer, 15);
 
 /**
  * ReadFaultsResponse contains the faults, latest first.
@@ -325,7 +425,7 @@ export type ReadFaultsResponse = Message<"triflow.assembly.v1.ReadFaultsResponse
  * Use `create(ReadFaultsResponseSchema)` to create a new message.
  */
 export const ReadFaultsResponseSchema: GenMessage<ReadFaultsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 13);
+  messageDesc(file_triflow_assembly_v1_peer, 16);
 
 /**
  * DeleteDerivedRequest has no fields. It applies to the tenant of the call.
@@ -340,7 +440,7 @@ export type DeleteDerivedRequest = Message<"triflow.assembly.v1.DeleteDerivedReq
  * Use `create(DeleteDerivedRequestSchema)` to create a new message.
  */
 export const DeleteDerivedRequestSchema: GenMessage<DeleteDerivedRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 14);
+  messageDesc(file_triflow_assembly_v1_peer, 17);
 
 /**
  * DeleteDerivedResponse confirms a deletion.
@@ -359,7 +459,7 @@ export type DeleteDerivedResponse = Message<"triflow.assembly.v1.DeleteDerivedRe
  * Use `create(DeleteDerivedResponseSchema)` to create a new message.
  */
 export const DeleteDerivedResponseSchema: GenMessage<DeleteDerivedResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 15);
+  messageDesc(file_triflow_assembly_v1_peer, 18);
 
 /**
  * PeerService is the internal API through which assembly replicas read each other's live traces and
@@ -392,6 +492,17 @@ export const PeerService: GenService<{
     methodKind: "unary";
     input: typeof ReadLiveTracesRequestSchema;
     output: typeof ReadLiveTracesResponseSchema;
+  },
+  /**
+   * ReadDroppedTraces returns traces from the in-memory sample of those that sampling has dropped.
+   * Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.assembly.v1.PeerService.ReadDroppedTraces
+   */
+  readDroppedTraces: {
+    methodKind: "unary";
+    input: typeof ReadDroppedTracesRequestSchema;
+    output: typeof ReadDroppedTracesResponseSchema;
   },
   /**
    * SearchLive searches live traces. Errors: INVALID_ARGUMENT.
@@ -434,7 +545,8 @@ export const PeerService: GenService<{
     output: typeof ReadFaultsResponseSchema;
   },
   /**
-   * DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+   * DeleteDerived deletes the tenant's control flow faults, quality counters, clock offsets and
+   * dropped traces.
    *
    * @generated from rpc triflow.assembly.v1.PeerService.DeleteDerived
    */
