@@ -23,3 +23,13 @@ func TestCommitURL(t *testing.T) {
 	}
 	assert.Empty(t, commitURL("https://git.example/shop/cart", "main"))
 }
+
+func TestCompareURL(t *testing.T) {
+	const cart, shop = "https://git.example/shop/cart", "https://bitbucket.org/shop/cart"
+
+	assert.Equal(t, cart+"/compare/0a1b2c3...4d5e6f7", CompareURL(cart+"/commit/0a1b2c3", cart+"/commit/4d5e6f7"))
+	assert.Equal(t, shop+"/branches/compare/4d5e6f7%0D0a1b2c3", CompareURL(shop+"/commits/0a1b2c3", shop+"/commits/4d5e6f7"))
+	assert.Empty(t, CompareURL(cart+"/commit/0a1b2c3", cart+"/commit/0a1b2c3"))
+	assert.Empty(t, CompareURL(cart+"-old/commit/0a1b2c3", cart+"/commit/4d5e6f7"))
+	assert.Empty(t, CompareURL("", cart+"/commit/4d5e6f7"))
+}

@@ -132,6 +132,10 @@ func (x *Index) joinDatabases(traced []Resource) {
 		if port != 0 {
 			_, written, _ := strings.Cut(r.Service.Name, "@")
 			host, _ := splitAddress(written)
+			if host == "localhost" || host == "::1" {
+				host = "127.0.0.1"
+			}
+
 			a := address{host: host, namespace: r.Service.Namespace, environment: r.Service.Environment, port: port}
 			names[a] = append(names[a], r.Service)
 		}

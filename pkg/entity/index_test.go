@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 // parse maps attributes such as "service.name=a k8s.pod.name=b" to a resource. The keys exporter and
@@ -138,4 +139,25 @@ func TestDatabasesAtOneAddressAreOneEntity(t *testing.T) {
 	}
 
 	assert.Equal(t, "mysql@sql", x.ResolveID("sql:3306", External).Service.ID())
+}
+
+func TestMentionIn(t *testing.T) {
+	for text, want := range map[string]Mention{
+		"dial tcp: lookup cache: no such host":        ByHost,
+		"connect ECONNREFUSED 10.0.0.7:6379":          BySystem,
+		"dial tcp cache:6379: connection refused":     ByHostAndSystem,
+		"Redis connection lost":                       BySystem,
+		"connect ECONNREFUSED 10.0.0.7:5432":          NotMentioned,
+		"cannot reach cache-warmer after 6379 tries.": NotMentioned,
+	} {
+		require.Equal(t, want, MentionIn("redis@cache", text), text)
+	}
+}
+
+func TestLoopbackNamesAreOneDatabase(t *testing.T) {
+	byName := Resource{Service: Service{Name: "postgresql@localhost:6432"}, Dependency: Database}
+	byAddress := Resource{Service: Service{Name: "postgresql@127.0.0.1:6432"}, Dependency: Database}
+
+	x := NewIndex([]Resource{byName, byAddress}, nil)
+	require.Equal(t, byAddress.Service, x.Resolve(byName).Service)
 }
