@@ -39,6 +39,7 @@ func recordQueryMethods() []string {
 		assemblyv1.AssemblyService_CompareTraces_FullMethodName,
 		assemblyv1.AssemblyService_GetBottlenecks_FullMethodName,
 		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,
+		assemblyv1.AssemblyService_ListStatements_FullMethodName,
 		assemblyv1.AssemblyService_SearchTraces_FullMethodName,
 		assemblyv1.StoreService_AggregateTraces_FullMethodName,
 

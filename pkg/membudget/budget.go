@@ -39,6 +39,7 @@ const (
 const (
 	ActiveSeries      Holder = "active_series"
 	Detectors         Holder = "detectors"
+	DroppedTraces     Holder = "dropped_traces"
 	JournalIndex      Holder = "journal_index"
 	LogFingerprints   Holder = "log_fingerprints"
 	LogStores         Holder = "log_stores"

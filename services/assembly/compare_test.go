@@ -135,6 +135,38 @@ func TestBottlenecksCompareSlowTraces(t *testing.T) {
 	require.Empty(t, named(0.9))
 }
 
+func TestStatementsAreSortedByTotalTime(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+
+	query := func(n, parent uint64, start, end int, text string) *tracev1.Span {
+		return WithAttrs(NewSpan(1, n, parent, "query", KindClient, start, end),
+			StringAttr("db.system.name", "postgresql"), StringAttr("server.address", "db"), StringAttr("db.query.text", text))
+	}
+
+	h.push(1, ServiceSpans("api",
+		NewSpan(1, 1, 0, "GET /", KindServer, 0, 100),
+		query(2, 1, 0, 30, "SELECT a FROM carts"),
+		query(3, 1, 30, 50, "SELECT a FROM users WHERE id = 1"),
+		query(4, 1, 50, 90, "SELECT a FROM users WHERE id = 2"),
+		query(5, 4, 51, 89, "SELECT a FROM users WHERE id = 2"),
+	))
+	h.wait(3 * time.Second)
+
+	resp, err := h.server.ListStatements(context.Background(), &assemblyv1.ListStatementsRequest{Dependency: "postgresql@db"})
+	require.NoError(t, err)
+	require.Len(t, resp.GetStatements(), 2)
+
+	first := resp.GetStatements()[0]
+	require.Equal(t, "SELECT a FROM users WHERE id = ?", first.GetText())
+	require.InDelta(t, 2, first.GetCalls(), 1e-9, "a nested span is the same call")
+	require.InDelta(t, 0.06, first.GetSeconds(), 1e-9)
+	require.Equal(t, TraceID(1).String(), first.GetSlowestTraceId())
+
+	_, err = h.server.ListStatements(context.Background(), &assemblyv1.ListStatementsRequest{})
+	require.ErrorContains(t, err, "dependency")
+}
+
 func TestCompareTwoTraces(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()

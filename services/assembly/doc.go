@@ -2,10 +2,10 @@
 // sampling decisions, and stores and serves the kept traces. This package wires the components
 // under internal/:
 //
-//	Push ─► livetraces ─► flush ─► tracestore, forwarder
+//	Push ─► livetraces ─► flush ─► tracestore, forwarder, reservoir
 //	            │           ├────► decision ◄─► sampling service
 //	            └───────────┴────► checkpoint, spanmetrics
-//	api ─► query ─► fanout, livetraces, tracestore
+//	api ─► query ─► fanout, livetraces, tracestore, reservoir
 //	livetraces ─► tail ◄─ api
 //
 // # Guarantees

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/assembly/internal/query"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
@@ -64,4 +65,53 @@ func TestSampledTraceHasCodeOfRejectedCall(t *testing.T) {
 	require.False(t, span.GetFailed())
 	require.Equal(t, "HTTP 403", span.GetError())
 	require.True(t, span.GetDenied())
+}
+
+// pushMostlyUnwanted pushes a trace that is stored, and dropped ones.
+func pushMostlyUnwanted(h *harness, dropped int) {
+	h.push(1, ServiceSpans("front", WithError(NewSpan(1, 1, 0, "get", KindServer, 0, 1), "failed")))
+
+	for i := 2; i <= dropped+1; i++ {
+		h.push(uint64(i), unwanted(ServiceSpans("front", NewSpan(uint64(i), 1, 0, "get", KindServer, 10*i, 10*i+1)))...)
+	}
+}
+
+func TestSampleHasTracesThatSamplingDropped(t *testing.T) {
+	const dropped = 200
+
+	h := newHarness(t)
+	defer h.close()
+
+	pushMostlyUnwanted(h, dropped)
+	h.wait(time.Minute)
+
+	sample := h.sample(8).GetTraces()
+	require.Len(t, sample, 8)
+
+	weights := map[bool]float64{}
+	for _, trace := range sample {
+		require.Equal(t, trace.GetDropped(), !trace.GetSpans()[0].GetFailed())
+		weights[trace.GetDropped()] += trace.GetWeight()
+	}
+
+	require.InDelta(t, 1, weights[false], 1e-6)
+	require.InDelta(t, dropped, weights[true], 1e-6)
+
+	again, err := h.server.SampleTraces(t.Context(), &evidencev1.SampleTracesRequest{Limit: 1, TraceIds: [][]byte{sample[7].GetId()}, WithAttributes: true})
+	require.NoError(t, err)
+	require.Len(t, again.GetTraces(), 1)
+
+	_, err = query.New(h.local, h.peers).DeleteTenant(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, h.sample(8).GetTraces())
+}
+
+func TestSampleHasDroppedTracesOfOtherReplicas(t *testing.T) {
+	cl := newCluster(t, 2)
+	defer cl.close()
+
+	pushMostlyUnwanted(cl.nodes[0], 3)
+	cl.wait(time.Minute)
+
+	require.Len(t, cl.nodes[1].sample(8).GetTraces(), 4)
 }

@@ -47,21 +47,43 @@ func (s *notifyingStore) Commit(ctx context.Context, c *tracestore.Commit) error
 
 	byTenant := map[string]updates.Windows{}
 	for _, f := range c.Fragments {
-		if byTenant[f.Summary.Tenant] == nil {
-			byTenant[f.Summary.Tenant] = updates.Windows{}
-		}
-		// Diagnosis truncates times to milliseconds. Span metrics also ignore implausible times.
-		if start := f.Summary.Start().Truncate(time.Millisecond); start.Unix() > 0 && start.Sub(c.Time) <= eventtime.MaxSkew {
-			byTenant[f.Summary.Tenant][eventtime.WindowEnd(uint64(start.UnixNano()))] = true
-		}
+		addWindow(byTenant, f.Summary.Tenant, f.Summary.Start(), c.Time)
 	}
+
+	s.addPending(byTenant)
+	return nil
+}
+
+// noteDropped tracks a trace that has been added to the reservoir. Diagnosis reads those together with the stored ones.
+func (s *notifyingStore) noteDropped(tenant string, start, now time.Time) {
+	if s.client == nil {
+		return
+	}
+
+	byTenant := map[string]updates.Windows{}
+	addWindow(byTenant, tenant, start, now)
+	s.addPending(byTenant)
+}
+
+func addWindow(byTenant map[string]updates.Windows, tenant string, start, now time.Time) {
+	if byTenant[tenant] == nil {
+		byTenant[tenant] = updates.Windows{}
+	}
+
+	// Diagnosis truncates times to milliseconds. Span metrics also ignore implausible times.
+	if start = start.Truncate(time.Millisecond); start.Unix() > 0 && start.Sub(now) <= eventtime.MaxSkew {
+		byTenant[tenant][eventtime.WindowEnd(uint64(start.UnixNano()))] = true
+	}
+}
+
+func (s *notifyingStore) addPending(byTenant map[string]updates.Windows) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.revision++
 	for name, windows := range byTenant {
 		s.pending[name] = s.pending[name].With(s.revision, windows.Ranges()...)
 	}
-	return nil
 }
 
 // Report sends the pending ranges. After an error, the next call sends the remaining ones.

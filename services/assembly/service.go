@@ -31,6 +31,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/reservoir"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tail"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -106,6 +107,7 @@ type Service struct {
 	spanMetrics *spanmetrics.Recorder
 	forwarder   *forwarder.Forwarder // nil without destinations
 	peers       *fanout.Peers        // nil for a single replica
+	reservoir   *reservoir.Reservoir
 	local       *query.Local
 	server      *api.Server
 

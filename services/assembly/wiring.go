@@ -29,6 +29,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/reservoir"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tail"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -118,7 +119,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	s.tails = tail.NewHub(deps.Now, s.metrics.tailDropped)
 	s.wireWritePath(faults, clocks)
 	s.local = &query.Local{
-		Live: s.live, Store: store, FaultRegistry: faults, Clocks: clocks,
+		Live: s.live, Store: store, Reservoir: s.reservoir, FaultRegistry: faults, Clocks: clocks,
 		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
 	stats := &history.Reader{Series: deps.Series, Now: deps.Now}
@@ -130,6 +131,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	}
 
 	deps.Memory.Track(membudget.PendingSpans, s.live.SizeBytes)
+	deps.Memory.Track(membudget.DroppedTraces, s.reservoir.SizeBytes)
 	deps.Memory.Track(membudget.JournalIndex, s.spanMetrics.JournalIndexBytes)
 	return s, nil
 }
@@ -146,6 +148,9 @@ func openSpanMetrics(cfg *Config, deps *Deps, fs vfs.FS) (*spanmetrics.Recorder,
 		Series: deps.Series, Anomaly: deps.Anomaly, Now: deps.Now, Log: deps.Log, Memory: deps.Memory,
 	})
 }
+
+// pendingPerReservoirByte gives the reservoir 32 MiB by default, and less under a low memory limit.
+const pendingPerReservoirByte = 8
 
 func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], clocks *tenant.Map[*skew.Estimator]) {
 	cfg, deps, m := &s.cfg, &s.deps, s.metrics
@@ -169,10 +174,13 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 		limits = flush.RemoteLimits()
 	}
 
+	s.reservoir = reservoir.New(cfg.MaxPendingBytes/pendingPerReservoirByte, func(tenant string, start time.Time) {
+		s.notifier.noteDropped(tenant, start, deps.Now())
+	})
 	s.flusher = flush.New(flush.Config{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
 		OrphanTimeout: cfg.tuning.orphanTimeout, MaxTraceSpans: cfg.tuning.maxTraceSpans, Limits: limits,
-		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.notifier, Forwarder: s.forwarder,
+		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.notifier, Reservoir: s.reservoir, Forwarder: s.forwarder,
 		SpanMetrics: s.spanMetrics, Clocks: clocks, Faults: faults, ReportFault: reportFault,
 		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.lateErrors,
 	})

@@ -82,7 +82,7 @@ var (
 	settingWord = regexp.MustCompile(`\b(?:file|path|dir|url|uri|addr|address|host|port|endpoint|service|server|name|ref|ttl|timeout|interval|expiry|` +
 		`seconds|enabled|prefix|size|length|type|mode|method|provider|issuer|audience|algorithm|version|` +
 		`(?:sort|order|group|partition|shard|cache|foreign|label|topology) keys?)$`)
-	placeholder = regexp.MustCompile(`^(?i:true|false|yes|no|on|off|none|null|\$\(\w+\)|\$\{\w+\})?$`)
+	placeholder = regexp.MustCompile(`^(?i:true|false|yes|no|on|off|none|null|\$\(\w+\)|\$\{\w+\}|\?[),.]*)?$`)
 	ordinary    = regexp.MustCompile(`^(?:\d{1,5}[a-z]{0,2}|https?://\S+|[a-z][a-z0-9.-]*:\d{2,5})$`)
 	digestName  = regexp.MustCompile(`(?i)checksum|hash|digest|sha|commit|revision|version`)
 	digest      = regexp.MustCompile(`^[0-9a-f]{32,}$`)

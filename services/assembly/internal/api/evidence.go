@@ -12,6 +12,7 @@ import (
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/reservoir"
 	"github.com/triflow/triflow/services/assembly/internal/tracesample"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -26,30 +27,48 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 		return nil, rpc.InvalidArgument("limit", fmt.Sprintf("must be between 1 and %d, got %d", sampleCandidates, limit))
 	}
 
-	selected, more, err := srv.selectSample(ctx, req)
+	sample, err := srv.selectSample(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 
-	resp := &evidencev1.SampleTracesResponse{More: more}
+	resp := &evidencev1.SampleTracesResponse{More: sample.hasMore}
 	attributes := tracesample.NewAttributeReader()
-	_, err = srv.querier.Visit(ctx, selected, func(i int, tv *model.TraceView) {
+	isAdded := map[id.Trace]bool{}
+
+	add := func(trace id.Trace, weight float64, tv *model.TraceView, isDropped bool) {
 		if next := truncateTrace(tv, req.GetUntil()); next != 0 {
 			resp.NextEnd = min(cmp.Or(resp.GetNextEnd(), next), next)
 		}
-		if len(tv.Entries) == 0 {
+
+		// A late error can cause a dropped trace to be stored.
+		if len(tv.Entries) == 0 || isAdded[trace] {
 			return
 		}
 
-		trace := tracesample.Convert(selected[i].ID, selected[i].Weight, tv, srv.facts)
+		converted := tracesample.Convert(trace, weight, tv, srv.facts)
+		converted.Dropped = isDropped
+
 		if req.GetWithAttributes() {
-			attributes.AddTo(trace, tv)
+			attributes.AddTo(converted, tv)
 		}
 
-		resp.Traces = append(resp.Traces, trace)
-	})
+		isAdded[trace] = true
+		resp.Traces = append(resp.Traces, converted)
+	}
+
+	_, err = srv.querier.Visit(ctx, sample.stored, func(i int, tv *model.TraceView) { add(sample.stored[i].ID, sample.stored[i].Weight, tv, false) })
 	if err != nil {
 		return nil, toStatus(err)
+	}
+
+	for _, t := range sample.dropped {
+		tv, err := srv.querier.ViewDropped(ctx, &t)
+		if err != nil {
+			return nil, toStatus(err)
+		}
+
+		add(t.ID, t.Weight, tv, true)
 	}
 	return resp, nil
 }
@@ -64,52 +83,78 @@ func truncateTrace(tv *model.TraceView, until int64) (nextEnd int64) {
 	return int64(tv.Truncate(uint64(until)*nanosPerMilli) / nanosPerMilli)
 }
 
-// selectSample returns the traces that a request names, or else a sample, and whether there are more.
-func (srv *Server) selectSample(ctx context.Context, req *evidencev1.SampleTracesRequest) (selected []query.Selected, more bool, err error) {
+// traceSample lists the traces of a response.
+type traceSample struct {
+	stored  []query.Selected
+	dropped []reservoir.Trace
+	// hasMore is true if the range has further traces.
+	hasMore bool
+}
+
+// selectSample returns the traces that a request names, or else a sample.
+func (srv *Server) selectSample(ctx context.Context, req *evidencev1.SampleTracesRequest) (s traceSample, err error) {
 	if n := len(req.GetTraceIds()); n > int(req.GetLimit()) {
-		return nil, false, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have at most %d elements, got %d", req.GetLimit(), n))
+		return s, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have at most %d elements, got %d", req.GetLimit(), n))
 	}
+
+	q := query.DroppedQuery{Start: req.GetRange().GetStart(), End: req.GetRange().GetEnd(), Limit: int(req.GetLimit())}
 
 	for _, trace := range req.GetTraceIds() {
 		if len(trace) != len(id.Trace{}) {
-			return nil, false, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have %d bytes each, got %d", len(id.Trace{}), len(trace)))
+			return s, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have %d bytes each, got %d", len(id.Trace{}), len(trace)))
 		}
 
-		selected = append(selected, query.Selected{ID: id.Trace(trace), Weight: 1})
+		q.IDs = append(q.IDs, id.Trace(trace))
+		s.stored = append(s.stored, query.Selected{ID: id.Trace(trace), Weight: 1})
 	}
 
-	if len(selected) > 0 {
-		return selected, false, nil
+	if s.dropped, err = srv.querier.Dropped(ctx, q); err != nil {
+		return s, toStatus(err)
 	}
 
-	picks, more, err := srv.pickTraces(ctx, req.GetRange(), int(req.GetLimit()))
-	if err != nil {
-		return nil, false, toStatus(err)
+	if len(q.IDs) > 0 {
+		return s, nil
 	}
 
-	for _, p := range picks {
-		selected = append(selected, query.Selected{ID: p.ID(), Weight: p.Weight * max(p.Proto.GetAdjustedCount(), 1)})
+	if err := srv.addStored(ctx, &s, req.GetRange(), q.Limit); err != nil {
+		return s, toStatus(err)
 	}
-	return selected, more, nil
+	return s, nil
 }
 
-func (srv *Server) pickTraces(ctx context.Context, r *evidencev1.Range, limit int) (picks []tracesample.Pick, more bool, err error) {
+// addStored adds stored traces to a sample, and thins its dropped ones. Each kind gets half of limit if it needs that.
+func (srv *Server) addStored(ctx context.Context, s *traceSample, r *evidencev1.Range, limit int) error {
 	q := tracestore.Query{From: time.UnixMilli(r.GetStart() + 1), Until: time.UnixMilli(r.GetEnd() + 1), Limit: sampleCandidates}
+
 	newest, err := srv.querier.SearchStored(ctx, q)
-	if err != nil || len(newest.Traces) == 0 {
-		return nil, false, err
+	if err != nil {
+		return err
 	}
+
 	var failed tracestore.Page
+
 	total := float64(len(newest.Traces))
-	if newest.Cursor != "" { // extrapolate to the part of the range that was not listed
+	if newest.Cursor != "" && total > 0 { // extrapolate to the part of the range that was not listed
 		first, last := newest.Traces[len(newest.Traces)-1].Start(), newest.Traces[0].Start()
 		total *= max(1, float64(last.Sub(q.From))/float64(max(last.Sub(first), time.Millisecond)))
 		q.Status, q.Limit = assemblyv1.StatusFilter_STATUS_FILTER_ERROR, failedCandidates
+
 		if failed, err = srv.querier.SearchStored(ctx, q); err != nil {
-			return nil, false, err
+			return err
 		}
 	}
 
-	picks = tracesample.Select(newest.Traces, failed.Traces, total, limit)
-	return picks, float64(len(picks)) < total, nil
+	s.dropped = reservoir.Thin(s.dropped, max(limit/2, limit-len(newest.Traces)))
+
+	for _, p := range tracesample.Select(newest.Traces, failed.Traces, total, limit-len(s.dropped)) {
+		// The adjusted count stands for the dropped traces, unless the sample has those too.
+		if len(s.dropped) == 0 {
+			p.Weight *= max(p.Proto.GetAdjustedCount(), 1)
+		}
+
+		s.stored = append(s.stored, query.Selected{ID: p.ID(), Weight: p.Weight})
+	}
+
+	s.hasMore = float64(len(s.stored)) < total || len(s.dropped) > 0
+	return nil
 }

@@ -54,6 +54,24 @@ func (srv *peerServer) ReadLiveTraces(ctx context.Context, req *assemblyv1.ReadL
 	return resp, nil
 }
 
+func (srv *peerServer) ReadDroppedTraces(ctx context.Context, req *assemblyv1.ReadDroppedTracesRequest) (*assemblyv1.ReadDroppedTracesResponse, error) {
+	ids, err := parseTraceIDs(req.GetTraceIds())
+	if err != nil {
+		return nil, err
+	}
+
+	q := query.DroppedQuery{IDs: ids, Start: req.GetStart(), End: req.GetEnd(), Limit: int(req.GetLimit())}
+	if q.Limit < 0 || q.Limit > maxPeerTraceIDs {
+		return nil, rpc.InvalidArgument("limit", fmt.Sprintf("must be between 0 and %d, got %d", maxPeerTraceIDs, q.Limit))
+	}
+
+	resp := &assemblyv1.ReadDroppedTracesResponse{Node: srv.node}
+	for _, t := range srv.local.Dropped(tenant.FromContext(ctx), q) {
+		resp.Traces = append(resp.Traces, query.EncodeDropped(t))
+	}
+	return resp, nil
+}
+
 // parseTraceIDs validates binary trace IDs.
 func parseTraceIDs(ids [][]byte) ([]id.Trace, error) {
 	if len(ids) > maxPeerTraceIDs {

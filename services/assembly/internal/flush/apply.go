@@ -3,6 +3,7 @@ package flush
 import (
 	"context"
 	"errors"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -11,7 +12,9 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/decision"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/reservoir"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -52,7 +55,24 @@ func (fl *Flusher) applyDecision(ctx context.Context, r decision.DecidedTrace, c
 	}
 
 	c.Dropped = append(c.Dropped, r.Trace.Key())
+	fl.offerDropped(r.Trace, late, c.Time)
+
 	return o, nil
+}
+
+// offerDropped passes the spans of a dropped trace to the reservoir, unless they have no start time.
+func (fl *Flusher) offerDropped(t *livetraces.Trace, late bool, now time.Time) {
+	var start uint64
+
+	for i := range t.Entries {
+		if at := t.Entries[i].Start; at != 0 && (start == 0 || at < start) {
+			start = at
+		}
+	}
+
+	if start != 0 {
+		fl.cfg.Reservoir.Add(reservoir.Offer{Key: t.Key(), Start: model.Time(start), Failed: t.Failed, Late: late, Encode: t.Encode}, now)
+	}
 }
 
 // keep adds a fragment to c, omitting spans that are already stored unless the copy is more

@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/reservoir"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -56,6 +57,7 @@ type Config struct {
 	Decider     *decision.Decider
 	Ledger      *checkpoint.Ledger
 	Store       tracestore.Store
+	Reservoir   *reservoir.Reservoir
 	Forwarder   *forwarder.Forwarder // optional
 	SpanMetrics *spanmetrics.Recorder
 	Clocks      *tenant.Map[*skew.Estimator]
@@ -124,6 +126,7 @@ func (fl *Flusher) Forget(tenant string) {
 	fl.quality.Delete(tenant)
 	fl.cfg.Faults.Delete(tenant)
 	fl.cfg.Clocks.Delete(tenant)
+	fl.cfg.Reservoir.Forget(tenant)
 	fl.cfg.Live.ClearCache()
 }
 
@@ -163,6 +166,7 @@ func (r *round) reset(now time.Time) {
 func (fl *Flusher) Flush(ctx context.Context) error {
 	fl.shard = 0
 	fl.reportOverdue(fl.cfg.Now())
+	fl.cfg.Reservoir.Expire(fl.cfg.Now())
 	err := fl.flushDue(ctx)
 	for fl.closeDue() { // close due traces even if they cannot be decided now
 	}

@@ -26,7 +26,7 @@ func (buf *Buffer) Snapshots(tenant string, traces ...id.Trace) []Snapshot {
 
 	for _, w := range buf.waiting {
 		if i, wanted := at[w.ID]; wanted && w.Tenant == tenant {
-			all[i].Spans, all[i].State = append(all[i].Spans, w.encode(0, len(w.Entries))), max(all[i].State, w.State)
+			all[i].Spans, all[i].State = append(all[i].Spans, w.Encode()), max(all[i].State, w.State)
 		}
 	}
 	return all
@@ -60,6 +60,9 @@ func (buf *Buffer) copyOpen(tenant string, t id.Trace) (all []model.Spans) {
 	}
 	return all
 }
+
+// Encode returns a copy of the spans of a closed trace.
+func (t *Trace) Encode() model.Spans { return t.encode(0, len(t.Entries)) }
 
 // encode copies the spans in [from, until).
 func (t *Trace) encode(from, until int) model.Spans {

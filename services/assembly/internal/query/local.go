@@ -8,6 +8,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/reservoir"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -18,6 +19,7 @@ const MaxFaults = 1000
 type Local struct {
 	Live          *livetraces.Buffer
 	Store         tracestore.Store
+	Reservoir     *reservoir.Reservoir
 	FaultRegistry *tenant.Map[*control.FaultRegistry]
 	Clocks        *tenant.Map[*skew.Estimator]
 	Ledger        func(tenant string) *assemblyv1.GetLedgerResponse

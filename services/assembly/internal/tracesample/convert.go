@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -116,6 +115,14 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 		out.Query = queryText(tv, i)
 	}
 
+	if isClientCall && out.GetCallee() == "" {
+		out.Route = calledRoute(tv, i)
+	}
+
+	if out.GetFailed() {
+		out.Frame = applicationFrame(tv, i)
+	}
+
 	if out.GetFailed() && node.Job&spanclass.Repeated != 0 {
 		out.Error = "job was attempted again"
 	} else if out.GetFailed() && node.Cause != tree.None {
@@ -148,33 +155,6 @@ func callee(tv *model.TraceView, i int32) string {
 		if child := &t.Spans[children[0]]; child.Service != t.Spans[i].Service && child.Kind != tree.Consumer {
 			return tv.ServiceID(children[0])
 		}
-	}
-	return ""
-}
-
-func errorText(tv *model.TraceView, i int32, outcome spanclass.Outcome) string {
-	if text := tv.RecordedError(i); text != "" {
-		return text
-	}
-	if code := responseCode(tv, i); code != "" {
-		return code
-	}
-	if errorType := tv.AttrText(i, "error.type"); errorType != "" {
-		return errorType
-	}
-	if outcome == spanclass.NoResponse {
-		return "no response"
-	}
-	return ""
-}
-
-// responseCode returns the HTTP or gRPC status of span i, or "".
-func responseCode(tv *model.TraceView, i int32) string {
-	if code := tv.AttrText(i, semconv.HTTPStatusCode.Keys()...); code != "" {
-		return "HTTP " + code
-	}
-	if code := tv.AttrText(i, semconv.RPCStatusCode.Keys()...); code != "" {
-		return "gRPC status " + code
 	}
 	return ""
 }

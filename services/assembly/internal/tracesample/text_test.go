@@ -1,6 +1,7 @@
 package tracesample
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -84,28 +85,6 @@ func TestInternalSpanHasTheErrorOfItsRequest(t *testing.T) {
 	require.Empty(t, tv.RecordedError(0), "the parent is missing")
 }
 
-func TestQueryHasNoLiterals(t *testing.T) {
-	for _, c := range []struct{ system, text, want string }{
-		{"postgresql", "SELECT id\n  FROM t2 WHERE lower(email) = $1 LIMIT 20", "SELECT id FROM t2 WHERE lower(email) = ? LIMIT ?"},
-		{"postgresql", `SELECT "u"."id" FROM "u" WHERE name = 'O''Neil' AND x = 1.5e3`, `SELECT "u"."id" FROM "u" WHERE name = ? AND x = ?`},
-		{"postgresql", `/* user='ann' */ UPDATE f SET dir = 'C:\', key = 'secret'`, "UPDATE f SET dir = ?"},
-		{"postgresql", "SELECT f($tag$secret$tag$)", "SELECT f(?"},
-		{"mysql", "select `a` from b where c = \"secret\" and d = 0xCAFE -- ann's\nand e = 'secret'", "select `a` from b where c = ? and d = ? and e = ?"},
-		{"mysql", `INSERT INTO t VALUES ('it\'s secret')`, "INSERT INTO t VALUES (?"},
-		{"oracle", "SELECT q'[it's secret]' FROM dual", "SELECT ?"},
-		{"mssql", "EXEC pay @card = N'" + strings.Repeat("secret ", 1000) + "'", "EXEC pay @card = N?"},
-		{"redis", "SET session secret", "summary"},
-		{"mongodb", `{"find": "users", "filter": {"name": "secret"}}`, "summary"},
-		{"mysql", "SELECT " + strings.Repeat("a", 999), "SELECT " + strings.Repeat("a", maxTextBytes-len("SELECT "))},
-	} {
-		for _, key := range []string{"db.query.text", "db.statement"} {
-			_, spans := evidenceOf(t, NewSpan(1, 1, 0, "GET /", KindServer, 0, 10), WithAttrs(NewSpan(1, 2, 1, "query", KindClient, 1, 9),
-				StringAttr("db.system", c.system), StringAttr(key, c.text), StringAttr("db.query.summary", "summary")))
-			require.Equal(t, c.want, spans[1].GetQuery())
-		}
-	}
-}
-
 func TestEntryHasItsNameInTheLedger(t *testing.T) {
 	_, spans := evidenceOf(t,
 		NewSpan(1, 1, 0, "GET", KindServer, 0, 10),
@@ -114,4 +93,63 @@ func TestEntryHasItsNameInTheLedger(t *testing.T) {
 
 	require.Equal(t, "GET /cart", spans[0].GetName())
 	require.Equal(t, "GET", spans[1].GetName())
+}
+
+func TestQueryHasNoLiterals(t *testing.T) {
+	for _, c := range []struct {
+		system, text string
+		others       []string
+		want         string
+	}{
+		{system: "postgresql", text: "SELECT id FROM t WHERE name = 'ann'", want: "SELECT id FROM t WHERE name = ?"},
+		{system: "mysql", text: "SELECT a FROM " + strings.Repeat("t", 999), want: "SELECT a FROM " + strings.Repeat("t", maxTextBytes-len("SELECT a FROM "))},
+		{system: "redis", text: "SET session ann", others: []string{"db.query.summary", "summary"}, want: "summary"},
+		{system: "mongodb", text: `{"find": "users", "filter": {"name": "ann"}}`, others: []string{"db.operation", "find", "db.collection.name", "users"}, want: "find users"},
+		{system: "redis", text: "GET ann"},
+	} {
+		for _, key := range []string{"db.query.text", "db.statement"} {
+			query := WithAttrs(NewSpan(1, 2, 1, "query", KindClient, 1, 9), StringAttr("db.system", c.system), StringAttr(key, c.text))
+			for pair := range slices.Chunk(c.others, 2) {
+				query = WithAttrs(query, StringAttr(pair[0], pair[1]))
+			}
+
+			_, spans := evidenceOf(t, NewSpan(1, 1, 0, "GET /", KindServer, 0, 10), query)
+			require.Equal(t, c.want, spans[1].GetQuery())
+		}
+	}
+}
+
+func TestErrorHasNoLiteralsOfItsStatement(t *testing.T) {
+	_, spans := evidenceOf(t, failedSpan(1, 0, KindServer, "select `id` from `users` where `name` = 'ann' - Connection lost"))
+
+	require.Equal(t, "Connection lost", spans[0].GetError())
+}
+
+func TestErrorSaysWhyAProxyAnswered(t *testing.T) {
+	_, spans := evidenceOf(t, WithAttrs(failedSpan(1, 0, KindServer, ""), StringAttr("response_flags", "UO")))
+
+	require.Equal(t, "HTTP 500 from the proxy: upstream overflow (UO)", spans[0].GetError())
+}
+
+func TestFailedSpanHasItsApplicationFrame(t *testing.T) {
+	const trace = "Error: no rate\n    at rate (/app/tax.js:88:3)"
+
+	_, spans := evidenceOf(t, withEvent(failedSpan(1, 0, KindServer, ""), "exception", "exception.stacktrace", trace))
+
+	require.Equal(t, "rate (/app/tax.js:88)", spans[0].GetFrame())
+}
+
+func TestCalledRouteHasNoIdentifiers(t *testing.T) {
+	for target, want := range map[string]string{
+		"https://api.example/v1/charges?key=abc":       "POST /v1/charges",
+		"https://api.example/v1/charges/ch_3Nx/refund": "POST /v1/charges/*",
+		"https://hooks.example/services/T0A1/secret":   "POST /services/*",
+		"https://api.example/":                         "",
+	} {
+		call := NewSpan(1, 1, 0, "POST", KindClient, 0, 10)
+		call.Attributes = append(call.Attributes, StringAttr("http.request.method", "POST"), StringAttr("url.full", target))
+
+		_, spans := evidenceOf(t, call)
+		require.Equal(t, want, spans[0].GetRoute())
+	}
 }

@@ -1,0 +1,135 @@
+package tracesample
+
+import (
+	"cmp"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/otlp/semconv"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/stack"
+	"github.com/triflow/triflow/pkg/trace/statement"
+	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// responseFlags explains why an Envoy proxy answered a request itself. The source is the description of
+// %RESPONSE_FLAGS% in the access log documentation of Envoy.
+var responseFlags = map[string]string{
+	"UO":  "upstream overflow",
+	"UH":  "no healthy upstream",
+	"UF":  "failed to connect to the upstream",
+	"UC":  "the upstream closed the connection",
+	"UT":  "upstream timeout",
+	"URX": "retry limit reached",
+	"NR":  "no route",
+	"RL":  "rate limited",
+}
+
+// queryText returns the SQL statement of span i without its literals. For other query languages, it returns the
+// summary, or the operation and its collection, or "".
+func queryText(tv *model.TraceView, i int32) string {
+	system := tv.AttrText(i, semconv.DBSystem.Keys()...)
+
+	var text string
+	if query := tv.AttrText(i, semconv.DBQueryText.Keys()...); query != "" {
+		text = statement.Normalize(system, query)
+	}
+
+	if text == "" && system != "" {
+		operation := tv.AttrText(i, semconv.DBOperation.Keys()...)
+		collection := tv.AttrText(i, semconv.DBCollection.Keys()...)
+		text = cmp.Or(tv.AttrText(i, semconv.DBQuerySummary.Keys()...), strings.TrimSpace(operation+" "+collection))
+	}
+	return truncate.Valid(text, maxTextBytes)
+}
+
+// routeWord matches a segment of a path that is a word or a version.
+var routeWord = regexp.MustCompile(`^([a-z][a-z_-]{0,23}|v\d{1,2})$`)
+
+// calledRoute returns the method and the route of the HTTP call of span i, or "". Without a template, the route is the
+// start of the path, up to the first segment that may be an identifier or a token.
+func calledRoute(tv *model.TraceView, i int32) string {
+	const maxSegments = 3
+
+	method := tv.AttrText(i, semconv.HTTPMethod.Keys()...)
+	if method == "" {
+		return ""
+	}
+
+	if template := tv.AttrText(i, semconv.URLTemplate.Keys()...); template != "" {
+		return truncate.Valid(method+" "+template, maxTextBytes)
+	}
+
+	u, err := url.Parse(cmp.Or(tv.AttrText(i, semconv.URLFull.Keys()...), tv.AttrText(i, semconv.URLPath.Keys()...)))
+	if err != nil || len(u.Path) < 2 {
+		return ""
+	}
+
+	var route string
+
+	for n, segment := range strings.Split(strings.Trim(u.Path, "/"), "/") {
+		if n == maxSegments || !routeWord.MatchString(segment) {
+			route += "/*"
+			break
+		}
+
+		route += "/" + segment
+	}
+	return truncate.Valid(method+" "+route, maxTextBytes)
+}
+
+func errorText(tv *model.TraceView, i int32, outcome spanclass.Outcome) string {
+	if text := tv.RecordedError(i); text != "" {
+		return statement.MaskIn(text)
+	}
+	if code := responseCode(tv, i); code != "" {
+		return code + proxyReason(tv, i)
+	}
+	if errorType := tv.AttrText(i, "error.type"); errorType != "" {
+		return errorType
+	}
+	if outcome == spanclass.NoResponse {
+		return "no response"
+	}
+	return ""
+}
+
+// responseCode returns the HTTP or gRPC status of span i, or "".
+func responseCode(tv *model.TraceView, i int32) string {
+	if code := tv.AttrText(i, semconv.HTTPStatusCode.Keys()...); code != "" {
+		return "HTTP " + code
+	}
+	if code := tv.AttrText(i, semconv.RPCStatusCode.Keys()...); code != "" {
+		return "gRPC status " + code
+	}
+	return ""
+}
+
+// proxyReason returns the end of an error text that says why a proxy made the response of span i, or "".
+func proxyReason(tv *model.TraceView, i int32) string {
+	for flag := range strings.SplitSeq(tv.AttrText(i, "response_flags"), ",") {
+		if reason := responseFlags[flag]; reason != "" {
+			return " from the proxy: " + reason + " (" + flag + ")"
+		}
+	}
+	return ""
+}
+
+// applicationFrame returns the frame of application code in which the last exception of span i arose, or "".
+func applicationFrame(tv *model.TraceView, i int32) string {
+	var trace string
+
+	request, span := tv.Span(i)
+	for event := range request.Events(span) {
+		if v, ok := request.EventOrLinkAttr(event, "exception.stacktrace"); ok {
+			trace = v.Text()
+		}
+	}
+
+	if trace == "" {
+		return ""
+	}
+	return truncate.Valid(stack.ApplicationFrame(trace), maxTextBytes)
+}
