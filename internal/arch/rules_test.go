@@ -168,6 +168,13 @@ func (f file) violations() []violation {
 func (f file) mayImport(to string) bool {
 	top, _, _ := strings.Cut(f.pkg, "/")
 	service, from := splitService(f.pkg)
+
+	// The answers for systems with traces do not depend on the code for those without.
+	const fallback = "pkg/rca/fallback"
+	if within(to, fallback) && strings.HasPrefix(f.pkg, "pkg/rca/") && !within(f.pkg, fallback) && !f.test {
+		return false
+	}
+
 	if !within(to, path.Join(top, service)) {
 		isTest := f.test || strings.HasSuffix(f.pkg, "test") // includes test helper packages
 		mayImportInternal := isTest && top != "sdk"

@@ -9,9 +9,10 @@ import (
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -292,7 +293,7 @@ func (f *conditionFinder) diagnose(i incident.Incident, others []Incident) Diagn
 
 	d := rank.Rank(f.snapshot, w, f.observe(w, ignored), own, f.model)
 	d.Concurrent = nil
-	d.Changes = slices.DeleteFunc(d.Changes, func(c rank.Change) bool { return !c.Implicated && f.graph.Separates(own[0], c.Entity) })
+	d.Changes = slices.DeleteFunc(d.Changes, func(c result.Change) bool { return !c.Implicated && f.graph.Separates(own[0], c.Entity) })
 
 	return d.Unconfirmed()
 }

@@ -3,15 +3,16 @@
 //
 // Its packages form layers, each of which imports only those above it:
 //
-//	evidence                                  the snapshot
-//	baseline, symptom                         what is normal for a series, and what a deviation is
-//	harm, series, flow, knowledge             who is harmed; what series and traces show
-//	profile, meter, detect                    the usual requests; requests in metrics; alerts
-//	owner, incident, rank, episode, silence,  where; severity and impact; the fault type; the harm in metrics;
-//	state                                     why telemetry stopped; bad states
-//	mechanism, cohort, change, fallback,      how; which requests; what changed; incidents without a ledger;
-//	recovery                                  the end of the harm
-//	rca                                       incidents, conditions and their story
+//	evidence                              the snapshot
+//	baseline, symptom                     what is normal for a series, and what a deviation is
+//	harm, series, flow, knowledge         who is harmed; what series and traces show
+//	result, call                          the answer; calls as rows, and their comparison
+//	profile, meter, detect                the usual requests; requests in metrics; alerts
+//	owner, incident, faulttype, episode,  where; severity and impact; the fault type; the harm in metrics;
+//	silence, state                        why telemetry stopped; bad states
+//	mechanism, cohort, change, recovery   how; which requests; what changed; the end of the harm
+//	fallback, fallback/rank               incidents without a ledger, and the ranking of their causes
+//	rca                                   incidents, conditions and their story
 package rca
 
 import (
@@ -22,10 +23,11 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/silence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -35,9 +37,9 @@ type (
 	// Model holds the parameters of the analysis. The zero value is the default model.
 	Model = rank.Model
 	// Diagnosis explains the symptoms of one window.
-	Diagnosis = rank.Diagnosis
+	Diagnosis = result.Diagnosis
 	// Cause is an entity and its fault type.
-	Cause = rank.Cause
+	Cause = result.Cause
 )
 
 // Diagnose explains the harm in r. If there are several faults, the result is the one that affects the

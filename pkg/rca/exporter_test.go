@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 func TestExporterThatLostItsSubject(t *testing.T) {
@@ -68,7 +68,7 @@ func TestExporterThatLostItsSubject(t *testing.T) {
 			require.Len(t, incidents, 1)
 			require.True(t, incidents[0].Ongoing)
 			require.Equal(t, "store is unavailable", incidents[0].Diagnosis.Causes[0].Title)
-			require.Equal(t, rank.Likely, incidents[0].Diagnosis.Verdict)
+			require.Equal(t, result.Likely, incidents[0].Diagnosis.Verdict)
 		})
 	}
 }

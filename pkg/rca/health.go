@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/silence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -20,7 +21,7 @@ const minHealthRange = 10 * time.Second
 
 // Health returns the state of every entity in r, sorted by ID. The baseline of an entity is the earlier data
 // outside the known incidents that affect it. If one of them begins or ends in r, only the later part of r counts.
-func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.Known) []rank.Health {
+func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.Known) []result.Health {
 	prepared := series.Prepare(s)
 	all := findStates(s, m)
 

@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 const appPath = kube.TemplatePath + "spec.containers[app]."
@@ -52,7 +52,7 @@ func startInstance(s *evidence.Snapshot, service string, window int) {
 }
 
 // answerOf returns the type, the object and the field of the only incident, and its verdict.
-func answerOf(t *testing.T, s *evidence.Snapshot) (string, rank.Verdict) {
+func answerOf(t *testing.T, s *evidence.Snapshot) (string, result.Verdict) {
 	t.Helper()
 
 	incidents := rca.Analyze(s, rca.Model{})
@@ -107,7 +107,7 @@ func TestEditIsBlamedOnlyIfItCanCauseTheFaultAndWasInEffect(t *testing.T) {
 			assert.Equal(t, c.want, got)
 
 			if got != "pay errors" {
-				assert.Equal(t, rank.Likely, verdict, "timing confirms nothing")
+				assert.Equal(t, result.Likely, verdict, "timing confirms nothing")
 			}
 		})
 	}
@@ -134,15 +134,15 @@ func TestErrorThatQuotesANewValueConfirmsItsField(t *testing.T) {
 	startInstance(s, "orders", 119)
 
 	d := incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis
-	assert.Equal(t, rank.Confirmed, d.Verdict)
+	assert.Equal(t, result.Confirmed, d.Verdict)
 	assert.Equal(t, "Deployment shop/orders has a faulty change of env[NAME]", d.Causes[0].Title)
 	assert.Contains(t, d.Causes[0].Explanation, "env[NAME].value from orders to orders_v2; 1 more (by helm, 10s before the fault).")
 	assert.Equal(t, "What changed?", d.Causes[0].Why[len(d.Causes[0].Why)-1].Question)
 
 	reduced := *s
 	reduced.Reduced = true
-	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(&reduced, rca.Model{}), "orders").Diagnosis.Verdict)
-	assert.Equal(t, rank.Likely, rca.Diagnose(&reduced, d.Window.Fault, "", rca.Model{}).Verdict)
+	assert.Equal(t, result.Likely, incidentIn(t, rca.Analyze(&reduced, rca.Model{}), "orders").Diagnosis.Verdict)
+	assert.Equal(t, result.Likely, rca.Diagnose(&reduced, d.Window.Fault, "", rca.Model{}).Verdict)
 
 	require.Len(t, d.Changes, 1, "a rollout is one change, and search cannot reach the cause")
 	assert.True(t, d.Changes[0].Implicated)
@@ -155,7 +155,7 @@ func TestProblemNamesItsObjectWithoutAnEdit(t *testing.T) {
 
 	got, verdict := answerOf(t, s)
 	assert.Equal(t, "pay bad_config Service spec.selector", got)
-	assert.Equal(t, rank.Confirmed, verdict)
+	assert.Equal(t, result.Confirmed, verdict)
 
 	s.Problems[0].Established = false
 	assert.Empty(t, rca.Analyze(s, rca.Model{}))
@@ -228,7 +228,7 @@ func TestProblemIsNotBlamedOnEditsThatCannotCauseIt(t *testing.T) {
 
 		d := incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis
 		assert.Equal(t, probe+"httpGet.path", d.Causes[0].Field, name)
-		assert.Equal(t, test.isImplicated, slices.ContainsFunc(d.Changes, func(c rank.Change) bool { return c.Implicated }), name)
+		assert.Equal(t, test.isImplicated, slices.ContainsFunc(d.Changes, func(c result.Change) bool { return c.Implicated }), name)
 	}
 }
 
@@ -239,7 +239,7 @@ func TestPlainWordInAnErrorDoesNotConfirmAnEdit(t *testing.T) {
 	s.Edits = []evidence.Edit{editOf("Deployment", "pay", 117, appPath+"env[LOG].value", "info", "error")}
 	startInstance(s, "pay", 119)
 
-	assert.Equal(t, rank.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
+	assert.Equal(t, result.Likely, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Diagnosis.Verdict)
 }
 
 func TestEditsThatTheEvidenceDoesNotDistinguishAreAllNamed(t *testing.T) {
@@ -279,7 +279,7 @@ func TestProblemOfAnotherApplicationDoesNotExplainAFault(t *testing.T) {
 		require.Len(t, incidents, want, namespace)
 
 		if want == 1 {
-			assert.Equal(t, rank.Likely, incidents[0].Diagnosis.Verdict)
+			assert.Equal(t, result.Likely, incidents[0].Diagnosis.Verdict)
 		}
 	}
 }

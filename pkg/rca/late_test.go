@@ -9,7 +9,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // firstMinute is a window in the first minute of the outage of orders.
@@ -36,21 +36,28 @@ func onlyDiagnosis(t *testing.T, s *evidence.Snapshot) rca.Diagnosis {
 	return incidents[0].Diagnosis
 }
 
+// hasCharge reports whether the harmed requests are a witness for the first cause, which has no rival. One more witness
+// then confirms it.
+func hasCharge(d rca.Diagnosis) bool {
+	c := d.Causes[0]
+	return len(c.Witnesses) > 0 && c.Witnesses[0].Kind == result.ChargeWitness && c.OtherSuspect == ""
+}
+
 func TestServiceThatRespondsWithoutSpansIsNotDown(t *testing.T) {
 	const unlocated, down = "Requests fail in orders or its dependencies", "orders is down"
 
 	for _, test := range []struct {
 		failure, title string
-		verdict        rank.Verdict
+		verdict        result.Verdict
 	}{
-		{failure: "HTTP 500", title: unlocated, verdict: rank.Inconclusive},
-		{failure: "Request failed with status code 500", title: unlocated, verdict: rank.Inconclusive},
-		{failure: "gRPC status 13", title: unlocated, verdict: rank.Inconclusive},
-		{failure: "HTTP 502", title: down, verdict: rank.Confirmed},
-		{failure: "HTTP 503", title: down, verdict: rank.Confirmed},
-		{failure: "HTTP 504", title: down, verdict: rank.Confirmed},
-		{failure: "gRPC status 14", title: down, verdict: rank.Confirmed},
-		{failure: "java.net.ConnectException", title: down, verdict: rank.Confirmed},
+		{failure: "HTTP 500", title: unlocated, verdict: result.Inconclusive},
+		{failure: "Request failed with status code 500", title: unlocated, verdict: result.Inconclusive},
+		{failure: "gRPC status 13", title: unlocated, verdict: result.Inconclusive},
+		{failure: "HTTP 502", title: down, verdict: result.Likely},
+		{failure: "HTTP 503", title: down, verdict: result.Likely},
+		{failure: "HTTP 504", title: down, verdict: result.Likely},
+		{failure: "gRPC status 14", title: down, verdict: result.Likely},
+		{failure: "java.net.ConnectException", title: down, verdict: result.Likely},
 	} {
 		s := load(t, "orders-down")
 		sampleCalls(s, "orders", 121, 160, test.failure)
@@ -58,34 +65,35 @@ func TestServiceThatRespondsWithoutSpansIsNotDown(t *testing.T) {
 		d := onlyDiagnosis(t, s)
 		assert.Equal(t, test.title, d.Causes[0].Title, test.failure)
 		assert.Equal(t, test.verdict, d.Verdict, test.failure)
+		assert.Equal(t, test.title == down, hasCharge(d), test.failure)
 	}
 }
 
 func TestAmbiguousErrorsConfirmNoOutageInTheFirstMinute(t *testing.T) {
-	for failure, want := range map[string]rank.Verdict{
-		"HTTP 502": rank.Likely, "timeout": rank.Likely, "socket hang up": rank.Likely, "connection reset by peer": rank.Likely,
-		"connection refused": rank.Confirmed, "java.net.ConnectException": rank.Confirmed,
+	for failure, want := range map[string]bool{
+		"HTTP 502": false, "timeout": false, "socket hang up": false, "connection reset by peer": false,
+		"connection refused": true, "java.net.ConnectException": true,
 	} {
 		s := loadUntil(t, "orders-down", firstMinute)
 		sampleCalls(s, "orders", 121, firstMinute, failure)
 
 		d := onlyDiagnosis(t, s)
 		assert.Equal(t, "orders is down", d.Causes[0].Title, failure)
-		assert.Equal(t, want, d.Verdict, failure)
+		assert.Equal(t, want, hasCharge(d), failure)
 	}
 }
 
 func TestCallsWithoutContextConfirmNothingWhileTheSpansOfTheCalleeAreLate(t *testing.T) {
 	const callee = "pay:8080"
 
-	for spanWindows, want := range map[int]rank.Verdict{120: rank.Likely, firstMinute - 1: rank.Likely, firstMinute: rank.Confirmed} {
+	for spanWindows, want := range map[int]bool{120: false, firstMinute - 1: false, firstMinute: true} {
 		s := loadUntil(t, "untraced-callees", firstMinute)
 		sampleCalls(s, callee, 121, firstMinute, "HTTP 502")
 
 		items := addStep(s, evidence.Series{Entity: callee, Source: evidence.Spans, Signal: evidence.Items}, 4, 4)
 		trimSeries(items, windowRange(0, spanWindows))
 
-		assert.Equal(t, want, onlyDiagnosis(t, s).Verdict, spanWindows)
+		assert.Equal(t, want, hasCharge(onlyDiagnosis(t, s)), spanWindows)
 	}
 }
 
@@ -105,7 +113,7 @@ func TestOwnErrorsLocateTheCauseBehindMissingSpans(t *testing.T) {
 
 		incidents := rca.Analyze(s, rca.Model{})
 		require.Equal(t, []string{want}, causesOf(incidents))
-		assert.NotEqual(t, rank.Confirmed, incidents[0].Diagnosis.Verdict)
+		assert.False(t, hasCharge(incidents[0].Diagnosis))
 	}
 }
 
@@ -113,25 +121,25 @@ func TestMissingSpansConfirmNoOutageBeforeATraceShowsTheError(t *testing.T) {
 	for name, c := range map[string]struct {
 		service string
 		onset   int
-		want    rank.Verdict
+		want    bool
 	}{
-		"calls fail at once": {service: "orders", onset: 120, want: rank.Confirmed},
-		"calls time out":     {service: "search", onset: 240, want: rank.Likely},
+		"calls fail at once": {service: "orders", onset: 120, want: true},
+		"calls time out":     {service: "search", onset: 240, want: false},
 	} {
 		s := loadUntil(t, "orders-down", c.onset+8)
 		sampleCalls(s, c.service, c.onset-20, c.onset-1, "")
 
-		assert.Equal(t, c.want, incidentIn(t, rca.Analyze(s, rca.Model{}), c.service).Diagnosis.Verdict, name)
+		assert.Equal(t, c.want, hasCharge(incidentIn(t, rca.Analyze(s, rca.Model{}), c.service).Diagnosis), name)
 	}
 }
 
 func TestTimeoutsConfirmNoOutageOfAServiceThatWritesLogs(t *testing.T) {
 	s := load(t, "orders-down")
 	sampleCalls(s, "orders", 121, 160, "java.net.SocketTimeoutException")
-	assert.Equal(t, rank.Confirmed, onlyDiagnosis(t, s).Verdict)
+	assert.True(t, hasCharge(onlyDiagnosis(t, s)))
 
 	addStep(s, evidence.Series{Entity: "orders", Source: evidence.Logs, Signal: evidence.Items}, 4, 4)
-	assert.Equal(t, rank.Likely, onlyDiagnosis(t, s).Verdict)
+	assert.False(t, hasCharge(onlyDiagnosis(t, s)))
 }
 
 func TestServiceThatAnswersNoCallsHasNoHealthyInstance(t *testing.T) {

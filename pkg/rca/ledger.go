@@ -8,15 +8,17 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/cohort"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/mechanism"
 	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -24,7 +26,8 @@ import (
 // findInLedger returns one incident for each fault in the request ledger of s. If only is not empty, it
 // ignores the harms of a fault that lie outside that range.
 func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
-	faults := mechanism.JoinQuoted(s, findFaults(s, state, series.ErrorRatios(prepared), known))
+	calls := call.NewTable(s)
+	faults := mechanism.JoinQuoted(s, calls, findFaults(s, state, series.ErrorRatios(prepared), known))
 	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) || isLostTelemetry(s, prepared, f) })
 
 	whole := slices.Clone(faults)
@@ -37,8 +40,11 @@ func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.P
 	answer := func(f *owner.Fault) answered {
 		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), timesOfRelated(f, whole))}
 		return answered{f, w, mechanism.Find(mechanism.Input{
-			Snapshot: s, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
-			Observations: slices.Concat(observe(s, prepared, w, m), all.leadingTo(w.Fault).observations(), series.LastMemoryUsage(prepared, f.Owner, w.Fault)),
+			Snapshot: s, Calls: calls, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
+			Observations: slices.Concat(
+				observe(s, prepared, w, m), all.leadingTo(w.Fault).observations(),
+				series.LastMemoryUsage(prepared, f.Owner, w.Fault), series.Saturation(prepared, untilNow(s, f)),
+			),
 		})}
 	}
 
@@ -61,6 +67,14 @@ func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.P
 		incidents = append(incidents, found)
 	}
 	return incidents
+}
+
+// untilNow returns the range of f, which extends to the end of s if f is ongoing.
+func untilNow(s *evidence.Snapshot, f *owner.Fault) evidence.Range {
+	if f.Ongoing {
+		return evidence.Range{Start: f.Range.Start, End: max(f.Range.End, s.Range.End)}
+	}
+	return f.Range
 }
 
 // findFaults returns the faults of the alerts in the request ledger.
@@ -191,15 +205,23 @@ func addEpisode(episodes []symptom.Episode, s owner.Share) []symptom.Episode {
 // tell returns a diagnosis whose title, explanation, example and why-chain all come from the same answers.
 func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechanism.Result, m Model) Diagnosis {
 	if answer.Cause.Entity == "" {
-		return Diagnosis{Window: w, Verdict: rank.Inconclusive, Title: sharedTitle(f)}
+		return Diagnosis{Window: w, Verdict: result.Inconclusive, Title: sharedTitle(f)}
 	}
 
-	d := rank.Explain(s, w, answer.Cause, m)
+	d := faulttype.Explain(s, w, answer.Cause, m.Types())
 	c := &d.Causes[0]
 	c.Path = answer.Path
 	c.HarmShare = answer.Share
 	if !strings.Contains(c.Explanation, answer.Charged.Statement) {
 		c.Explanation += " " + answer.Charged.Statement
+	}
+
+	if h := answer.Hotspot; h != nil {
+		c.Hotspot = h
+
+		if !strings.Contains(c.Explanation, h.Description) {
+			c.Explanation += " " + h.Description
+		}
 	}
 
 	// The charge has the example request, so no other observation of the same symptom may replace it.
@@ -217,7 +239,7 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 		c.Why[0].Question = "How does it arise?"
 	}
 
-	steps := []rank.Step{
+	steps := []result.Step{
 		{Question: "Who is harmed?", Answer: "The callers of " + worst.Entry.Name() + ".", Entity: worst.Entry.Entity, Evidence: harmed},
 		{Question: "Where does the harm arise?", Answer: answer.Where, Entity: share.Entity, Evidence: share},
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/silence"
 )
@@ -45,7 +45,7 @@ func (f *conditionFinder) lostTelemetry(lost []episode.Episode, others []Inciden
 	for _, i := range f.group(unexplained, others, beganWithAny) {
 		i.Severity = incident.Info
 		i.TelemetryLost = true
-		incidents = append(incidents, Incident{Incident: i, Diagnosis: Diagnosis{Window: i.Window, Verdict: rank.Inconclusive}})
+		incidents = append(incidents, Incident{Incident: i, Diagnosis: Diagnosis{Window: i.Window, Verdict: result.Inconclusive}})
 	}
 	return incidents
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 func TestCallsThatAreSlowFromOneInstanceAreItsFault(t *testing.T) {
@@ -54,7 +54,7 @@ func TestKnowledgeBaseDefinesTheTextOfAccessErrors(t *testing.T) {
 
 	found := incidentIn(t, rca.Analyze(s, rca.Model{Knowledge: base}), callee)
 	assert.Equal(t, callee+" access_denied", causeOf(found))
-	assert.Contains(t, fmt.Sprint(found.Diagnosis.Causes[0].NextSteps), "denies their calls")
+	assert.Contains(t, fmt.Sprint(found.Diagnosis.Causes[0].NextSteps), "which work is lost")
 }
 
 func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
@@ -70,7 +70,7 @@ func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
 		"cannot execute INSERT in a read-only transaction": database + " is read-only",
 		"sorry, too many clients already":                  database + " refuses connections because it has reached a limit",
 		"OOM command not allowed when used memory":         database + " refuses writes because it has reached its memory limit",
-		`column "qty" does not exist`:                      database + " answers calls with an error",
+		"could not read block 7 of relation 16385":         database + " answers calls with an error",
 		"connection refused":                               database + " is unavailable",
 	} {
 		s := load(t, "database-down")
@@ -113,13 +113,13 @@ func TestServiceThatFailsTheRequestsOfANewClientIsNotTheCause(t *testing.T) {
 		// caller is the instance of web that makes the sampled call.
 		caller  string
 		want    string
-		verdict rank.Verdict
+		verdict result.Verdict
 	}{
-		"no change":              {want: "pay errors", verdict: rank.Confirmed},
-		"new client":             {changes: []evidence.Change{deployOf("web", 119)}, caller: "new", want: "web bad_deploy", verdict: rank.Likely},
-		"old client also fails":  {changes: []evidence.Change{deployOf("web", 119)}, caller: "old", want: "pay errors", verdict: rank.Likely},
-		"deploy after the onset": {changes: []evidence.Change{deployOf("web", 122)}, caller: "new", want: "pay errors", verdict: rank.Likely},
-		"both deployed":          {changes: []evidence.Change{deployOf("web", 119), deployOf("pay", 119)}, want: "pay bad_deploy", verdict: rank.Likely},
+		"no change":              {want: "pay errors", verdict: result.Confirmed},
+		"new client":             {changes: []evidence.Change{deployOf("web", 119)}, caller: "new", want: "web bad_deploy", verdict: result.Likely},
+		"old client also fails":  {changes: []evidence.Change{deployOf("web", 119)}, caller: "old", want: "pay errors", verdict: result.Likely},
+		"deploy after the onset": {changes: []evidence.Change{deployOf("web", 122)}, caller: "new", want: "pay errors", verdict: result.Likely},
+		"both deployed":          {changes: []evidence.Change{deployOf("web", 119), deployOf("pay", 119)}, want: "pay bad_deploy", verdict: result.Likely},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := load(t, "pay-fails")
@@ -127,7 +127,7 @@ func TestServiceThatFailsTheRequestsOfANewClientIsNotTheCause(t *testing.T) {
 			s.Traces = nil
 
 			entityOf(t, s, "web").Instances = []evidence.Instance{{ID: "old", Version: "1"}, {ID: "new", Version: "2"}}
-			addCheckout(s, 130, true, evidence.Span{Entity: "web", Instance: c.caller, Peer: "pay", Failed: true}, evidence.Span{Entity: "pay", Failed: true})
+			addCheckout(s, 130, true, evidence.Span{Entity: "web", Instance: c.caller, Peer: "pay", Failed: true}, evidence.Span{Entity: "pay", Failed: true, Error: "no card"})
 
 			incidents := rca.Analyze(s, rca.Model{})
 			require.Equal(t, []string{c.want}, causesOf(incidents))
@@ -141,20 +141,20 @@ func TestCalleeThatBeginsToRejectCallsIsTheCause(t *testing.T) {
 		before, during string
 		changes        []evidence.Change
 		want           string
-		verdict        rank.Verdict
+		verdict        result.Verdict
 	}{
-		"no rejection":    {want: "pay errors", verdict: rank.Confirmed},
-		"new rejection":   {during: "HTTP 403", want: "ads errors", verdict: rank.Likely},
-		"usual rejection": {before: "HTTP 404", during: "HTTP 404", want: "pay errors", verdict: rank.Confirmed},
-		"new callee":      {during: "HTTP 403", changes: []evidence.Change{deployOf("ads", 119)}, want: "ads bad_deploy", verdict: rank.Likely},
-		"new caller":      {during: "HTTP 403", changes: []evidence.Change{deployOf("pay", 119)}, want: "pay bad_deploy", verdict: rank.Likely},
+		"no rejection":    {want: "pay errors", verdict: result.Confirmed},
+		"new rejection":   {during: "HTTP 403", want: "ads errors", verdict: result.Likely},
+		"usual rejection": {before: "HTTP 404", during: "HTTP 404", want: "pay errors", verdict: result.Confirmed},
+		"new callee":      {during: "HTTP 403", changes: []evidence.Change{deployOf("ads", 119)}, want: "ads bad_deploy", verdict: result.Likely},
+		"new caller":      {during: "HTTP 403", changes: []evidence.Change{deployOf("pay", 119)}, want: "pay bad_deploy", verdict: result.Likely},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := load(t, "pay-fails")
 			s.Traces = nil
 			s.Changes = c.changes
 			addCheckout(s, 50, false, evidence.Span{Entity: "pay"}, evidence.Span{Entity: "pay", Peer: "ads", Error: c.before})
-			addCheckout(s, 130, true, evidence.Span{Entity: "pay", Failed: true}, evidence.Span{Entity: "pay", Peer: "ads", Error: c.during})
+			addCheckout(s, 130, true, evidence.Span{Entity: "pay", Failed: true, Error: "no card"}, evidence.Span{Entity: "pay", Peer: "ads", Error: c.during})
 
 			incidents := rca.Analyze(s, rca.Model{})
 			require.Equal(t, []string{c.want}, causesOf(incidents))
@@ -200,11 +200,11 @@ func TestMetricsOfAServiceThatDoesNotAnswer(t *testing.T) {
 		return func(window int) float64 { return float64(min(1, max(0, end-window))) }
 	}
 
-	assert.Equal(t, rank.Confirmed, diagnose("up", "", upUntil(120)).Verdict)
-	assert.Equal(t, rank.Likely, diagnose("up", "", upUntil(ledgerWindows)).Verdict)
+	assert.Equal(t, result.Confirmed, diagnose("up", "", upUntil(120)).Verdict)
+	assert.Equal(t, result.Likely, diagnose("up", "", upUntil(ledgerWindows)).Verdict)
 
 	newClient := evidence.Change{Time: windowTime(119), Kind: evidence.Scale, Entity: "web", Instance: "web-2"}
-	assert.Equal(t, rank.Inconclusive, diagnose("up", "", upUntil(ledgerWindows), newClient).Verdict)
+	assert.Equal(t, result.Inconclusive, diagnose("up", "", upUntil(ledgerWindows), newClient).Verdict)
 
 	leak := func(window int) float64 {
 		if window >= 119 {

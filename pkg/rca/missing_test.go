@@ -13,8 +13,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/recovery"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // The requests of an outage stop in this window.
@@ -40,7 +40,7 @@ func TestRequestsWithoutSpansAreHarmIfAScraperReportsThatTheirServiceStopped(t *
 	incidents := rca.Analyze(s, rca.Model{})
 	require.Equal(t, []string{"web down"}, causesOf(incidents))
 	assert.Equal(t, incident.Critical, incidents[0].Severity)
-	assert.Equal(t, rank.Likely, incidents[0].Diagnosis.Verdict)
+	assert.Equal(t, result.Likely, incidents[0].Diagnosis.Verdict)
 	assert.Equal(t, windowTime(outageStart-1), incidents[0].Window.Fault.Start)
 	assert.True(t, incidents[0].Ongoing)
 }

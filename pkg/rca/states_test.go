@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -215,7 +215,7 @@ func TestStateEndsWithItsCondition(t *testing.T) {
 	require.Len(t, found, 1)
 	require.False(t, found[0].Ongoing)
 	require.Equal(t, minute(29.5), found[0].Window.Fault.End)
-	require.Equal(t, rank.Confirmed, found[0].Diagnosis.Verdict)
+	require.Equal(t, result.Confirmed, found[0].Diagnosis.Verdict)
 }
 
 func TestChronicStateDoesNotHideAnotherFault(t *testing.T) {
@@ -267,7 +267,7 @@ func TestRankingConfirmsNothingAndDoubtsGuessedMeanings(t *testing.T) {
 		}
 
 		d := Analyze(s, Model{})[0].Diagnosis
-		require.Equal(t, rank.Likely, d.Verdict, name)
+		require.Equal(t, result.Likely, d.Verdict, name)
 		require.Equal(t, isGuessed, strings.Contains(fmt.Sprint(d.Causes[0].NextSteps), "is a guess"), name)
 	}
 }

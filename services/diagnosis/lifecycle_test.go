@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -290,7 +290,7 @@ func TestRemediationKeepsTheCauseAndIsLearned(t *testing.T) {
 	require.NoError(t, err)
 	model, err := in.Model()
 	require.NoError(t, err)
-	require.Equal(t, []rank.Outcome{{Entity: "cart", Kind: knowledge.SlowCode, Recovered: true}}, model.Outcomes)
+	require.Equal(t, []faulttype.Outcome{{Entity: "cart", Kind: knowledge.SlowCode, Recovered: true}}, model.Outcomes)
 }
 
 func TestOutageOfAllTelemetryIsReportedAsLost(t *testing.T) {

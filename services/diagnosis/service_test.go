@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -178,7 +178,7 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 	h.send(0, 10)
 	h.expect("cart 5-7 RESOLVED")
 
-	examples := func(name string) []rank.Example {
+	examples := func(name string) []faulttype.Example {
 		exported, err := h.server.ExportEvidence(tenant.NewContext(t.Context(), name), &diagnosisv1.ExportEvidenceRequest{})
 		require.NoError(t, err)
 		in, err := analysis.Decode(exported.GetBundle())

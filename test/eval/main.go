@@ -16,7 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/test/eval/localization"
 	"github.com/triflow/triflow/test/eval/multivariate"
 	"github.com/triflow/triflow/test/eval/rca"

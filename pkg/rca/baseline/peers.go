@@ -27,8 +27,6 @@ type Sample struct {
 	// Value is not negative, and an increase is harmful. Weight is the number of events behind it.
 	Value, Weight float64
 	Suspect       bool
-	// Stratum separates samples that are not comparable even at the same time.
-	Stratum string
 }
 
 // Outcome is the conclusion of ComparePeers. Of several outcomes, the largest holds.
@@ -52,7 +50,7 @@ type Contrast struct {
 // PeerTest describes a measure for ComparePeers.
 type PeerTest struct {
 	Effect Effect
-	// Step is the sampling interval, or 0 for single requests.
+	// Step is the sampling interval.
 	Step time.Duration
 	// Events is true for an error ratio or rate. Other values are tested on a logarithmic scale.
 	Events bool
@@ -60,7 +58,7 @@ type PeerTest struct {
 
 // ComparePeers tests whether the suspects have higher values than their peers at the same time, so that
 // whatever affects both cancels out. It is the t-test of a weighted linear model with a fixed effect for
-// each period and stratum (a randomized block design).
+// each period (a randomized block design).
 func (t PeerTest) ComparePeers(samples []Sample) Contrast {
 	common := commonRange(samples)
 	if common.Duration() < MinDuration/2 {
@@ -110,20 +108,16 @@ func commonRange(samples []Sample) evidence.Range {
 	return evidence.Range{Start: max(extents[true].Start, extents[false].Start), End: min(extents[true].End, extents[false].End)}
 }
 
-// blocks groups the samples in r by period and stratum. Every block has both suspects and peers.
+// blocks groups the samples in r by period. Every block has both suspects and peers.
 func (t PeerTest) blocks(samples []Sample, r evidence.Range) (blocks [][]Sample) {
-	type key struct {
-		period  int
-		stratum string
-	}
-	index := map[key]int{}
+	index := map[int]int{}
 
 	for _, s := range samples {
 		if s.Time < r.Start || s.Time > r.End || s.Weight <= 0 {
 			continue
 		}
 
-		k := key{int(s.Time.Sub(r.Start) / max(t.Step, minPeriod)), s.Stratum}
+		k := int(s.Time.Sub(r.Start) / max(t.Step, minPeriod))
 		if _, ok := index[k]; !ok {
 			index[k] = len(blocks)
 			blocks = append(blocks, nil)

@@ -17,7 +17,8 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // maxProblemLead is how long before a fault a problem may begin and still explain it.
@@ -49,8 +50,8 @@ type assessment struct {
 type analysis struct {
 	snapshot  *evidence.Snapshot
 	senders   *baseline.Senders
-	diagnosis rank.Diagnosis
-	cause     rank.Cause
+	diagnosis result.Diagnosis
+	cause     result.Cause
 	// problem is the one that explains the fault of the cause, or nil.
 	problem *evidence.Problem
 	// errors has the error messages in the evidence of the cause, one per line.
@@ -61,7 +62,7 @@ type analysis struct {
 
 // Explain returns d with the answer for its first cause. s is the result of WithEdits from which d was computed.
 // It does not modify its arguments.
-func Explain(s *evidence.Snapshot, d rank.Diagnosis) rank.Diagnosis {
+func Explain(s *evidence.Snapshot, d result.Diagnosis) result.Diagnosis {
 	if len(d.Causes) == 0 {
 		d.Changes = nearest(withoutRepeats(d.Changes), d.Window.Fault.Start)
 		return d
@@ -91,7 +92,7 @@ func Explain(s *evidence.Snapshot, d rank.Diagnosis) rank.Diagnosis {
 	return d.Reassessed()
 }
 
-func errorsOf(c rank.Cause) string {
+func errorsOf(c result.Cause) string {
 	texts := []string{c.ErrorText}
 	for _, o := range c.Evidence {
 		texts = append(texts, o.ErrorText)
@@ -161,7 +162,7 @@ func (a *analysis) assessEdits(reach map[string]bool) (all []assessment) {
 		}
 
 		next := a.assess(e)
-		if next.support == cleared && a.onset.Sub(e.At()) > rank.ChangeLookback {
+		if next.support == cleared && a.onset.Sub(e.At()) > faulttype.ChangeLookback {
 			continue
 		}
 
@@ -331,7 +332,7 @@ func (a *analysis) precedesFault(e *evidence.Edit) bool {
 }
 
 // list returns the changes that can reach the cause, by time.
-func (a *analysis) list(reach map[string]bool, assessed []assessment, guilty *assessment) (changes []rank.Change) {
+func (a *analysis) list(reach map[string]bool, assessed []assessment, guilty *assessment) (changes []result.Change) {
 	for _, c := range withoutRepeats(a.diagnosis.Changes) {
 		isStep := c.Edit != nil || rolloutOf(a.snapshot, c.Change) != nil
 		isSignOfProblem := c.Kind == evidence.Event && a.problem != nil && c.Entity == a.problem.Entity && !c.Implicated
@@ -346,7 +347,7 @@ func (a *analysis) list(reach map[string]bool, assessed []assessment, guilty *as
 			continue
 		}
 
-		c := rank.Change{Change: a.changeOf(e), Implicated: e == guilty, Assessment: e.reason}
+		c := result.Change{Change: a.changeOf(e), Implicated: e == guilty, Assessment: e.reason}
 		if e.support > cleared && e != guilty {
 			c.Assessment = "This change is also close in time."
 		}
@@ -370,6 +371,7 @@ func (a *analysis) changeOf(assessed *assessment) evidence.Change {
 			c.Version = step.Version
 			c.Previous = step.Previous
 			c.URL = step.URL
+			c.CompareURL = step.CompareURL
 			break
 		}
 	}
@@ -392,9 +394,9 @@ func kindOf(e kube.Edit) evidence.ChangeKind {
 
 // withoutRepeats keeps the first instance of each deploy in telemetry, and the first of the events that Kubernetes
 // repeats for an entity.
-func withoutRepeats(changes []rank.Change) (distinct []rank.Change) {
+func withoutRepeats(changes []result.Change) (distinct []result.Change) {
 	for _, c := range changes {
-		isRepeat := func(earlier rank.Change) bool {
+		isRepeat := func(earlier result.Change) bool {
 			isSame := earlier.Entity == c.Entity && earlier.Kind == c.Kind && earlier.Reason == c.Reason
 			hasSameVersions := earlier.Version == c.Version && earlier.Previous == c.Previous
 			isRepeatable := c.Kind == evidence.Deploy && c.Instance != "" && earlier.Instance != "" || c.Kind == evidence.Event
@@ -409,18 +411,18 @@ func withoutRepeats(changes []rank.Change) (distinct []rank.Change) {
 }
 
 // nearest returns the implicated changes and those nearest to an onset, by time.
-func nearest(changes []rank.Change, onset evidence.Time) []rank.Change {
+func nearest(changes []result.Change, onset evidence.Time) []result.Change {
 	const maxChanges = 20
 
-	distance := func(c rank.Change) time.Duration {
+	distance := func(c result.Change) time.Duration {
 		if c.Implicated {
 			return -1
 		}
 		return c.Time.Sub(onset).Abs()
 	}
 
-	slices.SortStableFunc(changes, func(x, y rank.Change) int { return cmp.Compare(distance(x), distance(y)) })
+	slices.SortStableFunc(changes, func(x, y result.Change) int { return cmp.Compare(distance(x), distance(y)) })
 	changes = changes[:min(len(changes), maxChanges)]
-	slices.SortStableFunc(changes, func(x, y rank.Change) int { return cmp.Compare(x.Time, y.Time) })
+	slices.SortStableFunc(changes, func(x, y result.Change) int { return cmp.Compare(x.Time, y.Time) })
 	return changes
 }

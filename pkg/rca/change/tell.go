@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -25,9 +25,10 @@ const (
 const maxWhySteps = 5
 
 // tell returns the cause with the problem, if any, and with the guilty edit, which may be nil.
-func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
+func (a *analysis) tell(guilty *assessment, assessed []assessment) result.Cause {
 	c := a.cause
 	c.NextSteps = nil
+	c.MissingWitness = ""
 	isDirect := false
 
 	if p := a.problem; p != nil {
@@ -43,7 +44,7 @@ func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 
 		isDirect = guilty.support == direct
 		if guilty.support == coincident {
-			c.NextSteps = append(c.NextSteps, signalsStep("Only timing connects this change with the fault. Check that it ends after the revert."))
+			c.LacksWitness("Only timing connects this change with the fault. Check that it ends after the revert.")
 		}
 
 		for i := range assessed {
@@ -55,18 +56,29 @@ func (a *analysis) tell(guilty *assessment, assessed []assessment) rank.Cause {
 
 	switch {
 	case !a.isInCallGraph():
-		c.Confidence = min(c.Confidence, rank.CircumstantialConfidence)
-		c.NextSteps = append(c.NextSteps, signalsStep("Only timing connects "+entity.ServiceName(c.Entity)+" with the harmed requests."))
-	case isDirect && a.diagnosis.Verdict != rank.Inconclusive:
-		c.Confidence = max(c.Confidence, rank.DirectConfidence)
+		c.LacksWitness("Only timing connects " + entity.ServiceName(c.Entity) + " with the harmed requests.")
+	case isDirect && a.diagnosis.Verdict != result.Inconclusive:
+		c.Confidence = max(c.Confidence, result.DirectConfidence)
 	case isDirect:
-		c.Confidence = rank.CircumstantialConfidence
+		c.Confidence = result.CircumstantialConfidence
 	case guilty == nil || guilty.support != compared:
-		c.Confidence = min(c.Confidence, rank.CircumstantialConfidence)
+		c.Confidence = min(c.Confidence, result.CircumstantialConfidence)
+	}
+
+	if isDirect {
+		c.Witnesses = append(slices.Clip(c.Witnesses), result.Witness{Kind: result.StateWitness, Statement: a.directEvidence(guilty)})
 	}
 
 	c.Tied = c.Tied && !isDirect
 	return c
+}
+
+// directEvidence returns the statement of the problem, or else the reason why an edit is guilty.
+func (a *analysis) directEvidence(guilty *assessment) string {
+	if a.problem != nil {
+		return a.problem.Message
+	}
+	return guilty.reason
 }
 
 // signalsStep returns a step that needs the signals and changes of the affected services.
@@ -91,7 +103,7 @@ func (a *analysis) isInCallGraph() bool {
 	return len(a.cause.Path) < 2 || a.problem != nil && a.problem.Object.Kind == "Node"
 }
 
-func (a *analysis) tellProblem(c *rank.Cause) {
+func (a *analysis) tellProblem(c *result.Cause) {
 	p := a.problem
 	d := describe(p)
 
@@ -118,10 +130,10 @@ func (a *analysis) tellProblem(c *rank.Cause) {
 
 	o := symptom.Observation{Kind: problemSymptom, Entity: c.Entity, Strength: 1, Onset: p.Range.Start, Statement: p.Message}
 	c.Explanation = p.Message + " " + firstStatement(a.cause)
-	addAnswer(c, rank.Step{Question: "What is wrong with " + p.Object.String() + "?", Answer: "It " + d.title + ".", Entity: c.Entity, Evidence: o})
+	addAnswer(c, result.Step{Question: "What is wrong with " + p.Object.String() + "?", Answer: "It " + d.title + ".", Entity: c.Entity, Evidence: o})
 }
 
-func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
+func (a *analysis) tellEdit(c *result.Cause, guilty *assessment) {
 	e, field := guilty.edit, guilty.field
 	if e.Entity != c.Entity {
 		c.Entity = e.Entity
@@ -169,7 +181,7 @@ func (a *analysis) tellEdit(c *rank.Cause, guilty *assessment) {
 	if c.Kind == knowledge.BadDeploy {
 		answer = fmt.Sprintf("The image of %s.", entity.ServiceName(c.Entity))
 	}
-	addAnswer(c, rank.Step{Question: "What changed?", Answer: answer, Entity: c.Entity, Evidence: o})
+	addAnswer(c, result.Step{Question: "What changed?", Answer: answer, Entity: c.Entity, Evidence: o})
 }
 
 // candidates returns the names of the fields of a guilty edit that the evidence does not distinguish, the suspect first.
@@ -211,7 +223,7 @@ func (a *analysis) describeEdit(guilty *assessment) string {
 }
 
 // firstStatement returns the evidence that shows the mechanism of c.
-func firstStatement(c rank.Cause) string {
+func firstStatement(c result.Cause) string {
 	for _, o := range c.Evidence {
 		if !isTrigger(o.Kind) {
 			return o.Statement
@@ -224,8 +236,8 @@ func isTrigger(kind symptom.Kind) bool { return kind == editSymptom || kind == "
 
 // addAnswer puts a step at the end of the why-chain of c and its evidence first. It replaces an earlier guess
 // at a change. A chain that is full loses its second step, which is the nearest to the harm.
-func addAnswer(c *rank.Cause, step rank.Step) {
-	c.Why = slices.DeleteFunc(slices.Clone(c.Why), func(s rank.Step) bool { return isTrigger(s.Evidence.Kind) })
+func addAnswer(c *result.Cause, step result.Step) {
+	c.Why = slices.DeleteFunc(slices.Clone(c.Why), func(s result.Step) bool { return isTrigger(s.Evidence.Kind) })
 	if len(c.Why) >= maxWhySteps {
 		c.Why = slices.Delete(c.Why, 1, 2)
 	}

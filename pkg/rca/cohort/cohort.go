@@ -16,7 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -37,7 +37,7 @@ var outcomes = map[harm.Kind]string{
 
 // Explain returns d, the diagnosis of f, with the cohort and the flag change of its first cause. Without
 // a cohort, it gives the reason. It does not modify its arguments.
-func Explain(s *evidence.Snapshot, f *owner.Fault, d rank.Diagnosis) rank.Diagnosis {
+func Explain(s *evidence.Snapshot, f *owner.Fault, d result.Diagnosis) result.Diagnosis {
 	worst := f.Harms()[0]
 	if len(d.Causes) == 0 || outcomes[worst.Kind] == "" {
 		return d
@@ -59,13 +59,13 @@ func Explain(s *evidence.Snapshot, f *owner.Fault, d rank.Diagnosis) rank.Diagno
 	return d
 }
 
-func tellCohort(c *rank.Cause, p *partition, h harm.Harm) {
-	c.Cohort = &rank.Cohort{
+func tellCohort(c *result.Cause, p *partition, h harm.Harm) {
+	c.Cohort = &result.Cohort{
 		Entity: p.entity, Key: p.key, Value: p.label(), Values: p.values(), Statement: p.describe(h),
 		Harmed: p.cohort.harmed, Requests: p.cohort.requests, OtherHarmed: p.rest.harmed, OtherRequests: p.rest.requests,
 	}
 
-	step := rank.Step{
+	step := result.Step{
 		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s=%s.", p.key, p.label()), Entity: p.entity,
 		Evidence: symptom.Observation{Kind: cohortSymptom, Entity: p.entity, Strength: 1, Statement: c.Cohort.Statement},
 	}
@@ -95,11 +95,11 @@ func (s *sample) noCohortReason() string {
 
 	switch {
 	case s.isComparable():
-		return fmt.Sprintf("A comparison of %d harmed and %d other stored requests found no attribute value that sets them apart.", all.sampledHarmed, unharmed)
+		return fmt.Sprintf("A comparison of %d harmed and %d other sampled requests found no attribute value that sets them apart.", all.sampledHarmed, unharmed)
 	case s.harm.Harmed >= nearlyAll*s.harm.Requests && all.sampledHarmed >= minSampled:
 		return fmt.Sprintf("Nearly all requests to %s are harmed.", s.harm.Entry.Name())
 	}
-	return fmt.Sprintf("Too few traces are stored for a comparison: %d of harmed and %d of other requests.", all.sampledHarmed, unharmed)
+	return fmt.Sprintf("Too few traces are available for a comparison: %d of harmed and %d of other requests.", all.sampledHarmed, unharmed)
 }
 
 // label returns the values of p as one text.

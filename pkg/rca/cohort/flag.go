@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -106,11 +106,11 @@ func (s *sample) occursBy(a attribute, t evidence.Time) bool {
 }
 
 // withFlag returns d with an implicated flag change.
-func withFlag(d rank.Diagnosis, f *flagChange) rank.Diagnosis {
+func withFlag(d result.Diagnosis, f *flagChange) result.Diagnosis {
 	name, service := strings.TrimPrefix(f.key, evidence.FlagPrefix), entity.ServiceName(f.entity)
-	hasOtherChange := slices.ContainsFunc(d.Changes, func(c rank.Change) bool { return c.Implicated })
+	hasOtherChange := slices.ContainsFunc(d.Changes, func(c result.Change) bool { return c.Implicated })
 
-	change := rank.Change{
+	change := result.Change{
 		Change:     evidence.Change{Time: f.time, Kind: evidence.Flag, Entity: f.entity, Description: fmt.Sprintf("%s began to evaluate to %s", name, f.value)},
 		Implicated: true,
 		Assessment: "The harm began with this variant. No other evidence connects them.",
@@ -119,7 +119,7 @@ func withFlag(d rank.Diagnosis, f *flagChange) rank.Diagnosis {
 		change.Assessment = "The harm began with this variant, and is confined to its requests."
 	}
 
-	later := slices.IndexFunc(d.Changes, func(c rank.Change) bool { return c.Time > f.time })
+	later := slices.IndexFunc(d.Changes, func(c result.Change) bool { return c.Time > f.time })
 	if later < 0 {
 		later = len(d.Changes)
 	}
@@ -137,7 +137,7 @@ func withFlag(d rank.Diagnosis, f *flagChange) rank.Diagnosis {
 	c.NextSteps = slices.Insert(slices.Clone(c.NextSteps), 0, revert)
 	if len(c.Why) < maxWhySteps {
 		statement := fmt.Sprintf("In %s, %s when the harm began.", service, change.Description)
-		c.Why = append(slices.Clone(c.Why), rank.Step{
+		c.Why = append(slices.Clone(c.Why), result.Step{
 			Question: "What changed?", Answer: fmt.Sprintf("The feature flag %s.", name), Entity: f.entity,
 			Evidence: symptom.Observation{Kind: flagSymptom, Entity: f.entity, Strength: 1, Onset: f.time, Statement: statement},
 		})

@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -84,7 +84,7 @@ type scenario struct {
 }
 
 // diagnose simulates a scenario and explains its fault.
-func (sc scenario) diagnose() rank.Diagnosis {
+func (sc scenario) diagnose() result.Diagnosis {
 	entry := &evidence.Entry{Entity: "web", Operation: "GET /"}
 	requests := cmp.Or(sc.requests, 400)
 	h := harm.Harm{
@@ -116,9 +116,9 @@ func (sc scenario) diagnose() rank.Diagnosis {
 		}
 	}
 
-	cause := rank.Cause{Entity: "orders", Kind: knowledge.Kind("errors"), Mechanism: knowledge.Kind("errors"), Why: make([]rank.Step, 3)}
+	cause := result.Cause{Entity: "orders", Kind: knowledge.Kind("errors"), Mechanism: knowledge.Kind("errors"), Why: make([]result.Step, 3)}
 	fault := &owner.Fault{Owner: "orders", Shares: []owner.Share{{Harm: h, Owner: "orders"}}}
-	return cohort.Explain(s, fault, rank.Diagnosis{Window: h.Window, Causes: []rank.Cause{cause}})
+	return cohort.Explain(s, fault, result.Diagnosis{Window: h.Window, Causes: []result.Cause{cause}})
 }
 
 func (c *call) trace(weight float64) evidence.Trace {
@@ -129,7 +129,7 @@ func (c *call) trace(weight float64) evidence.Trace {
 }
 
 // cohortOf returns the cohort of d as key=value, or "".
-func cohortOf(d rank.Diagnosis) string {
+func cohortOf(d result.Diagnosis) string {
 	if c := d.Causes[0].Cohort; c != nil {
 		return c.Key + "=" + c.Value
 	}

@@ -1,7 +1,6 @@
 package detect
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -130,7 +129,8 @@ type Shape struct {
 }
 
 func shapeOf(s Subject, t *Test) Shape {
-	return Shape{Part: t.Part, TimesOut: s.Kind == harm.Failed && t.Total.AddedSeconds > baseline.GrossFactor*t.Total.UsualSeconds+t.Total.Harmed}
+	waits := t.Total.AddedSeconds > max(baseline.GrossFactor*t.Total.UsualSeconds, t.Total.Harmed*harm.NoticeableDelay.Seconds())
+	return Shape{Part: t.Part, TimesOut: s.Kind == harm.Failed && waits}
 }
 
 // updateAlerts applies the transitions that follow from the firing tests.
@@ -174,10 +174,22 @@ func (st *step) updateAlerts(firing []Subject) {
 		case a.Status == Holding && !st.mayContinue(a) && !st.mayReturn(a):
 			a.Status = Resolved
 			a.Closed = st.End
+
+			st.dropPendingTests(a)
 		case a.Status == Firing && st.isNewLevel(a):
 			st.adopt(a)
 		case a.Status == Firing:
 			st.addMembers(a)
+		}
+	}
+}
+
+// dropPendingTests removes the tests that have measured only the harm of a resolved alert. Any later fault would fire
+// them, and then appear to continue that harm.
+func (st *step) dropPendingTests(a *Alert) {
+	for s, t := range st.Tests {
+		if a.concerns(s) && !t.Firing && t.Range.End <= a.Range.End {
+			delete(st.Tests, s)
 		}
 	}
 }
@@ -343,58 +355,6 @@ func (st *step) alertFor(s Subject, t *Test, severity harm.Severity) *Alert {
 	return a
 }
 
-// nearest returns the first of some alerts that already has the operation of a test or, failing that, its namespace.
-// Otherwise it returns the first.
-func (st *step) nearest(alerts []*Alert, s Subject, t *Test) *Alert {
-	op := cmp.Or(s.Operation, t.Operation)
-	own := st.alertOf(s, op)
-
-	at := slices.IndexFunc(alerts, func(a *Alert) bool { return a.ID == own })
-	if at < 0 {
-		at = slices.IndexFunc(alerts, func(a *Alert) bool { return a.coversNamespace(op) })
-	}
-
-	return alerts[max(0, at)]
-}
-
-// alertOf returns the ID of the alert that the tests of an operation have raised or joined for the harm of a subject, or 0.
-func (s *State) alertOf(subject Subject, op profile.Operation) int64 {
-	for _, level := range []Level{Gross, Mild} {
-		own := subject.of(op, level)
-		if t := s.Tests[own]; t != nil && t.Alert != 0 && !own.isPooled() {
-			return t.Alert
-		}
-	}
-	return 0
-}
-
-// awaitsSpans reports whether the harm of a test may turn out to be that of an earlier alert. A service is charged as a
-// dependency until its spans arrive.
-func (st *step) awaitsSpans(s Subject, t *Test) bool {
-	if t.Part != evidence.PartDependency || st.Age >= harm.ExportDelay {
-		return false
-	}
-
-	for _, a := range st.Alerts {
-		revised := *t
-		revised.Part = a.Shape.Part
-
-		if a.concerns(s) && a.Status != Firing && a.Shape.Part != t.Part && st.recurs(s, &revised, a) {
-			return true
-		}
-	}
-	return false
-}
-
-// returnOf returns the time at which the harm of a test began after that of an alert. A test that has been pending
-// since before the pause knows only that the current window has harm.
-func (st *step) returnOf(t *Test, a *Alert) evidence.Time {
-	if t.Range.Start > a.Range.End {
-		return t.Range.Start
-	}
-	return max(a.Range.End, st.End.Add(-baseline.Resolution-imprecision(t.Step)))
-}
-
 // resume records that the harm of a has returned after a pause.
 func (a *Alert) resume(pause time.Duration, start evidence.Time) {
 	a.Pause = max(a.Pause, min(pause, maxPause))
@@ -427,99 +387,8 @@ func (st *step) onset(s Subject, t *Test) evidence.Time {
 	return start
 }
 
-// isNews reports whether an operation has begun to fail that was still working after an alert had begun. In another
-// namespace, any harm is news unless it began with the alert.
-func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
-	p := st.Profiles[s.Operation]
-	if a.Chronic || p == nil {
-		return false
-	}
-
-	if !a.coversNamespace(s.Operation) {
-		return !st.beganWith(t, a)
-	}
-
-	// One slowdown reaches the operations of an application at different times.
-	if s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation+imprecision(a.Step))) {
-		return false
-	}
-
-	for _, m := range a.Members {
-		if m.Operation == s.Operation && m.Since < t.Range.Start.Add(-baseline.Propagation) {
-			return false
-		}
-	}
-	return true
-}
-
-// beganWith reports whether the harm of a test may have begun with the latest period of an alert, or with other gross
-// harm in its namespaces. The onset is less precise for an operation with few requests.
-func (st *step) beganWith(t *Test, a *Alert) bool {
-	const missedRequests = 5
-
-	distance := time.Duration(float64(t.Range.Duration()) / max(1, t.Total.Requests))
-	tolerance := max(baseline.Propagation+imprecision(a.Step), missedRequests*distance)
-
-	isNear := func(onset evidence.Time) bool { return t.Range.Start.Sub(onset).Abs() <= tolerance }
-
-	for s, other := range st.Tests {
-		isGross := a.concerns(s) && s.Level == Gross && !s.isPooled() && other.Evidence >= harmEvidence/2
-		if isGross && a.coversNamespace(s.Operation) && isNear(other.Range.Start) {
-			return true
-		}
-	}
-	return isNear(a.Burst)
-}
-
-// recurs reports whether the harm of a test is that of an alert which is no longer firing.
-func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
-	if a.Replaced != 0 {
-		return false
-	}
-
-	// The test has measured the harm of the alert too.
-	pause := t.Range.Start.Sub(a.Range.End)
-	if pause <= 0 {
-		return !st.isDismissed(a) || st.returnOf(t, a) == a.Range.End
-	}
-
-	// Messages that waited briefly, as in a rebalance, are not the first burst of a later fault.
-	wasBriefBacklog := a.Kind == harm.Unfinished && a.Severity == harm.Info
-
-	longestPause := maxPause
-	if wasBriefBacklog || st.isTrial(t.Range.Start) && !a.isBurst() {
-		longestPause = baseline.Recurrence
-	}
-
-	isSoon := a.Status == Holding || pause <= longestPause
-	isSameOperation := s.isPooled() && a.coversNamespace(t.Operation) || a.Covers(s.Operation) || st.harmsMember(a, Gross)
-
-	// A fault can change its shape, as when a process hangs and then exits. Only a recovery separates it from the next.
-	hasNotRecovered := a.hasPagedForFailures() && pause <= minHold
-	isSameShape := hasNotRecovered || a.Shape == shapeOf(s, t)
-
-	return isSoon && isSameOperation && isSameShape && !st.followsEdit(s, t, a) && !st.isDismissed(a)
-}
-
-// followsEdit reports whether the harm of a test may have a new cause, because there was an edit in the pause since the
-// harm of an alert. An edit with which that harm ended was an attempt to fix it, unless the harm returns at once.
-func (st *step) followsEdit(s Subject, t *Test, a *Alert) bool {
-	pause := t.Range.Start.Sub(a.Range.End)
-	sinceFix := pause - baseline.Propagation - imprecision(a.Step)
-	lead := max(sinceFix, min(pause, baseline.Propagation))
-
-	return st.isEdited(s, aroundOnset(t.Range.Start, lead, t.Step))
-}
-
 // isTrial reports whether a time is in the trialTime of the tenant.
 func (s *State) isTrial(t evidence.Time) bool { return t.Sub(s.Since) < trialTime }
-
-// harmsMember reports whether an operation of an alert has evidence of the same harm again.
-func (st *step) harmsMember(a *Alert, level Level) bool {
-	return slices.ContainsFunc(a.Members, func(m Member) bool {
-		return st.Tests[a.subject().of(m.Operation, level)] != nil
-	})
-}
 
 // hasEnded reports whether there is evidence that the harm of a firing test is over. A lack of requests is none,
 // unless the owner works for others or the requests have stopped for good.
@@ -668,65 +537,6 @@ func (st *step) adopt(a *Alert) {
 			*p = profile.Profile{Seen: st.End}
 		}
 	}
-}
-
-// addMembers adds the operations that contribute to a pooled test of an alert, but have not fired themselves.
-func (st *step) addMembers(a *Alert) {
-	if a.Range.End != st.End || a.Chronic {
-		return
-	}
-
-	for _, level := range []Level{Gross, Mild} {
-		pooled := st.Tests[a.subject().of(profile.Operation{}, level)]
-		if pooled == nil || pooled.Alert != a.ID {
-			continue
-		}
-
-		// One failure among the ordinary ones of an operation does not make it a part of a lasting alert.
-		minEvidence := windowEvidence + returnEvidence
-		if a.isBurst() || len(a.Members) == 0 {
-			minEvidence = 0
-		}
-
-		// The members decide about the namespace, so they must not change while the map is read.
-		var joining []Subject
-
-		for s, t := range st.Tests {
-			isOwn := a.concerns(s) && s.Level == level && !s.isPooled() && t.Alert == 0
-			contributes := isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start
-
-			if !contributes || st.alertOf(s, s.Operation) != 0 || st.isChronic(s) || st.isScan(s, t) {
-				continue
-			}
-
-			if a.coversNamespace(s.Operation) || st.beganWith(t, a) {
-				joining = append(joining, s)
-			}
-		}
-
-		slices.SortFunc(joining, compareSubjects)
-
-		for _, s := range joining {
-			st.addMember(a, s.Operation, st.Tests[s].Range.Start)
-		}
-	}
-}
-
-func (st *step) addMember(a *Alert, op profile.Operation, since evidence.Time) {
-	i, found := slices.BinarySearchFunc(a.Members, op, func(m Member, op profile.Operation) int { return compareOperations(m.Operation, op) })
-	if !found {
-		a.Members = slices.Insert(a.Members, i, st.newMember(a, op, since))
-	}
-}
-
-// Covers reports whether an operation is a member of a.
-func (a *Alert) Covers(op profile.Operation) bool {
-	return slices.ContainsFunc(a.Members, func(m Member) bool { return m.Operation == op })
-}
-
-// coversNamespace reports whether an operation may be in the namespace of a member of a, or a has no members.
-func (a *Alert) coversNamespace(op profile.Operation) bool {
-	return len(a.Members) == 0 || slices.ContainsFunc(a.Members, func(m Member) bool { return incident.MayShareNamespace(m.Service, op.Service) })
 }
 
 func (st *step) isDismissed(a *Alert) bool {

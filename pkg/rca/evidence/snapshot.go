@@ -184,6 +184,7 @@ type Instance struct {
 	ID      string `json:"id"`
 	Version string `json:"version,omitempty"`
 	Host    string `json:"host,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
 	// Seen covers the telemetry of the instance in the snapshot.
 	Seen Range `json:"seen"`
 }
@@ -203,6 +204,8 @@ type Trace struct {
 	// Weight is the inverse of the probability with which the trace was stored and then selected
 	// for the snapshot.
 	Weight float64 `json:"weight"`
+	// Dropped is true if a sampling policy has dropped the trace, so that it cannot serve as an example.
+	Dropped bool `json:"dropped,omitempty"`
 	// Spans lists parents before their children.
 	Spans []Span `json:"spans,omitempty"`
 	// Logs is sorted by time.
@@ -231,9 +234,13 @@ type Span struct {
 	// Error is the exception, status message, error type or response code of a failed span. If
 	// Failed is false, it is the response code of a rejected request, such as "HTTP 403", or empty.
 	Error string `json:"error,omitempty"`
+	// Frame is the frame of application code in which the exception of a failed span arose, if it is known.
+	Frame string `json:"frame,omitempty"`
+	// Route is the method and the route of an HTTP call that no span answers, if its URL is known.
+	Route string `json:"route,omitempty"`
 	// Denied is true if the response refuses the credentials of the caller.
 	Denied bool `json:"denied,omitempty"`
-	// Query is the statement of a database call, without its literals.
+	// Query is the statement of a database call without its literals, or else its operation and collection.
 	Query string `json:"query,omitempty"`
 	// Orphan is true if the span has a parent that did not arrive.
 	Orphan bool `json:"orphan,omitempty"`
@@ -302,8 +309,10 @@ type Change struct {
 	// Version and Previous are set for a deploy.
 	Version  string `json:"version,omitempty"`
 	Previous string `json:"previous,omitempty"`
-	// URL is the web page of the deployed commit, if it is known.
-	URL string `json:"url,omitempty"`
+	// URL is the web page of the deployed commit, and CompareURL the one that compares it with that of Previous. Each
+	// is empty if it is unknown.
+	URL        string `json:"url,omitempty"`
+	CompareURL string `json:"compareUrl,omitempty"`
 	// Reason is the reason of a Kubernetes event, such as OOMKilling.
 	Reason      string `json:"reason,omitempty"`
 	Description string `json:"description,omitempty"`

@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // release is a version that runs in (from, to].
@@ -49,7 +49,7 @@ func TestSimultaneousDeploysAreSeparateIncidents(t *testing.T) {
 
 		for _, i := range incidents {
 			require.Equal(t, knowledge.BadDeploy, i.Diagnosis.Causes[0].Kind)
-			require.Equal(t, rank.Likely, i.Diagnosis.Verdict, "no old instance ran at the same time")
+			require.Equal(t, result.Likely, i.Diagnosis.Verdict, "no old instance ran at the same time")
 		}
 	}
 }

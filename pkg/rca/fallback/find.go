@@ -13,8 +13,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -34,7 +35,7 @@ type Input struct {
 // Diagnosed is an incident with its diagnosis.
 type Diagnosed struct {
 	incident.Incident
-	Diagnosis rank.Diagnosis `json:"diagnosis"`
+	Diagnosis result.Diagnosis `json:"diagnosis"`
 }
 
 type call struct{ caller, callee string }
@@ -85,7 +86,7 @@ func Find(in Input) []Diagnosed {
 
 	for _, g := range chronic {
 		if g.overlaps(in.Snapshot.Range) {
-			incidents = append(incidents, f.incident(g, rank.Diagnosis{Window: f.window(g), Verdict: rank.Inconclusive}))
+			incidents = append(incidents, f.incident(g, result.Diagnosis{Window: f.window(g), Verdict: result.Inconclusive}))
 		}
 	}
 
@@ -258,7 +259,7 @@ func (f *finder) usualEntities(g *group) (entities []string) {
 	return entities
 }
 
-func (f *finder) incident(g *group, d rank.Diagnosis) Diagnosed {
+func (f *finder) incident(g *group, d result.Diagnosis) Diagnosed {
 	return Diagnosed{f.assess(g, f.window(g)), d.Unconfirmed()}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 func (s *system) analyze(known ...incident.Known) []rca.Incident {
@@ -311,7 +311,7 @@ func TestSilenceIsJudgedByDemand(t *testing.T) {
 				}
 
 				got = append(got, i.Diagnosis.Causes[0].Entity)
-				if test.queue && i.Diagnosis.Verdict == rank.Confirmed {
+				if test.queue && i.Diagnosis.Verdict == result.Confirmed {
 					t.Error("silence confirmed a cause")
 				}
 			}

@@ -188,11 +188,18 @@ func (c comparison) observation(kind symptom.Kind, entity, peer string) symptom.
 	}
 	if hits := c.period.hits(); len(hits) > 0 {
 		o.Onset = hits[0].time()
-		// Hits in the middle are the most likely to be typical and complete.
-		n := min(len(hits), maxExamples)
-		for _, t := range hits[(len(hits)-n)/2:][:n] {
-			o.TraceIDs = append(o.TraceIDs, t.trace.ID)
+
+		var stored []string
+
+		for _, t := range hits {
+			if !t.trace.Dropped {
+				stored = append(stored, t.trace.ID)
+			}
 		}
+
+		// Hits in the middle are the most likely to be typical and complete.
+		n := min(len(stored), maxExamples)
+		o.TraceIDs = stored[(len(stored)-n)/2:][:n]
 	}
 	return o
 }

@@ -35,7 +35,22 @@ symptoms:
   - name: failed_calls
     description: calls that are answered with an error
     title: '{entity} answers calls with an error'
-    next_steps: [logs: 'Read the error message, and compare the schema, data and permissions of {entity} with what its client expects.']
+    next_steps: [logs: 'Compare the schema, data and permissions of {entity} with what its client expects.']
+  - name: timed_out_calls
+    description: calls that get no answer
+    title: '{entity} does not answer in time'
+  - name: short_timeout
+    description: calls that time out at their usual speed
+    title: The timeout of {entity} is too short for {peer}
+    next_steps: [traces: 'Raise the timeout with which {entity} calls {peer} above the usual durations of those calls.']
+  - name: blocked_calls
+    description: calls that fail for one client only
+    title: '{entity} cannot use {peer}, although other clients can'
+    next_steps: [logs: 'Check the address, credentials and network policy with which {entity} calls {peer}.']
+  - name: failed_statement
+    description: a statement that its database refuses
+    title: A statement of {entity} fails in {peer}
+    next_steps: [logs: 'Compare the statement with the schema and the permissions of {peer}, and look for a recent migration.']
   - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
   - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
   - {name: some_instances, description: symptoms confined to some instances}
@@ -54,7 +69,7 @@ symptoms:
     text: '(?i)no space left|ENOSPC|disk (is )?full'
   - name: pool_timeout
     description: connection pool errors
-    text: '(?i)pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)'
+    text: '(?i)pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)|connection is not available, request timed out|QueuePool limit'
   - name: lock_errors
     description: lock timeouts or deadlocks
     title: Queries to {entity} wait for locks
@@ -83,6 +98,11 @@ symptoms:
   - name: rate_limit_errors
     description: requests that are rejected by a rate limit
     text: '(?i)^(HTTP )?429$|(status|code)\W{1,3}429\b|too ?many ?requests|rate.?limit(ed|error|exceeded| exceeded| reached)|ThrottlingException|ProvisionedThroughputExceeded|RequestLimitExceeded|quota exceeded'
+  - name: proxy_limit
+    description: calls that a proxy rejects because of its limits
+    title: A proxy rejects calls to {entity} because of a circuit breaker
+    next_steps: [signals: 'Raise the limits on connections and pending requests of the proxy or mesh in front of {entity}.']
+    text: '(?i)upstream overflow|reset reason: overflow'
   - name: access_errors
     description: refused credentials
     text: '(?i)^HTTP 40[13]$|^gRPC status (7|16|permission_?denied|unauthenticated)$'
@@ -176,12 +196,11 @@ faults:
   - kind: errors
     title: '{entity} returns errors'
     entities: [service]
-    required: [[error_origin, own_errors, errors, error_logs]]
+    required: [[short_timeout, blocked_calls, failed_statement, error_origin, own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: '{entity} fails requests, and no fault of a dependency explains this.'
     next_steps:
-      - traces: Read the error message and the stack trace of a failed request to {entity}.
-      - comparison: Check whether the failed requests have an operation or input in common.
+      - traces: Find the code of {entity} that raises the error, and the inputs that reach it.
 
   - kind: slow_code
     title: '{entity} is slow'
@@ -262,7 +281,7 @@ faults:
   - kind: slow_dependency
     title: '{entity} responds slowly'
     entities: [database, queue, external]
-    required: [[lock_errors, held_connections, call_latency, latency, critical_path]]
+    required: [[lock_errors, held_connections, timed_out_calls, call_latency, latency, critical_path]]
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:
@@ -273,10 +292,10 @@ faults:
     entities: [database, queue, external]
     required: [[connection_limit, memory_limit, read_only, failed_calls, unreachable, unroutable, call_errors, errors, unanswered, error_origin, silence]]
     expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.7, call_latency: 0.7, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
-    why: '{entity} rejects calls or does not respond to them.'
+    why: 'Calls to {entity} fail.'
     next_steps:
       - traces: Check that {entity} is running, is reachable and accepts the credentials of its callers.
-      - Fail over to a replica if there is one.
+      - If no client can use {entity}, fail over to a replica.
 
   - kind: consumer_lag
     title: Messages for {entity} are backing up
@@ -347,14 +366,14 @@ faults:
 
   - kind: rate_limited
     title: Calls to {entity} are rate limited
-    required: [[rate_limit_errors]]
+    required: [[proxy_limit, rate_limit_errors]]
     why: Calls are rejected because they exceed a rate limit or a quota.
     next_steps:
       - signals: Check whether the callers send more than before or the limit was lowered.
       - Make the callers back off, or raise the limit.
 
   - kind: access_denied
-    title: '{entity} denies access to its callers'
+    title: '{entity} denies access to a caller'
     entities: [database, queue, external]
     required: [[access_errors]]
     why: '{entity} responds, but refuses the credentials or the permissions of the calls.'

@@ -38,6 +38,7 @@ const (
 	CrashLoop      Kind = "crash_loop"
 
 	UnavailableDependency Kind = "unavailable_dependency"
+	PoolExhaustion        Kind = "pool_exhaustion"
 	DNSFailure            Kind = "dns_failure"
 	FailingCheck          Kind = "failing_check"
 	FailingProbe          Kind = "failing_probe"

@@ -56,11 +56,7 @@ func (u usage) isGrosslyDelayed() bool {
 // usageOf returns the usage of a charge of the main entry.
 func (a *analysis) usageOf(c *evidence.Charge) usage {
 	e, fault, normal := a.main.Entry, a.main.Window.Fault, a.main.Normal
-	during := totals{
-		requests: e.Sum(e.Requests, fault),
-		calls:    e.Sum(c.Calls, fault) + e.Sum(c.FailedCalls, fault),
-		seconds:  e.Sum(c.Seconds, fault) + e.Sum(c.FailedSeconds, fault),
-	}
+	during := totalsOf(e, c, fault)
 
 	// The calls of an operation that has always failed have not changed.
 	if a.Fault.Chronic {
@@ -161,6 +157,6 @@ func (a *analysis) observeCharge() symptom.Observation {
 	}
 
 	a.addExample(&o)
-	o.Instances = a.harmedInstances(c.Owner)
+	o.Instances, _ = a.harmedInstances(c.Owner)
 	return o
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -24,73 +26,173 @@ func (a *analysis) isErrorOf(kind symptom.Kind, text string) bool {
 	return pattern != nil && pattern.MatchString(text)
 }
 
-// resolver returns the DNS resolver as the cause of failed calls to several names.
-func (a *analysis) resolver(charged symptom.Observation) rank.Located {
+// suspectResolver returns the DNS resolver, if the lookups of several names fail, or if it does not answer.
+func (a *analysis) suspectResolver(charged symptom.Observation) suspect {
+	isShared := a.Fault.Owner == "" || symptom.IsResolverFailure(charged.ErrorText)
+	if !isShared || !a.isLookupError(charged.ErrorText) {
+		return suspect{}
+	}
+
 	o := charged
 	o.Kind = dnsErrors
 	o.Entity = "DNS resolver"
 	o.Statement = fmt.Sprintf("The calls to %d dependencies began to fail together, with errors of DNS lookups.", len(a.Fault.Owners()))
+
+	if a.Fault.Owner != "" {
+		o.Statement = fmt.Sprintf("The calls to %s fail because the lookup of its name gets no answer.", entity.ServiceName(a.Fault.Owner))
+	}
+
 	if match := resolverAddress.FindStringSubmatch(o.ErrorText); match != nil {
 		o.Entity += " " + match[1]
 	}
-	return rank.Located{Entity: o.Entity, Kind: evidence.External, Share: 1, Observations: []symptom.Observation{o}}
+
+	return suspect{grade: demonstrated, Located: faulttype.Located{
+		Entity: o.Entity, Kind: evidence.External, Share: 1, Observations: []symptom.Observation{o}, Charge: o.Statement,
+		Check: "Send the metrics of the resolver, or look up a name from one of the failing hosts.",
+	}}
 }
 
-// unfinishedCallees returns a charge of each dependency without spans whose usual calls from the owner are
-// missing while requests hang in the owner. A call has no span until it ends.
-func (a *analysis) unfinishedCallees() (missing []*evidence.Charge) {
-	// minHangSeconds is the time from which a call may outlast the analysis of its request.
-	const minHangSeconds = 1
+// suspectDependency returns the entity behind the owner that has the strongest evidence. The ledger charges the owner
+// for a dependency if the calls to that have no span, or are rejected instead of failing.
+func (a *analysis) suspectDependency(charged symptom.Observation) (best suspect) {
+	if a.Fault.Owner == "" {
+		return a.untracedCause(a.Fault.Owners(), charged)
+	}
 
-	if a.usage.during.secondsPerCall() < minHangSeconds {
-		return nil
+	candidates := []suspect{a.suspectUnreachable(charged), a.suspectRejecting(charged), a.suspectAvoided(charged)}
+	if charged.Kind == symptom.SelfTime {
+		candidates = append(candidates, a.untracedCause([]string{a.main.Owner}, charged))
+	}
+
+	if id := a.Fault.FaultyDependency; id != "" {
+		check := "Check whether this follows from the fault of " + entity.ServiceName(id) + ", on which {entity} depends."
+		candidates = append(candidates, suspect{grade: possible, Located: faulttype.Located{Entity: id, RivalCheck: check}})
+	}
+
+	for _, s := range candidates {
+		if s.grade > best.grade {
+			best = s
+		}
+	}
+	return best
+}
+
+// dependency returns an entity behind the owner as a suspect that has the charged symptom in another form.
+func (a *analysis) dependency(id string, charged symptom.Observation, kind symptom.Kind, statement string) suspect {
+	o := charged
+	o.Kind = kind
+	o.Entity = id
+	o.Instances = nil
+	o.Statement = statement
+
+	return suspect{grade: indicated, Located: faulttype.Located{
+		Entity: id, Kind: a.kindOf(id), Share: a.share(), Observations: append(a.evidenceOf(id), o),
+		RivalCheck: "Check whether the harm in {entity} follows from a fault of " + entity.ServiceName(id) + ".",
+	}}
+}
+
+// suspectRejecting returns the service or dependency that has begun to reject the calls of the owner.
+func (a *analysis) suspectRejecting(charged symptom.Observation) suspect {
+	rejected := a.rejectedCall()
+	if rejected == nil {
+		return suspect{}
+	}
+
+	name, client := entity.ServiceName(rejected.Peer), entity.ServiceName(a.main.Owner)
+	charged.ErrorText = rejected.Error
+
+	s := a.dependency(rejected.Peer, charged, charged.Kind, fmt.Sprintf("In most failed requests, %s rejects a call from %s with %s.", name, client, rejected.Error))
+	s.Check = "Check whether {entity} was changed, or the credentials of " + client + " have expired."
+	s.RivalCheck = "Check why " + name + " rejects the calls from {entity}, and whether it was changed too."
+
+	return s
+}
+
+// suspectAvoided returns a dependency that the failed requests no longer call, and whose remaining calls fail. A circuit
+// breaker in the owner then fails the requests in its place.
+func (a *analysis) suspectAvoided(charged symptom.Observation) suspect {
+	// minCalls is the fewest consecutive failures that open a common circuit breaker.
+	const minCalls = 5
+
+	if !a.isOwnFailure() || a.isDelay() || a.changeAtOnset(a.main.Owner) != nil {
+		return suspect{}
 	}
 
 	for _, c := range harm.AllCharges(a.main.Entry) {
-		u := a.usageOf(c)
-		isCall := c.Client == a.main.Owner && c.Part == evidence.PartDependency && c.OwnerKind != evidence.Service
-		if isCall && minCallFactor*u.during.calls/a.usage.during.calls < u.before.calls/a.usage.before.calls {
-			missing = append(missing, c)
+		if c.Client != a.main.Owner || c.Part == evidence.PartQueue || !a.lacksCallsTo(c.Owner) {
+			continue
 		}
+
+		calls := a.compareEdgeFailures(a.main.Owner, c.Owner)
+		if all := calls.Tally(); all.Harmed < minCalls || 2*all.Harmed <= all.Calls {
+			continue
+		}
+
+		kind := symptom.ErrorOrigin
+		if c.OwnerKind == evidence.Service && calls.Mostly(call.Refused, call.TimedOut) {
+			kind = symptom.Unanswered
+		}
+
+		name, client := entity.ServiceName(c.Owner), entity.ServiceName(a.main.Owner)
+		statement := fmt.Sprintf("%.0f of %.0f sampled calls from %s to %s failed, and most failed requests no longer make that call.",
+			calls.Tally().Harmed, calls.Tally().Calls, client, name)
+
+		charged.ErrorText = calls.Example().Error
+		charged.Frame = calls.Example().Frame
+
+		s := a.dependency(c.Owner, charged, kind, statement)
+		s.grade = demonstrated
+		s.Check = "Check whether a circuit breaker of " + client + " is open for {entity}."
+
+		return s
 	}
-	return missing
+	return suspect{}
 }
 
-func (a *analysis) hangingDependency(charged symptom.Observation, c *evidence.Charge) rank.Located {
-	o := charged
-	o.Kind = symptom.Unanswered
-	o.Entity = c.Owner
-	o.Instances = nil
-	o.Statement = fmt.Sprintf("Requests hang in %s, and their usual calls to %s do not end.", entity.ServiceName(c.Client), entity.ServiceName(c.Owner))
-	return rank.Located{
-		Entity: c.Owner, Kind: c.OwnerKind, Share: a.share(), Observations: append(a.evidenceOf(c.Owner), o),
-		Doubt: "Check whether {entity} answers. " + entity.ServiceName(c.Client) + " may also be blocked before it makes the call.",
+// suspectUnreachable returns the server to which the owner cannot connect, by its own account.
+func (a *analysis) suspectUnreachable(charged symptom.Observation) suspect {
+	text := a.connectionError(charged)
+	if text == "" {
+		return suspect{}
 	}
+	return a.unreachableDependency(charged, text)
 }
 
-// rejectingCallee returns the service or dependency that has begun to reject the calls of the owner.
-func (a *analysis) rejectingCallee(charged symptom.Observation, call *evidence.Span) rank.Located {
-	client := entity.ServiceName(a.main.Owner)
+// unreachableDependency returns the server that a connection error of the owner concerns. That is the one that the error
+// names, an untraced system which has been in a bad state since the harm began, or else an unidentified one.
+func (a *analysis) unreachableDependency(charged symptom.Observation, text string) suspect {
+	charged.ErrorText = text
+	statement := entity.ServiceName(a.main.Owner) + " fails because it cannot connect to a dependency."
 
-	o := charged
-	o.Entity = call.Peer
-	o.Instances = nil
-	o.ErrorText = call.Error
-	o.Statement = fmt.Sprintf("In most failed requests, %s rejects a call from %s with %s.", entity.ServiceName(call.Peer), client, call.Error)
-	return rank.Located{
-		Entity: o.Entity, Kind: a.kindOf(o.Entity), Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o),
-		Doubt: "Check whether {entity} was changed, or the credentials of " + client + " have expired.",
+	s := a.untracedCause([]string{a.main.Owner}, charged)
+
+	if named := a.dependencyIn(text); named != "" {
+		s = a.dependency(named, charged, symptom.ErrorOrigin, statement)
+		s.Check = "Check whether {entity} is running, and the address that " + entity.ServiceName(a.main.Owner) + " uses."
+	} else if s.grade == cleared || s.Kind == evidence.Host {
+		s = a.dependency(entity.Unidentified(a.main.Owner, ""), charged, symptom.ErrorOrigin, statement)
+		s.Check = "Send the metrics of the server that the error names, to show whether it is down or its address is wrong."
 	}
+
+	s.grade = demonstrated
+	return s
 }
 
 // connectionError returns the message of a service that fails or has stopped because it cannot connect
 // to a dependency, or "". If the service was changed, its address may be wrong instead.
 func (a *analysis) connectionError(charged symptom.Observation) string {
 	c := a.charge
+
+	// A process that exits is restarted.
+	if a.isUnanswered() && !a.wasEditedAtOnset(c.Owner) {
+		return a.lastConnectionError(c.Owner, baseline.Propagation)
+	}
+
 	isOwnFailure := a.isFailure() && c.OwnerKind == evidence.Service && !a.isDelay()
 	if !isOwnFailure || a.changeAtOnset(c.Owner) != nil {
 		return ""
 	}
+
 	if c.Part == evidence.PartSelf && symptom.IsFailedConnection(charged.ErrorText) {
 		return charged.ErrorText
 	}
@@ -107,23 +209,48 @@ func (a *analysis) connectionLog(id string) string {
 	return ""
 }
 
-// unreachableDependency returns the server to which the owner cannot connect. That is an untraced system
-// which has been in a bad state since the harm began, or else an unidentified one.
-func (a *analysis) unreachableDependency(charged symptom.Observation, text string) rank.Located {
-	if untraced := a.untracedCause([]string{a.main.Owner}, charged); untraced.Entity != "" && untraced.Kind != evidence.Host {
-		return untraced
+// lastConnectionError returns a failure to connect that a service first logged at about the start of the fault, or "".
+// One record of any severity suffices, because a process logs it once and exits.
+func (a *analysis) lastConnectionError(id string, tolerance time.Duration) string {
+	if text := a.connectionLog(id); text != "" {
+		return text
 	}
 
-	o := charged
-	o.Kind = symptom.ErrorOrigin
-	o.Entity = entity.Unidentified(a.main.Owner, "")
-	o.Instances = nil
-	o.ErrorText = text
-	o.Statement = entity.ServiceName(a.main.Owner) + " fails because it cannot connect to a dependency."
-	return rank.Located{
-		Entity: o.Entity, Kind: evidence.External, Share: a.share(), Observations: []symptom.Observation{o},
-		Doubt: "Send the metrics of the server that the error names, to show whether it is down or its address is wrong.",
+	for _, t := range a.Snapshot.Templates {
+		if text := cmp.Or(t.Example, t.Text); t.Entity == id && symptom.IsFailedConnection(text) && a.beganAtOnset(&t, tolerance) {
+			return text
+		}
 	}
+	return ""
+}
+
+// beganAtOnset reports whether the first record of a template is within a tolerance of the start of the fault.
+func (a *analysis) beganAtOnset(t *evidence.Template, tolerance time.Duration) bool {
+	onset := evidence.Range{Start: a.Fault.Range.Start.Add(-tolerance), End: a.Fault.Range.Start.Add(tolerance)}
+
+	return slices.ContainsFunc(a.Snapshot.Series, func(s evidence.Series) bool {
+		return s.Entity == t.Entity && s.Name == t.ID && len(s.Times) > 0 && onset.Contains(s.Times[0])
+	})
+}
+
+// otherClientRefused returns a sentence with the log record in which another service fails to connect to the owner, or "".
+// A client that queues its calls until it reconnects shows only timeouts in its own spans.
+func (a *analysis) otherClientRefused() string {
+	if a.charge.OwnerKind == evidence.Service || !a.isFailure() {
+		return ""
+	}
+
+	for _, t := range a.Snapshot.Templates {
+		text := cmp.Or(t.Example, t.Text)
+		if t.Entity == a.client() || !symptom.IsFailedConnection(text) || entity.MentionIn(a.charge.Owner, text) != entity.ByHostAndSystem {
+			continue
+		}
+
+		if a.beganAtOnset(&t, baseline.Propagation) {
+			return fmt.Sprintf("%s cannot connect either: %s", entity.ServiceName(t.Entity), text)
+		}
+	}
+	return ""
 }
 
 // isOtherApplication reports whether an entity runs in another Kubernetes namespace than an owner, and is no part of
@@ -148,8 +275,8 @@ func (a *analysis) isOtherApplication(id, owner string) bool {
 }
 
 // untracedCause returns the host of the owners, or a system that no span names, whose metrics show a
-// fault that began with the harm. The result has no entity if there is none.
-func (a *analysis) untracedCause(owners []string, charged symptom.Observation) rank.Located {
+// fault that began with the harm.
+func (a *analysis) untracedCause(owners []string, charged symptom.Observation) suspect {
 	var best *symptom.Observation
 	for i := range a.Observations {
 		o := &a.Observations[i]
@@ -162,13 +289,14 @@ func (a *analysis) untracedCause(owners []string, charged symptom.Observation) r
 		}
 	}
 	if best == nil {
-		return rank.Located{}
+		return suspect{}
 	}
 
-	return rank.Located{
+	return suspect{grade: indicated, Located: faulttype.Located{
 		Entity: best.Entity, Kind: a.kindOf(best.Entity), Share: 1, Observations: a.evidenceOf(best.Entity),
-		Doubt: "Only timing connects {entity} with the harm. Trace the calls of " + entity.ServiceName(charged.Entity) + " to confirm it.",
-	}
+		Check:      "Only timing connects {entity} with the harm. Trace the calls of " + entity.ServiceName(charged.Entity) + " to confirm it.",
+		RivalCheck: "Check whether {entity} waits for " + entity.ServiceName(best.Entity) + ", whose fault began at the same time.",
+	}}
 }
 
 // mayDelay reports whether a symptom of another entity can hold up the owners without appearing in their spans.
@@ -198,4 +326,24 @@ func (a *analysis) allRunOn(host string, services []string) bool {
 		}
 	}
 	return true
+}
+
+// dependencyIn returns the store or queue of the owner that a text names most precisely, or "" if it names none or several.
+func (a *analysis) dependencyIn(text string) (named string) {
+	best := entity.NotMentioned
+
+	for _, e := range a.Snapshot.Edges {
+		if e.Caller != a.main.Owner || a.kindOf(e.Callee) == evidence.Service {
+			continue
+		}
+
+		switch mention := entity.MentionIn(e.Callee, text); {
+		case mention > best:
+			best = mention
+			named = e.Callee
+		case mention == best && e.Callee != named:
+			named = ""
+		}
+	}
+	return named
 }

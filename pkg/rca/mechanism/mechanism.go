@@ -1,21 +1,23 @@
 // Package mechanism answers the third question of a diagnosis: how does the owner cause the harm?
 //
-// It reads from the request ledger whether calls became more or slower, and whether the owner works, waits
-// or does not answer. Only then does it consult the metrics, logs and changes of that owner. The cause
-// may lie deeper than the owner, as when a client repeats its queries, but the owner's charges stay
-// in the evidence. All functions are deterministic and safe for concurrent use.
+// It compares the harmed calls with those that still work, and thereby tests the owner against other suspects: its
+// caller, a dependency behind it, its host, the source of added calls, and missing telemetry. The owner's charges stay in
+// the evidence whichever is the cause. All functions are deterministic.
 package mechanism
 
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -28,11 +30,26 @@ const (
 	ledgerScore = 100
 )
 
+// Symptoms that the knowledge base defines.
+const (
+	accessErrors    symptom.Kind = "access_errors"
+	amplification   symptom.Kind = "amplification"
+	dnsErrors       symptom.Kind = "dns_errors"
+	poolTimeout     symptom.Kind = "pool_timeout"
+	failedCalls     symptom.Kind = "failed_calls"
+	timedOutCalls   symptom.Kind = "timed_out_calls"
+	shortTimeout    symptom.Kind = "short_timeout"
+	blockedCalls    symptom.Kind = "blocked_calls"
+	failedStatement symptom.Kind = "failed_statement"
+)
+
 // Input holds the arguments of Find.
 type Input struct {
 	Snapshot *evidence.Snapshot
-	Fault    *owner.Fault
-	Window   symptom.Window
+	// Calls has the calls of Snapshot.
+	Calls  *call.Table
+	Fault  *owner.Fault
+	Window symptom.Window
 	// Observations has the deviations and the bad states of all entities in Window.
 	Observations []symptom.Observation
 	Knowledge    *knowledge.Base
@@ -45,7 +62,9 @@ type Result struct {
 	// Charged is the observation in the ledger that shows how the harm arises.
 	Charged symptom.Observation
 	// Cause has no entity if several owners share a cause that sends no telemetry.
-	Cause rank.Located
+	Cause faulttype.Located
+	// Hotspot is the part of the cause that has most of the harm, or nil.
+	Hotspot *result.Hotspot
 	// Path leads from the cause to the worst harmed entry.
 	Path []string
 
@@ -63,14 +82,17 @@ type analysis struct {
 	charge *evidence.Charge
 	// usage is that of charge, and of the equal charges of other entries.
 	usage usage
+	// calls compares the sampled calls to the owner.
+	calls *call.Comparison
 	// respondsWithoutSpans is the result of findResponses.
 	respondsWithoutSpans bool
 }
 
 func analyze(in Input, main owner.Share) *analysis {
-	a := &analysis{Input: in, main: main, charge: main.LargestCharge()}
+	a := &analysis{Input: in, main: main, charge: main.LargestCharge(), calls: &call.Comparison{}}
 	if main.Kind != harm.Missing {
 		a.usage = a.usageOf(a.charge)
+		a.calls = a.compareCalls()
 		a.respondsWithoutSpans = a.findResponses()
 	}
 	return a
@@ -87,7 +109,15 @@ func Find(in Input) Result {
 	}
 
 	r := Result{Where: a.where(), Share: a.describeShare(), Charged: a.observeCharge()}
-	r.Cause = a.locate(r.Charged)
+	found := a.withAddedLoad(a.locate(r.Charged), r.Charged)
+
+	r.Cause = found.Located
+	r.Hotspot = found.hotspot
+
+	if isInCalls := found.Entity == a.main.Owner || found.Entity == a.client(); isInCalls && r.Hotspot == nil {
+		r.Hotspot = a.hotspot()
+	}
+
 	r.host = a.hostOf(r.Cause.Entity)
 	r.possibleOwners = a.possibleOwners(r.Cause.Entity)
 	r.Path = a.path(r.Cause.Entity)
@@ -98,6 +128,16 @@ func Find(in Input) Result {
 // in most of the slow requests show more than their delay does.
 func mainShare(f *owner.Fault) owner.Share {
 	worst := f.Shares[max(0, slices.IndexFunc(f.Shares, func(s owner.Share) bool { return s.Owner == f.Owner }))]
+
+	// The requests that a proxy gives up have no route, so their entry has no usual requests to compare them with.
+	for _, s := range f.Shares {
+		isAlike := s.Owner == worst.Owner && s.Kind == worst.Kind && s.Kind != harm.Missing && s.LargestCharge().Part == worst.LargestCharge().Part
+
+		if isAlike && hasBaseline(s) && !hasBaseline(worst) {
+			worst = s
+		}
+	}
+
 	for _, s := range f.Shares {
 		isSameRequests := s.Owner == worst.Owner && s.Entry == worst.Entry && 2*s.Harmed >= worst.Harmed
 		if worst.Kind == harm.Slow && s.Kind == harm.Degraded && isSameRequests {
@@ -106,6 +146,8 @@ func mainShare(f *owner.Fault) owner.Share {
 	}
 	return worst
 }
+
+func hasBaseline(s owner.Share) bool { return s.Entry.Sum(s.Entry.Requests, s.Window.Baseline...) > 0 }
 
 // share returns the part of the main kind of harm that the owner accounts for. The rest is the own work
 // of other services. Queues in front of those and the calls of the owner follow from its fault.
@@ -158,6 +200,15 @@ func (a *analysis) describeShare() string {
 	return fmt.Sprintf("%s is charged for %.0f%% of the %s.", entity.ServiceName(a.main.Owner), percent, unit)
 }
 
+// describeShareOfCalls is like describeShare, for a cause on the side of the client.
+func (a *analysis) describeShareOfCalls() string {
+	share, isOfOwner := strings.CutPrefix(a.describeShare(), entity.ServiceName(a.main.Owner)+" is")
+	if !isOfOwner || a.charge.Part == evidence.PartSelf {
+		return a.describeShare()
+	}
+	return "The calls to " + entity.ServiceName(a.main.Owner) + " are" + share
+}
+
 func (a *analysis) observation(kind symptom.Kind, id, statement string) symptom.Observation {
 	return symptom.Observation{
 		Kind: kind, Entity: id, Strength: 1, Score: ledgerScore, Statement: statement,
@@ -180,7 +231,10 @@ func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
 
 		// An owner that responds or is charged for its own work is running, whatever gaps its telemetry has.
 		isRunning := id == a.charge.Owner && (a.charge.Part == evidence.PartSelf || a.respondsWithoutSpans)
-		isIrrelevant := o.Kind == symptom.Latency && !a.isDelay() || o.Kind == symptom.Silence && isRunning
+
+		// A consumer that takes no messages has no spans, whether it is running or not.
+		isIdle := a.main.Kind == harm.Unfinished && a.charge.Part == evidence.PartQueue && isFromSpans
+		isIrrelevant := o.Kind == symptom.Latency && !a.isDelay() || o.Kind == symptom.Silence && (isRunning || isIdle)
 		if o.Entity != id || isInLedger || isIrrelevant {
 			continue
 		}

@@ -4,8 +4,9 @@ import (
 	"fmt"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -25,10 +26,10 @@ func (a *analysis) missingTraffic() Result {
 		Share:   entity.ServiceName(a.main.Owner) + " still sends telemetry, so the requests stop before they reach it.",
 		Charged: o,
 		Path:    []string{a.main.Owner},
-		Cause: rank.Located{
+		Cause: faulttype.Located{
 			Entity: a.main.Owner, Kind: evidence.Service, Share: share, Title: title,
 			Observations: append(a.evidenceOf(a.main.Owner), o),
-			Doubt:        "Check the load balancer, DNS record and clients of {entity}, and send their telemetry.",
+			Check:        "Check the load balancer, DNS record and clients of {entity}, and send their telemetry.",
 		},
 	}
 }
@@ -38,12 +39,15 @@ func (a *analysis) stoppedService() Result {
 	name := entity.ServiceName(a.main.Owner)
 	o := a.observation(symptom.Unanswered, a.main.Owner, fmt.Sprintf("No request to %s has ended since %s stopped.", a.main.Entry.Name(), name))
 
-	cause := rank.Located{
+	cause := faulttype.Located{
 		Entity: a.main.Owner, Kind: evidence.Service, Share: 1, Observations: append(a.evidenceOf(a.main.Owner), o),
-		Doubt: "Requests that do not end have no spans. Send the telemetry of their clients, or give the calls to {entity} a timeout.",
+		Check: "Requests that do not end have no spans. Send the telemetry of their clients, or give the calls to {entity} a timeout.",
 	}
-	if text := a.connectionLog(a.main.Owner); text != "" && !a.wasEditedAtOnset(a.main.Owner) {
-		cause = a.unreachableDependency(o, text)
+
+	// The start of an absence is uncertain.
+	if text := a.lastConnectionError(a.main.Owner, baseline.WarmUp); text != "" && !a.wasEditedAtOnset(a.main.Owner) {
+		cause = a.unreachableDependency(o, text).Located
+		cause.Share = 1
 	}
 
 	return Result{

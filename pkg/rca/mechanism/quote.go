@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -14,11 +15,11 @@ const minQuoteBytes = 20
 
 // JoinQuoted joins each failure of a service with that of a dependency whose error it quotes. The service
 // then calls that dependency without spans. It modifies faults and returns the remaining ones.
-func JoinQuoted(s *evidence.Snapshot, faults []owner.Fault) []owner.Fault {
+func JoinQuoted(s *evidence.Snapshot, calls *call.Table, faults []owner.Fault) []owner.Fault {
 	texts := make([]string, len(faults))
 	isOwn := make([]bool, len(faults))
 	for i := range faults {
-		a := analyze(Input{Snapshot: s, Fault: &faults[i]}, mainShare(&faults[i]))
+		a := analyze(Input{Snapshot: s, Calls: calls, Fault: &faults[i]}, mainShare(&faults[i]))
 		if !a.isFailure() {
 			continue
 		}

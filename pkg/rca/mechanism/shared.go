@@ -5,10 +5,11 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -21,7 +22,7 @@ func (r Result) SharesCause(other Result) bool {
 
 // hostOf returns the host of all harmed instances of a service that is unharmed on other hosts, or "".
 func (a *analysis) hostOf(service string) string {
-	harmed := a.harmedInstances(service)
+	harmed, _ := a.harmedInstances(service)
 
 	var harmedHosts, otherHosts []string
 	for _, e := range a.Snapshot.Entities {
@@ -72,19 +73,66 @@ func (a *analysis) confinedToOneHost() (services []string) {
 	return services
 }
 
-// faultyHost returns the host to which the harm of several services is confined as the cause.
-func (a *analysis) faultyHost(charged symptom.Observation) rank.Located {
-	services := a.confinedToOneHost()
-	cause := a.owner(charged)
-	if services[0] != a.main.Owner {
-		cause = a.clientInstances(charged)
+// slowHost returns the host on which the requests of several services are slow, while those on other hosts are normal.
+// It also returns those services and the control.
+func (a *analysis) slowHost() (host string, services []string, control string) {
+	if !a.isDelay() || len(a.Fault.Owners()) < 2 || a.charge.OwnerKind != evidence.Service {
+		return "", nil, ""
 	}
 
-	cause.Node = a.hostOf(services[0])
+	byHost := map[string]call.Tally{}
+	slowOn := map[string][]string{}
+
+	for _, e := range a.Snapshot.Entities {
+		if e.Kind != evidence.Service {
+			continue
+		}
+
+		for host, t := range call.Compare(a.Calls.To(e.ID), call.Criteria{Window: a.main.Window, Harm: call.Delays}).Count(call.CalleeHost) {
+			byHost[host] = byHost[host].Plus(t)
+
+			if 2*t.Harmed > t.Calls {
+				slowOn[host] = append(slowOn[host], e.ID)
+			}
+		}
+	}
+
+	s := call.Divide(byHost)
+	if s == nil || len(s.Values) > 1 || !slices.Contains(slowOn[s.Values[0]], a.main.Owner) {
+		return "", nil, ""
+	}
+	return s.Values[0], slowOn[s.Values[0]], describeControls(s, "sampled requests to services on other hosts")
+}
+
+// suspectHost returns the host to which the harm of several services is confined.
+func (a *analysis) suspectHost(charged symptom.Observation) suspect {
+	var host, control string
+
+	services := a.confinedToOneHost()
+	if len(services) > 1 {
+		host = a.hostOf(services[0])
+	} else {
+		host, services, control = a.slowHost()
+	}
+
+	if len(services) < 2 {
+		return suspect{}
+	}
+
+	cause := a.owner(charged)
+	if !slices.Contains(services, a.main.Owner) {
+		cause = a.callerInstances(charged).Located
+	}
+
+	cause.Node = host
 	cause.Share = 1
 
+	if control != "" {
+		cause.Controls = []string{control}
+	}
+
 	statement := fmt.Sprintf("%d services are harmed only in their instances on %s.", len(services), cause.Node)
-	cause.Observations = append(cause.Observations, a.observation(oneNode, cause.Entity, statement))
+	cause.Observations = append(cause.Observations, a.observation(faulttype.OneNode, cause.Entity, statement))
 
 	for _, o := range a.Observations {
 		isShortage := o.Kind == symptom.CPU || o.Kind == symptom.Memory || o.Kind == symptom.Disk
@@ -93,5 +141,5 @@ func (a *analysis) faultyHost(charged symptom.Observation) rank.Located {
 			cause.Observations = append(cause.Observations, o)
 		}
 	}
-	return cause
+	return suspect{Located: cause, grade: demonstrated}
 }

@@ -7,9 +7,10 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
@@ -22,7 +23,12 @@ const maxExportDelay = time.Minute
 const lastReachedShare = 0.4
 
 // isUnanswered reports whether the calls of the main charge have neither a span nor a response of their callee.
-func (a *analysis) isUnanswered() bool { return a.lacksSpans() && !a.respondsWithoutSpans }
+func (a *analysis) isUnanswered() bool {
+	isCall := a.charge.Part == evidence.PartDependency || a.charge.Part == evidence.PartPool
+	isRefused := isCall && a.charge.OwnerKind == evidence.Service && a.calls.Mostly(call.Refused)
+
+	return (a.lacksSpans() || isRefused) && !a.respondsWithoutSpans
+}
 
 // findResponses reports whether most of the harm is in calls to which the owner responded without a span. Its
 // spans are then late or lost, and its charge includes the harm of everything that it calls.
@@ -47,14 +53,14 @@ func (a *analysis) findResponses() bool {
 	}
 
 	var all, responded float64
-	for _, e := range a.examples() {
+	for _, r := range a.callsWithoutSpans() {
 		size := 1.0
 		if isSlow {
-			size = e.span.Critical.Seconds()
+			size = r.Charged.Seconds()
 		}
 
 		all += size
-		if hasResponse(e.span) {
+		if hasResponse(r) {
 			responded += size
 		}
 	}
@@ -91,26 +97,65 @@ func (a *analysis) succeedsWithoutSpans() bool {
 	return 2*failures > e.Sum(c.Failed, a.main.Window.Fault)
 }
 
-func hasResponse(call *evidence.Span) bool {
-	if call.Failed {
-		return symptom.IsServerError(call.Error)
+// callsWithoutSpans returns the harmed calls for which the owner sent no span.
+func (a *analysis) callsWithoutSpans() (rows []*call.Row) {
+	for _, r := range a.harmedCalls().Harmed() {
+		if r.Span().Entity != a.charge.Owner {
+			rows = append(rows, r)
+		}
 	}
-	return call.Marks&spanclass.Abandoned == 0
+	return rows
+}
+
+func hasResponse(r *call.Row) bool {
+	if r.Span().Failed {
+		return symptom.IsServerError(r.Error)
+	}
+	return r.Ending != call.TimedOut
+}
+
+// suspectTelemetry returns the cause of harm that is charged to the owner only because the traces end there.
+func (a *analysis) suspectTelemetry(charged symptom.Observation) suspect {
+	switch {
+	case a.Fault.Owner == "":
+	case a.respondsWithoutSpans:
+		return suspect{Located: a.ownerWithoutSpans(charged), grade: demonstrated}
+	case a.hangsAtProxy():
+		return suspect{Located: a.hangingService(a.main.Owner, charged), grade: demonstrated}
+	}
+	return suspect{}
+}
+
+// missingSpans returns the check that the charge needs before it is a witness, or "" if its traces are complete.
+func (a *analysis) missingSpans(charged symptom.Observation) string {
+	switch {
+	case entity.Identified(a.charge.Owner) != a.charge.Owner:
+		return "Set server.address or db.system.name on the client spans, so that the dependency is identified."
+	case charged.Kind == symptom.Lag && a.main.Kind == harm.Unfinished:
+		return "Check whether {entity} has stopped consuming, or only its spans are missing."
+	case a.spansMayArrive():
+		return "The spans of {entity} may still arrive. Check whether it handles the calls, and only its spans are late."
+	case charged.Kind == symptom.Unanswered && a.mayStillBeWorking(charged):
+		return "{entity} still writes logs. Check whether it is unreachable, or its requests outlast the timeout of their callers."
+	}
+	return ""
 }
 
 // ownerWithoutSpans returns the cause of harm that is charged to a service only because its spans are missing.
-func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
+func (a *analysis) ownerWithoutSpans(charged symptom.Observation) faulttype.Located {
 	id := a.main.Owner
-	doubt := "The spans of " + entity.ServiceName(id) + " are late or lost, so the traces of the harmed requests are incomplete. Check its span export."
+	check := "The spans of " + entity.ServiceName(id) + " are late or lost, so the traces of the harmed requests are incomplete. Check its span export."
 
 	if origins := a.originsBehindOwner(); len(origins) == 1 {
 		o := origins[0]
-		return rank.Located{Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o), Doubt: doubt}
+		return faulttype.Located{Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o), Check: check}
 	}
 
 	if a.showsOwnFault() {
 		cause := a.owner(charged)
-		cause.Doubt = doubt
+		cause.Charge = ""
+		cause.Check = check
+
 		return cause
 	}
 
@@ -119,7 +164,7 @@ func (a *analysis) ownerWithoutSpans(charged symptom.Observation) rank.Located {
 	if a.isDelay() {
 		title = "Requests are slow in {entity} or its dependencies"
 	}
-	return rank.Located{Entity: id, Kind: evidence.Service, Share: lastReachedShare, Title: title, Observations: []symptom.Observation{charged}, Doubt: doubt}
+	return faulttype.Located{Entity: id, Kind: evidence.Service, Share: lastReachedShare, Title: title, Observations: []symptom.Observation{charged}, Check: check}
 }
 
 // mayHangInOwner reports whether callers give up waiting for the owner, and nothing shows that it has stopped.
@@ -146,15 +191,16 @@ func (a *analysis) hangsAtProxy() bool {
 	return !baseline.NewSenders(a.Snapshot).FailsScrapes(a.main.Owner, a.Fault.Range)
 }
 
-// hangingBackend returns the cause of requests that have not ended in the owner. A frozen process and a blocked call look
+// hangingService returns the cause of requests that have not ended in a service. A frozen process and a blocked call look
 // alike until then.
-func (a *analysis) hangingBackend(charged symptom.Observation) rank.Located {
+func (a *analysis) hangingService(id string, charged symptom.Observation) faulttype.Located {
 	charged.Kind = symptom.CallLatency
+	charged.Entity = id
 
-	return rank.Located{
-		Entity: a.main.Owner, Kind: evidence.Service, Share: lastReachedShare, Observations: []symptom.Observation{charged},
+	return faulttype.Located{
+		Entity: id, Kind: evidence.Service, Share: lastReachedShare, Observations: []symptom.Observation{charged},
 		Title: "Requests hang in {entity} or its dependencies",
-		Doubt: "A request has no span until it ends. Check whether {entity} is frozen, or waits for a lock, a pool or a dependency.",
+		Check: "A request has no span until it ends. Check whether {entity} is frozen, or waits for a lock, a pool or a dependency.",
 	}
 }
 
@@ -235,14 +281,14 @@ func (a *analysis) spansMayArrive() bool {
 	}
 
 	// Only a sampled trace shows the error of a call, and traces are stored some seconds after the ledger.
-	examples := a.examples()
+	examples := a.callsWithoutSpans()
 	if len(examples) == 0 {
 		return len(a.Snapshot.Traces) > 0 && !a.failsAtOnce()
 	}
 
 	var undelivered int
 	for _, e := range examples {
-		if symptom.IsUndelivered(e.span.Error) {
+		if symptom.IsUndelivered(e.Error) {
 			undelivered++
 		}
 	}

@@ -105,6 +105,8 @@ type Observation struct {
 	Template  *evidence.Template
 	TraceIDs  []string
 	ErrorText string
+	// Frame is the application code in which the error arose.
+	Frame string
 }
 
 // OnlyOn returns the end of a statement about a symptom that is confined to some instances, or "" if there are none.

@@ -10,6 +10,11 @@ var (
 	disconnectedText = regexp.MustCompile(`(?i)connect|closed|\bEOF\b|EPIPE|broken pipe|unavailable|terminat|no (servers|responders)|\b50[234]\b`)
 	undeliveredText  = regexp.MustCompile(`(?i)refused|unreach|no such host|ENOTFOUND|EAI_AGAIN|UnknownHost|Connect(Error|Exception)`)
 	serverErrorText  = regexp.MustCompile(`(?i)^500\b|(HTTP|status|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
+	deniedText       = regexp.MustCompile(`(?i)access denied|authentication failed|permission denied for|InvalidAccessKey|SignatureDoesNotMatch|NOAUTH|WRONGPASS`)
+	schemaText       = regexp.MustCompile(`(?i)unknown (column|table)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
+	resolverText     = regexp.MustCompile(`(?i)EAI_AGAIN|temporary failure in name resolution|server misbehaving|lookup \S+ on \S+: .*(timeout|refused)`)
+	lockText         = regexp.MustCompile(`(?i)\block`)
+	statusText       = regexp.MustCompile(`(?i)^(HTTP \d+|gRPC status \w+|no response|(internal|server|unknown|error|[: ])+|.*\[object Object\]|\d+)$`)
 )
 
 // IsFailedConnection reports whether an error is that of a client whose server accepts no connection.
@@ -37,4 +42,39 @@ func IsServerError(text string) bool {
 // IsUndelivered reports whether an error shows that a client had no connection on which to send its call.
 func IsUndelivered(text string) bool {
 	return undeliveredText.MatchString(text) || IsFailedConnection(text)
+}
+
+// IsDenied reports whether an error is that of a server that refuses the credentials of its client.
+func IsDenied(text string) bool { return deniedText.MatchString(text) }
+
+// IsSchemaError reports whether an error says that a statement does not fit the schema of its database.
+func IsSchemaError(text string) bool { return schemaText.MatchString(text) }
+
+// IsResolverFailure reports whether a DNS lookup got no answer, as opposed to the answer that a name does not exist.
+func IsResolverFailure(text string) bool { return resolverText.MatchString(text) }
+
+// IsLockError reports whether an error mentions a lock.
+func IsLockError(text string) bool { return lockText.MatchString(text) }
+
+// The levels of Specificity.
+const (
+	NoText = iota
+	// StatusText only says that there was an error, as "HTTP 500" does.
+	StatusText
+	// TimeoutText says that a caller stopped waiting, but not what it waited for.
+	TimeoutText
+	ReasonText
+)
+
+// Specificity grades how much an error message says about its reason.
+func Specificity(text string) int {
+	switch {
+	case text == "":
+		return NoText
+	case statusText.MatchString(text):
+		return StatusText
+	case IsTimeout(text) && !IsLockError(text):
+		return TimeoutText
+	}
+	return ReasonText
 }

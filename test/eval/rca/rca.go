@@ -15,7 +15,8 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/fit"
 	"github.com/triflow/triflow/test/eval/rca/grade"
@@ -30,7 +31,7 @@ const (
 	maxSnapshot = 72 * time.Hour
 )
 
-// Methods that are told the time of the fault. The ablation adds one per rank.Feature.
+// Methods that are told the time of the fault. The ablation adds one per result.Feature.
 const (
 	onDemand   = "on demand"
 	nSigma     = "n-sigma"
@@ -166,7 +167,7 @@ func ablate(s *evidence.Snapshot, fault evidence.Range) map[string][]grade.Cause
 	answers := map[string][]grade.Cause{allMethods: fit.Causes(d)}
 	for _, feature := range features() {
 		answers[string(feature)] = answers[allMethods]
-		if slices.ContainsFunc(d.Candidates, func(c rank.Candidate) bool { return c.Features[feature] != 0 }) {
+		if slices.ContainsFunc(d.Candidates, func(c result.Candidate) bool { return c.Features[feature] != 0 }) {
 			weights := rank.DefaultWeights()
 			delete(weights, feature)
 			answers[string(feature)] = fit.Causes(rca.Diagnose(s, fault, "", rca.Model{Weights: weights}))
@@ -176,7 +177,7 @@ func ablate(s *evidence.Snapshot, fault evidence.Range) map[string][]grade.Cause
 }
 
 // features returns the sorted features without the calibration.
-func features() []rank.Feature {
+func features() []result.Feature {
 	weights := rank.DefaultWeights()
 	delete(weights, rank.Unlisted)
 	delete(weights, rank.Scale)

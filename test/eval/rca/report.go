@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 

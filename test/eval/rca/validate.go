@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/test/eval/rca/fit"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 	"github.com/triflow/triflow/test/eval/rca/perturb"

@@ -89,6 +89,10 @@ func (t *task) traceStatement(q query, start time.Duration) {
 	name := operation + " " + t.request.route.Topic()
 	attributes := append(serverAttributes(q.server, system), "db.query.text", text)
 
+	if system == "mongodb" {
+		attributes = append(attributes, "db.collection.name", t.request.route.Topic())
+	}
+
 	switch t.process.dialect.Queries {
 	case dialect.SpanEvents:
 		t.span.AddEvent(t.loop.Now(), "query", telemetry.Attributes{"Query", text, "Took", (t.loop.Now() - start).String()})

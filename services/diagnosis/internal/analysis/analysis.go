@@ -13,9 +13,10 @@ import (
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -25,10 +26,10 @@ var ErrUnknownService = errors.New("no telemetry in or before the time range")
 
 // Input holds everything on which the result of an analysis depends.
 type Input struct {
-	Snapshot  *evidence.Snapshot `json:"-"`
-	Knowledge []knowledge.File   `json:"knowledge,omitempty"`
-	Examples  []rank.Example     `json:"examples,omitempty"`
-	Outcomes  []rank.Outcome     `json:"outcomes,omitempty"`
+	Snapshot  *evidence.Snapshot  `json:"-"`
+	Knowledge []knowledge.File    `json:"knowledge,omitempty"`
+	Examples  []faulttype.Example `json:"examples,omitempty"`
+	Outcomes  []faulttype.Outcome `json:"outcomes,omitempty"`
 	// Known has the stored incidents that began before Snapshot.Range or were resolved manually.
 	Known []incident.Known `json:"known,omitempty"`
 	// Subject is set in the bundle of an incident.
@@ -119,9 +120,9 @@ func (in Input) Diagnose(r evidence.Range, service string) (*diagnosisv1.Diagnos
 }
 
 // hasKnownState reports whether the health of any entity could be assessed.
-func hasKnownState(health []rank.Health) bool {
+func hasKnownState(health []result.Health) bool {
 	for _, h := range health {
-		if h.State != rank.Unknown {
+		if h.State != result.Unknown {
 			return true
 		}
 	}
@@ -143,7 +144,7 @@ func affects(d rca.Diagnosis, service string) bool {
 	}
 
 	for _, h := range d.Health {
-		isUnhealthy := h.State == rank.Degraded || h.State == rank.Failing
+		isUnhealthy := h.State == result.Degraded || h.State == result.Failing
 		if isUnhealthy && entity.MatchService(service, h.Entity) {
 			return true
 		}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -128,7 +128,7 @@ func lower(i *diagnosisv1.Incident, falseAlarm *Precedent) {
 func doubt(i *diagnosisv1.Incident) {
 	i.Verdict = min(i.GetVerdict(), diagnosisv1.Verdict_VERDICT_LIKELY)
 	if c := report.FirstCause(i); c != nil {
-		c.Confidence = min(c.GetConfidence(), rank.CircumstantialConfidence)
+		c.Confidence = min(c.GetConfidence(), result.CircumstantialConfidence)
 	}
 }
 

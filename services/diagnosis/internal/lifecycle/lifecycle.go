@@ -178,6 +178,7 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 		after.Messages = slices.Clone(before.GetMessages())
 		next.CreateTime = old.GetCreateTime()
 		report.KeepUserInput(after, before)
+		report.KeepDetails(after, before)
 		report.RecordRevisions(after, before)
 
 		return Update{Old: old, New: next, Diagnosed: true}

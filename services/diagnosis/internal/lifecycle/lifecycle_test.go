@@ -16,7 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -44,7 +44,7 @@ func ended(cause string, from, to int) rca.Incident {
 }
 
 func explainedBy(cause string, f rca.Incident) rca.Incident {
-	f.Diagnosis = rca.Diagnosis{Verdict: rank.Likely, Causes: []rca.Cause{{Entity: cause, Kind: knowledge.Errors, Title: cause}}}
+	f.Diagnosis = rca.Diagnosis{Verdict: result.Likely, Causes: []rca.Cause{{Entity: cause, Kind: knowledge.Errors, Title: cause}}}
 
 	return f
 }
@@ -309,7 +309,7 @@ func TestRiseOfChronicFailuresInAMetricIsAnotherIncident(t *testing.T) {
 
 func TestAnalysisWithoutACauseKeepsTheNamedOne(t *testing.T) {
 	unexplained := func(f rca.Incident) rca.Incident {
-		f.Diagnosis = rca.Diagnosis{Verdict: rank.Inconclusive}
+		f.Diagnosis = rca.Diagnosis{Verdict: result.Inconclusive}
 		return f
 	}
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // progress is the state that survives a restart. Its maps are keyed by tenant.
@@ -90,7 +90,7 @@ func (m *Monitor) restore() error {
 	for name, services := range c.Services {
 		state := m.state(name)
 		for _, service := range services {
-			state.health.Services = append(state.health.Services, rank.Health{Entity: service})
+			state.health.Services = append(state.health.Services, result.Health{Entity: service})
 		}
 	}
 	return nil

@@ -16,8 +16,14 @@ import (
 // long lack of memory. Live data must not wait for more.
 const maxLiveCatchUp, maxCatchUp = time.Hour, 24 * time.Hour
 
-// maxCheckpointLead is how far ahead of the clock telemetry may be to enter a checkpoint.
+// maxCheckpointLead is how far ahead of the clock telemetry may be to enter a checkpoint, unless it is a stream.
 const maxCheckpointLead = 5 * time.Minute
+
+// checkpointLimit returns the latest time that may enter a checkpoint, given the ends of the steady streams. A sender
+// whose clock is ahead stays ahead, so its later windows follow that time.
+func checkpointLimit(now time.Time, streamEnds []evidence.Time) evidence.Time {
+	return slices.Max(append(streamEnds, evidence.TimeOf(now.Add(maxCheckpointLead))))
+}
 
 // resume selects the checkpoint from which the task is analyzed.
 func (t *taskRun) resume(ctx context.Context) (err error) {
@@ -72,7 +78,7 @@ func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
 	s, dismissed := f.Whole, incident.Dismissals(f.Known)
 
 	// A state from the future would ignore all windows until then.
-	settled := min(s.Range.End, evidence.TimeOf(t.started.Add(maxCheckpointLead))).Add(-checkpoint.Lag)
+	settled := min(s.Range.End, checkpointLimit(t.started, t.state.streams.endsAt(t.task.WriteTime))).Add(-checkpoint.Lag)
 
 	isDue := settled.Sub(t.resumed.Time) >= checkpoint.Interval && settled > s.Range.Start
 	if !isDue && !t.isReplay() {

@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -25,7 +25,7 @@ const (
 
 // HealthReport is an assessment of the services of a tenant.
 type HealthReport struct {
-	Services []rank.Health
+	Services []result.Health
 	// Time and Expiry are wall-clock times.
 	Time, Expiry time.Time
 	// Partial is true if a store was unavailable.
@@ -49,7 +49,7 @@ func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known,
 	}
 
 	health := rca.Health(s, r, model, known...)
-	services := slices.DeleteFunc(health, func(h rank.Health) bool { return hosts[h.Entity] })
+	services := slices.DeleteFunc(health, func(h result.Health) bool { return hosts[h.Entity] })
 	return HealthReport{
 		Services: services,
 		Time:     now, Expiry: now.Add(max(window, missedExports*shortestInterval(s))), Partial: s.Partial,
@@ -92,7 +92,7 @@ func (r HealthReport) Unknown(reason string) HealthReport {
 	r.outdated = true
 	r.Services = slices.Clone(r.Services)
 	for i, h := range r.Services {
-		r.Services[i] = rank.Health{Entity: h.Entity, State: rank.Unknown, Unknown: 1, Reason: reason}
+		r.Services[i] = result.Health{Entity: h.Entity, State: result.Unknown, Unknown: 1, Reason: reason}
 	}
 	return r
 }
@@ -183,7 +183,7 @@ func compareStates(a, b *diagnosisv1.ServiceState) int {
 	return cmp.Compare(a.GetServiceId(), b.GetServiceId())
 }
 
-func mostProbable(h rank.Health) diagnosisv1.HealthState {
+func mostProbable(h result.Health) diagnosisv1.HealthState {
 	switch max(h.Healthy, h.Degraded, h.Failing, h.Unknown) {
 	case h.Failing:
 		return diagnosisv1.HealthState_HEALTH_STATE_FAILING

@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 func TestServiceWithHarmedEntriesIsNotHealthy(t *testing.T) {
-	r := HealthReport{Services: []rank.Health{{Entity: "orders", Healthy: 1}, {Entity: "web", Healthy: 1}}}
+	r := HealthReport{Services: []result.Health{{Entity: "orders", Healthy: 1}, {Entity: "web", Healthy: 1}}}
 	open := &diagnosisv1.IncidentRecord{
 		Incident: &diagnosisv1.Incident{
 			Id: "1", Severity: diagnosisv1.Severity_SEVERITY_INFO, ServiceIds: []string{"db", "orders", "web"},

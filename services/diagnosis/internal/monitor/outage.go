@@ -7,7 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -63,7 +63,7 @@ func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time
 		return err
 	}
 
-	found := rca.Incident{Incident: outage, Diagnosis: rca.Diagnosis{Window: outage.Window, Verdict: rank.Inconclusive}}
+	found := rca.Incident{Incident: outage, Diagnosis: rca.Diagnosis{Window: outage.Window, Verdict: result.Inconclusive}}
 	updates, _ := lifecycle.Step(lifecycle.Pass{
 		Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, IDs: view.IDs(), Now: now,
 	})

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -129,8 +128,8 @@ func ContinueErrors(i, found *diagnosisv1.Incident) {
 	}
 }
 
-// otherOperations names the harmed operations besides the worst one, and counts the requests to the other
-// operations of its service. It returns "" unless the harm is read from the request ledger.
+// otherOperations names the harmed operations besides the worst one. It returns "" if there are none, or unless the harm
+// is read from the request ledger. That no harm was detected in an operation does not show that it has none.
 func otherOperations(s *evidence.Snapshot, in rca.Incident) string {
 	worst := in.Impact.Worst
 	if worst == nil || worst.Metric != nil {
@@ -138,43 +137,21 @@ func otherOperations(s *evidence.Snapshot, in rca.Incident) string {
 	}
 
 	var harmed []string
-	var requests float64
-	var unharmed int
 
 	for i := range s.Entries {
-		entry := &s.Entries[i]
-		count := entry.Sum(entry.Requests, in.Window.Fault)
-
-		switch {
-		case entry.Name() == worst.Entry.Name():
-		case isHarmed(in, entry):
+		if entry := &s.Entries[i]; entry.Name() != worst.Entry.Name() && isHarmed(in, entry) {
 			harmed = append(harmed, entry.Name())
-		case entry.Entity == worst.Entry.Entity && entry.Kind == worst.Entry.Kind && count > 0:
-			requests += count
-			unharmed++
 		}
 	}
 
-	var sentences []string
+	if len(harmed) == 0 {
+		return ""
+	}
+
 	if len(harmed) > maxNamedOperations {
 		harmed = append(harmed[:maxNamedOperations], fmt.Sprintf("%d more", len(harmed)-maxNamedOperations))
 	}
-	if unharmed > 0 {
-		sentences = append(sentences, fmt.Sprintf("The fault harms %s, but not the %.0f requests to %s of %s.",
-			worst.Entry.Operation, requests, otherPhrase(unharmed), entity.ServiceName(worst.Entry.Entity)))
-	}
-
-	if len(harmed) > 0 {
-		sentences = append(sentences, "Also harmed: "+strings.Join(harmed, ", ")+".")
-	}
-	return strings.Join(sentences, " ")
-}
-
-func otherPhrase(operations int) string {
-	if operations == 1 {
-		return "the other operation"
-	}
-	return fmt.Sprintf("the %d other operations", operations)
+	return "Also harmed: " + strings.Join(harmed, ", ") + "."
 }
 
 func isHarmed(in rca.Incident, entry *evidence.Entry) bool {

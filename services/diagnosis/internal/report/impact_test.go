@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -20,7 +20,7 @@ func TestErrorOfTheLastMinuteIsFrequent(t *testing.T) {
 
 	var in rca.Incident
 	in.Window.Fault.End = evidence.Time(0).Add(seconds * time.Second)
-	in.Diagnosis.Causes = []rank.Cause{{Entity: "pay", ErrorText: "card refused"}}
+	in.Diagnosis.Causes = []result.Cause{{Entity: "pay", ErrorText: "card refused"}}
 
 	s := &evidence.Snapshot{}
 	for n := range seconds {
@@ -42,7 +42,7 @@ func TestErrorOfTheLastMinuteIsFrequent(t *testing.T) {
 	require.Equal(t, []string{"the ledger is corrupted"}, incidentreport.OtherErrors(i))
 }
 
-func TestOtherOperationsAreNamedOrCounted(t *testing.T) {
+func TestOtherOperationsAreNamedOnlyIfHarmed(t *testing.T) {
 	s := &evidence.Snapshot{}
 	for _, operation := range []string{"GET /", "GET /cart", "POST /pay", "POST /refund"} {
 		s.Entries = append(s.Entries, evidence.Entry{Entity: "web", Operation: operation, Times: []evidence.Time{1, 5}, Requests: []float64{7, 100}})
@@ -53,5 +53,5 @@ func TestOtherOperationsAreNamedOrCounted(t *testing.T) {
 	in.Impact.Worst = &harm.Harm{Entry: &s.Entries[2]}
 	in.Episodes = []symptom.Episode{{Entity: "web", Operation: "POST /refund", Harm: "failed"}}
 
-	require.Equal(t, "The fault harms POST /pay, but not the 200 requests to the 2 other operations of web. Also harmed: web (POST /refund).", otherOperations(s, in))
+	require.Equal(t, "Also harmed: web (POST /refund).", otherOperations(s, in))
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/recovery"
+	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -89,6 +89,6 @@ func confirmRemediatedCause(i *diagnosisv1.Incident, remediations []*diagnosisv1
 
 	i.Verdict = diagnosisv1.Verdict_VERDICT_CONFIRMED
 	i.Title = cause.GetTitle()
-	cause.Confidence = max(cause.GetConfidence(), rank.DirectConfidence)
+	cause.Confidence = max(cause.GetConfidence(), result.DirectConfidence)
 	cause.Explanation += " A verified remediation ended the symptoms: " + text(outcome.GetTitle()) + "."
 }

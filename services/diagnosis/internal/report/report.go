@@ -19,10 +19,11 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/silence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/redact"
+	"github.com/triflow/triflow/pkg/trace/statement"
 	"github.com/triflow/triflow/pkg/truncate"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -85,7 +86,7 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	}
 	if len(d.Causes) > 0 {
 		out.Title = d.Causes[0].Title
-		if d.Verdict == rank.Inconclusive {
+		if d.Verdict == result.Inconclusive {
 			out.Title = "Possible cause: " + out.GetTitle()
 		}
 		setServices(out, d.Causes[0].Affected)
@@ -104,12 +105,12 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	return out
 }
 
-func change(c rank.Change) *diagnosisv1.Change {
+func change(c result.Change) *diagnosisv1.Change {
 	out := &diagnosisv1.Change{
 		Kind: enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", c.Kind),
 		Time: timestamp(c.Time), Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
 		Version: c.Version, PreviousVersion: c.Previous, Reason: c.Reason, Description: text(c.Description),
-		Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor, Url: c.URL,
+		Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor, Url: c.URL, CompareUrl: c.CompareURL,
 	}
 	if c.Edit == nil {
 		return out
@@ -140,7 +141,7 @@ func object(o kube.Object) *diagnosisv1.KubernetesObject {
 }
 
 // cohort returns nil if c is nil.
-func cohort(c *rank.Cohort) *diagnosisv1.Cohort {
+func cohort(c *result.Cohort) *diagnosisv1.Cohort {
 	if c == nil {
 		return nil
 	}
@@ -150,17 +151,40 @@ func cohort(c *rank.Cohort) *diagnosisv1.Cohort {
 	}
 }
 
+// hotspot returns nil if h is nil.
+func hotspot(h *result.Hotspot) *diagnosisv1.Hotspot {
+	if h == nil {
+		return nil
+	}
+
+	out := &diagnosisv1.Hotspot{Kind: h.Kind, Name: text(h.Name), Description: text(h.Description), Calls: int32(h.Calls), HarmedCalls: int32(h.Harmed)}
+
+	if h.Before > 0 {
+		out.DurationBefore = durationpb.New(h.Before)
+	}
+	if h.During > 0 {
+		out.DurationDuring = durationpb.New(h.During)
+	}
+	return out
+}
+
 func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 	// Clients look up and route by the service, which an unidentified dependency is not.
 	service := entity.Identified(c.Entity)
 	out := &diagnosisv1.Cause{
 		Service: entity.ServiceName(service), ServiceId: service, Instances: c.Instances, Version: c.Version, Node: c.Node,
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
-		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
+		Title: c.Title, Explanation: text(c.Explanation), ErrorText: errorText(c.ErrorText),
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, HarmShare: text(c.HarmShare), NoCohortReason: text(c.NoCohortReason),
 		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem), Cohort: cohort(c.Cohort),
-		OtherSuspectId: c.OtherSuspect,
+		OtherSuspectId: c.OtherSuspect, Cluster: c.Cluster, Frame: text(c.Frame), Hotspot: hotspot(c.Hotspot), MissingWitness: c.MissingWitness,
 	}
+
+	for _, w := range c.Witnesses {
+		kind := enumValue[diagnosisv1.WitnessKind](diagnosisv1.WitnessKind_value, "WITNESS_KIND_", w.Kind)
+		out.Witnesses = append(out.Witnesses, &diagnosisv1.Witness{Kind: kind, Statement: text(w.Statement)})
+	}
+
 	for _, step := range c.NextSteps {
 		out.NextSteps = append(out.NextSteps, step.Text)
 		out.Steps = append(out.Steps, &diagnosisv1.NextStep{Text: step.Text, View: string(step.View)})
@@ -180,7 +204,7 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 }
 
 func (v converter) observation(o symptom.Observation) *diagnosisv1.Evidence {
-	out := &diagnosisv1.Evidence{Statement: text(o.Statement), Symptom: string(o.Kind), Service: entity.ServiceName(o.Entity), ServiceId: o.Entity, ErrorText: text(o.ErrorText)}
+	out := &diagnosisv1.Evidence{Statement: text(o.Statement), Symptom: string(o.Kind), Service: entity.ServiceName(o.Entity), ServiceId: o.Entity, ErrorText: errorText(o.ErrorText)}
 	if o.Peer != "" {
 		out.Edge = &diagnosisv1.EdgeEvidence{Client: entity.ServiceName(o.Entity), ClientId: o.Entity, Server: entity.ServiceName(o.Peer), ServerId: o.Peer}
 	}
@@ -279,7 +303,7 @@ func setLocation(i *diagnosisv1.Incident, s *evidence.Snapshot) {
 
 	i.Environment = cmp.Or(environments[true], environments[false])
 	i.Namespace = cmp.Or(namespaces[true], FirstCause(i).GetObject().GetNamespace(), namespaces[false])
-	i.Cluster = cmp.Or(clusters[true], clusters[false])
+	i.Cluster = cmp.Or(FirstCause(i).GetCluster(), clusters[true], clusters[false])
 }
 
 // Summary removes the details that a list omits from i, and returns it.
@@ -306,6 +330,9 @@ func Redact(i *diagnosisv1.Incident) {
 		c.ErrorText = ""
 		c.WhyChain = nil
 		c.Cohort = nil
+		c.Hotspot = nil
+		c.Frame = ""
+		c.Witnesses = slices.DeleteFunc(c.GetWitnesses(), func(w *diagnosisv1.Witness) bool { return w.GetKind() == diagnosisv1.WitnessKind_WITNESS_KIND_STATE })
 		c.Steps = slices.DeleteFunc(c.GetSteps(), func(s *diagnosisv1.NextStep) bool { return s.GetView() == string(knowledge.ComparisonView) })
 		c.NextSteps = slices.DeleteFunc(c.GetNextSteps(), func(step string) bool { return value != "" && strings.Contains(step, value) })
 		c.Evidence = slices.DeleteFunc(c.GetEvidence(), mayQuoteTelemetry)
@@ -366,6 +393,27 @@ func SameCause(a, b *diagnosisv1.Incident) bool {
 	return x.GetServiceId() == y.GetServiceId() && x.GetFaultType() == y.GetFaultType()
 }
 
+// KeepDetails gives the first cause of a revised incident the error text and the frame that it had before, unless it has
+// a text that is as specific. Their traces may have left the sample. Another entity keeps them only if both are on the
+// path of the fault, because the same requests then failed.
+func KeepDetails(after, before *diagnosisv1.Incident) {
+	is, was := FirstCause(after), FirstCause(before)
+	if is == nil || was == nil {
+		return
+	}
+
+	isSameEntity := is.GetServiceId() == was.GetServiceId()
+	isOnPath := slices.Contains(is.GetPropagationPath(), was.GetServiceId()) || slices.Contains(was.GetPropagationPath(), is.GetServiceId())
+
+	if (isSameEntity || isOnPath) && symptom.Specificity(is.GetErrorText()) < symptom.Specificity(was.GetErrorText()) {
+		is.ErrorText = was.GetErrorText()
+	}
+
+	if is.GetErrorText() == was.GetErrorText() {
+		is.Frame = cmp.Or(is.GetFrame(), was.GetFrame())
+	}
+}
+
 // Fault returns the time from the start of i to its latest symptom.
 func Fault(i *diagnosisv1.Incident) evidence.Range {
 	return evidence.Range{Start: evidence.TimeOf(i.GetStartTime().AsTime()), End: evidence.TimeOf(i.GetLastTime().AsTime())}
@@ -377,6 +425,9 @@ func IsOpen(i *diagnosisv1.Incident) bool {
 }
 
 func timestamp(t evidence.Time) *timestamppb.Timestamp { return timestamppb.New(t.UTC()) }
+
+// errorText is like text, for an error or log record that may quote a statement with its literals.
+func errorText(s string) string { return text(statement.MaskIn(s)) }
 
 // text prepares a quotation of telemetry for an incident, which notifications send to other systems.
 func text(s string) string {

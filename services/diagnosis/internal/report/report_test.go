@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -26,7 +26,7 @@ func TestEveryBuiltInFaultTypeHasAKind(t *testing.T) {
 }
 
 func TestConstantsHaveTheNamesOfAPIValues(t *testing.T) {
-	for _, v := range []rank.Verdict{rank.Inconclusive, rank.Likely, rank.Confirmed} {
+	for _, v := range []result.Verdict{result.Inconclusive, result.Likely, result.Confirmed} {
 		require.NotZero(t, enumValue[int32](diagnosisv1.Verdict_value, "VERDICT_", v), v)
 	}
 
@@ -91,9 +91,9 @@ func TestFailureRatioCoversFailedRequestsOfWorstOperation(t *testing.T) {
 }
 
 func TestRedactRemovesAttributeValues(t *testing.T) {
-	i := Diagnosis(&evidence.Snapshot{}, rank.Diagnosis{
-		Causes:  []rank.Cause{{Entity: "cart", Cohort: &rank.Cohort{Key: "customer.id", Value: "acme"}}},
-		Changes: []rank.Change{{Change: evidence.Change{Kind: evidence.Flag, Description: "plan began to evaluate to acme"}}},
+	i := Diagnosis(&evidence.Snapshot{}, result.Diagnosis{
+		Causes:  []result.Cause{{Entity: "cart", Cohort: &result.Cohort{Key: "customer.id", Value: "acme"}}},
+		Changes: []result.Change{{Change: evidence.Change{Kind: evidence.Flag, Description: "plan began to evaluate to acme"}}},
 	})
 	require.Equal(t, "acme", FirstCause(i).GetCohort().GetValue())
 
@@ -107,7 +107,7 @@ func TestEditKeepsHarmlessURLParameters(t *testing.T) {
 	edit := new(evidence.Edit)
 	edit.Fields = []kube.FieldChange{{Path: "data.URL", Before: url}, {Path: "data.OTHER", Before: url + "&api_key=hunter2"}}
 
-	fields := change(rank.Change{Change: evidence.Change{Edit: edit}}).GetFields()
+	fields := change(result.Change{Change: evidence.Change{Edit: edit}}).GetFields()
 	require.Equal(t, url, fields[0].GetBefore())
 	require.False(t, fields[0].GetRedacted())
 	require.Equal(t, url+"&api_key="+kube.Mask, fields[1].GetBefore())
@@ -128,4 +128,32 @@ func TestAdoptedLevelIsNoRecovery(t *testing.T) {
 
 	SetEnd(out, 11_000, true)
 	require.False(t, out.GetAdopted())
+}
+
+func TestRevisionKeepsTheMostSpecificError(t *testing.T) {
+	const reason, frame = `column "total" does not exist`, "load (/app/orders.js:12)"
+
+	withCause := func(c *diagnosisv1.Cause) *diagnosisv1.Incident {
+		return &diagnosisv1.Incident{Causes: []*diagnosisv1.Cause{c}}
+	}
+	before := withCause(&diagnosisv1.Cause{ServiceId: "orders", ErrorText: reason, Frame: frame, PropagationPath: []string{"orders", "web"}})
+
+	tests := map[string]struct {
+		service, text       string
+		wantText, wantFrame string
+	}{
+		"no text":         {service: "orders", wantText: reason, wantFrame: frame},
+		"only a status":   {service: "orders", text: "HTTP 500", wantText: reason, wantFrame: frame},
+		"on the path":     {service: "web", text: "HTTP 500", wantText: reason, wantFrame: frame},
+		"another reason":  {service: "orders", text: "currency is missing", wantText: "currency is missing"},
+		"another service": {service: "billing", text: "HTTP 500", wantText: "HTTP 500"},
+	}
+
+	for name, test := range tests {
+		after := withCause(&diagnosisv1.Cause{ServiceId: test.service, ErrorText: test.text})
+		KeepDetails(after, before)
+
+		require.Equal(t, test.wantText, FirstCause(after).GetErrorText(), name)
+		require.Equal(t, test.wantFrame, FirstCause(after).GetFrame(), name)
+	}
 }

@@ -211,6 +211,7 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 	switch {
 	case p.version != "" && previous != "" && previous != p.version:
 		change = deploy(p.seen.Start, p, previous)
+		change.CompareURL = entity.CompareURL(commitOf(previous, preceding), p.commit)
 	case p.instance == "":
 		return change, false
 	case old != nil && old.instance == p.instance:
@@ -223,6 +224,16 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 		change.Kind, change.Description = evidence.Scale, fmt.Sprintf("Instance %s was added", p.instance)
 	}
 	return change, true
+}
+
+// commitOf returns the commit of the last of some processes that has a version, or "".
+func commitOf(version string, processes []*process) string {
+	for _, p := range slices.Backward(processes) {
+		if p.version == version {
+			return p.commit
+		}
+	}
+	return ""
 }
 
 // hasInstance reports whether any of the processes belongs to the given instance.

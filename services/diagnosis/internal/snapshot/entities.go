@@ -186,7 +186,7 @@ func (d *directory) list(series []Series) (out []evidence.Entity) {
 			instances[s.Entity] = map[string]evidence.Instance{}
 		}
 
-		instance := evidence.Instance{ID: s.Instance, Version: s.resource.Version, Host: s.resource.Host, Seen: s.extent()}
+		instance := evidence.Instance{ID: s.Instance, Version: s.resource.Version, Host: s.resource.Host, Cluster: s.cluster, Seen: s.extent()}
 		if known, ok := instances[s.Entity][s.Instance]; ok {
 			instance = mergeInstances(known, instance)
 		}
@@ -225,6 +225,9 @@ func mergeInstances(a, b evidence.Instance) evidence.Instance {
 	}
 	if newer.Host == "" {
 		newer.Host = older.Host
+	}
+	if newer.Cluster == "" {
+		newer.Cluster = older.Cluster
 	}
 
 	newer.Seen.Start = min(newer.Seen.Start, older.Seen.Start)

@@ -34,7 +34,7 @@ type response struct {
 
 // SizeBytes estimates the memory that t uses.
 func (t *Trace) SizeBytes() int {
-	const traceBytes, spanBytes, attributeBytes, logBytes = 192, 184, 48, 40
+	const traceBytes, spanBytes, attributeBytes, logBytes = 192, 200, 48, 40
 
 	size := traceBytes + spanBytes*len(t.Spans) + logBytes*len(t.Logs)
 	for i := range t.Spans {
@@ -75,7 +75,7 @@ func NewTraces(stored []*evidencev1.Trace, logs *evidencev1.ReadTraceLogsRespons
 }
 
 func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trace {
-	t := Trace{Trace: evidence.Trace{ID: hex.EncodeToString(in.GetId()), Start: evidence.Time(in.GetStart()), Weight: in.GetWeight()}}
+	t := Trace{Trace: evidence.Trace{ID: hex.EncodeToString(in.GetId()), Start: evidence.Time(in.GetStart()), Weight: in.GetWeight(), Dropped: in.GetDropped()}}
 	t.Spans = slices.Grow(t.Spans, len(in.GetSpans()))
 	for _, s := range in.GetSpans() {
 		peer := s.GetCallee()
@@ -89,6 +89,7 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 			Offset: time.Duration(s.GetOffset()), Duration: time.Duration(s.GetDuration()), Critical: time.Duration(s.GetCritical()),
 			Connect: s.GetConnect(), Failed: s.GetFailed(), Error: texts.intern(s.GetError()), Marks: spanclass.Marks(s.GetMarks()),
 			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(), Denied: s.GetDenied(), Attributes: newAttributes(s.GetAttributes(), texts),
+			Frame: texts.intern(s.GetFrame()), Route: texts.intern(s.GetRoute()),
 		}
 		if s.GetUnidentified() {
 			t.unidentified = append(t.unidentified, len(t.Spans))

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -45,9 +45,9 @@ type Entry struct {
 	Live     bool
 	Updated  time.Time
 	// Example is set if the incident has feedback that names an entity with telemetry.
-	Example *rank.Example
+	Example *faulttype.Example
 	// Outcomes has one element per remediated cause. Feedback replaces them.
-	Outcomes  []rank.Outcome
+	Outcomes  []faulttype.Outcome
 	Precedent *history.Precedent
 }
 
@@ -133,7 +133,7 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	switch f := i.GetFeedback(); {
 	case i.GetDisposition() != nil, f.GetWithoutTelemetry():
 	case f != nil:
-		e.Example = &rank.Example{Entity: f.GetServiceId(), Kind: knowledge.Kind(f.GetFaultType()), Symptoms: map[symptom.Kind]float64{}}
+		e.Example = &faulttype.Example{Entity: f.GetServiceId(), Kind: knowledge.Kind(f.GetFaultType()), Symptoms: map[symptom.Kind]float64{}}
 		for kind, strength := range r.GetSymptoms()[f.GetServiceId()].GetStrengths() {
 			e.Example.Symptoms[symptom.Kind(kind)] = strength
 		}
@@ -144,11 +144,11 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 }
 
 // outcomes returns the last outcome for each cause, so that several attempts count once.
-func outcomes(r *diagnosisv1.IncidentRecord) (all []rank.Outcome) {
+func outcomes(r *diagnosisv1.IncidentRecord) (all []faulttype.Outcome) {
 	for _, remediation := range r.GetRemediations() {
 		if o := remediation.GetOutcome(); o != nil {
-			next := rank.Outcome{Entity: o.GetServiceId(), Kind: knowledge.Kind(o.GetFaultType()), Recovered: o.GetRecovered()}
-			all = slices.DeleteFunc(all, func(old rank.Outcome) bool { return old.Entity == next.Entity && old.Kind == next.Kind })
+			next := faulttype.Outcome{Entity: o.GetServiceId(), Kind: knowledge.Kind(o.GetFaultType()), Recovered: o.GetRecovered()}
+			all = slices.DeleteFunc(all, func(old faulttype.Outcome) bool { return old.Entity == next.Entity && old.Kind == next.Kind })
 			all = append(all, next)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"gonum.org/v1/gonum/floats"
 	"gonum.org/v1/gonum/optimize"
 
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // priorSpread is the standard deviation of the logarithm of each weight before any example is seen.
@@ -31,7 +32,7 @@ func priorWeights() rank.Weights {
 
 // Example is one ranking with its right answers.
 type Example struct {
-	Candidates []rank.Features
+	Candidates []result.Features
 	// Right has one element per candidate. If none is true, the cause is unlisted.
 	Right []bool
 	// Weight is the influence of the example.
@@ -96,9 +97,9 @@ type choice struct {
 	weight float64
 }
 
-func newChoice(e Example, features []rank.Feature) choice {
+func newChoice(e Example, features []result.Feature) choice {
 	c := choice{right: append(slices.Clone(e.Right), !slices.Contains(e.Right, true)), weight: e.Weight}
-	for _, candidate := range append(slices.Clone(e.Candidates), rank.Features{rank.Unlisted: 1}) {
+	for _, candidate := range append(slices.Clone(e.Candidates), result.Features{rank.Unlisted: 1}) {
 		row := make([]float64, len(features))
 		for i, f := range features {
 			row[i] = candidate[f]

@@ -8,13 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // pairs returns two examples in which only the first candidate has a feature. That candidate is right
 // with the given odds.
 func pairs(odds, weight float64) []Example {
-	candidates := []rank.Features{{rank.Resources: 1, rank.ExplainedHarm: 100}, {rank.ExplainedHarm: 100}}
+	candidates := []result.Features{{rank.Resources: 1, rank.ExplainedHarm: 100}, {rank.ExplainedHarm: 100}}
 	return []Example{{candidates, []bool{true, false}, odds * weight}, {candidates, []bool{false, true}, weight}}
 }
 

@@ -1,0 +1,457 @@
+package call
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"gonum.org/v1/gonum/stat/combin"
+
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// A call is slow above slowFactor times its usual median, and above usualQuantile of its usual durations.
+	slowFactor, usualQuantile = 3, 0.95
+	// minDelay is the added time below which no call is slow.
+	minDelay = time.Duration(baseline.LatencyIncrease * float64(time.Second))
+	// A description has minCoverage of the harmed calls. Its controls are harmed at most maxOfHarmed times as often as
+	// its own calls, and in at most maxControlShare of the cases.
+	minCoverage, maxOfHarmed, maxControlShare = 0.8, 0.2, 0.1
+	// maxChance is the highest probability with which controls may look unharmed by chance. It is low because several
+	// columns are tested, each time that an incident is analyzed.
+	maxChance = 0.005
+)
+
+// Harm selects the calls that count as harmed.
+type Harm uint8
+
+// The harms.
+const (
+	// Failures are the calls that were denied, failed, were refused or timed out.
+	Failures Harm = iota
+	// Delays are the calls that are slow or time out.
+	Delays
+	// FailuresAndDelays are both. A request can fail in one call after it has waited in another.
+	FailuresAndDelays
+	Rejections
+	// CallerFailures are the calls whose requests failed or logged an error. They include wrong results.
+	CallerFailures
+)
+
+// Column is a property of a call by which rows are divided.
+type Column func(*Row) string
+
+// The columns.
+var (
+	CallerInstance Column = func(r *Row) string { return r.Caller.ID }
+	CallerCluster  Column = func(r *Row) string { return r.Caller.Cluster }
+	CalleeInstance Column = func(r *Row) string { return r.Callee.ID }
+	CalleeHost     Column = func(r *Row) string { return r.Callee.Host }
+	CalleeCluster  Column = func(r *Row) string { return r.Callee.Cluster }
+)
+
+// Tally counts calls.
+type Tally struct{ Calls, Harmed float64 }
+
+// Plus returns the sum of two tallies.
+func (t Tally) Plus(o Tally) Tally {
+	return Tally{Calls: t.Calls + o.Calls, Harmed: t.Harmed + o.Harmed}
+}
+
+// Share returns the part of the calls that is harmed, or 0 if there are none.
+func (t Tally) Share() float64 { return t.Harmed / max(t.Calls, 1) }
+
+// Split is a description of the harm that no control contradicts: the calls with some values are harmed, and the
+// concurrent calls with other values work.
+type Split struct {
+	// Values and Others are sorted.
+	Values, Others []string
+	// Inside counts the calls with Values, and Controls those with Others.
+	Inside, Controls Tally
+}
+
+// Divide returns the smallest set of values that covers the harm, given the calls with each value. It returns nil
+// unless the other values have enough calls to show that they work (Fisher's exact test).
+func Divide(tallies map[string]Tally) *Split {
+	var worst float64
+	for _, t := range tallies {
+		worst = max(worst, t.Harmed/(t.Calls+1))
+	}
+
+	s := &Split{}
+
+	for _, value := range slices.Sorted(maps.Keys(tallies)) {
+		t := tallies[value]
+
+		if t.Harmed > 0 && t.Share() > maxOfHarmed*worst && t.Share() > min(maxControlShare, worst/2) {
+			s.Values = append(s.Values, value)
+			s.Inside = s.Inside.Plus(t)
+		} else if t.Calls > 0 {
+			s.Others = append(s.Others, value)
+			s.Controls = s.Controls.Plus(t)
+		}
+	}
+
+	covers := s.Inside.Harmed > 0 && s.Inside.Harmed >= minCoverage*(s.Inside.Harmed+s.Controls.Harmed)
+	works := s.Controls.Calls > 0 && s.Controls.Share() <= min(maxControlShare, maxOfHarmed*s.Inside.Share())
+
+	if !covers || !works || s.chance() > maxChance {
+		return nil
+	}
+	return s
+}
+
+// chance returns the probability that the controls have so few of the harmed calls if all calls are alike.
+func (s *Split) chance() (p float64) {
+	inside, controls := math.Ceil(s.Inside.Calls), math.Ceil(s.Controls.Calls)
+	harmed := math.Floor(s.Inside.Harmed) + math.Floor(s.Controls.Harmed)
+
+	// The terms fall geometrically, so the largest few suffice.
+	const maxTerms = 50
+
+	observed := math.Floor(s.Controls.Harmed)
+	for k := observed; k >= max(0, harmed-inside, observed-maxTerms); k-- {
+		ways := combin.LogGeneralizedBinomial(controls, k) + combin.LogGeneralizedBinomial(inside, harmed-k)
+		p += math.Exp(ways - combin.LogGeneralizedBinomial(inside+controls, harmed))
+	}
+	return p
+}
+
+// judged is a call during a fault.
+type judged struct {
+	*Row
+	isHarmed, isSlow bool
+	// excess is the charged time beyond the usual one.
+	excess time.Duration
+}
+
+// usual describes the calls of one operation before a fault.
+type usual struct {
+	median, limit time.Duration
+	// failure is the error that most of them had, if any.
+	failure string
+}
+
+// Comparison has the calls to one callee before and during a fault.
+type Comparison struct {
+	harm   Harm
+	onset  evidence.Time
+	before []*Row
+	// during omits the calls that are neither harmed nor controls.
+	during []judged
+}
+
+// Criteria determine which calls are compared, and which of them are harmed.
+type Criteria struct {
+	Window symptom.Window
+	Harm   Harm
+	// Usual, if set, is the charged time of a normal call. It applies if the baseline has no sampled call.
+	Usual time.Duration
+	// Keep, if set, selects the rows.
+	Keep func(*Row) bool
+}
+
+// Compare judges the calls in a fault against the same calls in its baseline. rows is sorted by start.
+func Compare(rows []Row, criteria Criteria) *Comparison {
+	w := criteria.Window
+	c := &Comparison{harm: criteria.Harm, onset: w.Fault.Start}
+	byOperation := map[string][]*Row{}
+
+	var during []*Row
+
+	for i := range rows {
+		r := &rows[i]
+
+		switch end := r.Start.Add(r.Duration); {
+		case criteria.Keep != nil && !criteria.Keep(r):
+		case end > w.Fault.Start && r.Start <= w.Fault.End:
+			during = append(during, r)
+		case w.InBaseline(end):
+			c.before = append(c.before, r)
+			byOperation[r.Operation] = append(byOperation[r.Operation], r)
+		}
+	}
+
+	usuals := map[string]usual{}
+	for operation, earlier := range byOperation {
+		usuals[operation] = usualOf(earlier)
+	}
+
+	all := usualOf(c.before)
+	if len(c.before) == 0 && criteria.Usual > 0 {
+		all = usual{median: criteria.Usual, limit: slowFactor*criteria.Usual + minDelay}
+	}
+
+	for _, r := range during {
+		if j, counts := c.judge(r, cmp.Or(usuals[r.Operation], all)); counts {
+			c.during = append(c.during, j)
+		}
+	}
+	return c
+}
+
+func usualOf(rows []*Row) (u usual) {
+	if len(rows) == 0 {
+		return u
+	}
+
+	var times []time.Duration
+
+	failures := map[string]int{}
+
+	for _, r := range rows {
+		times = append(times, r.Charged)
+
+		if r.Ending >= Denied {
+			failures[r.Error]++
+		}
+
+		if 2*failures[r.Error] > len(rows) {
+			u.failure = r.Error
+		}
+	}
+
+	slices.Sort(times)
+
+	u.median = times[len(times)/2]
+	u.limit = max(slowFactor*u.median, times[int(usualQuantile*float64(len(times)))]) + minDelay
+
+	return u
+}
+
+// judge reports whether a call is harmed, and whether it counts at all. A control was answered in its usual time.
+func (c *Comparison) judge(r *Row, u usual) (j judged, counts bool) {
+	isSlow := u.limit > 0 && r.Charged > u.limit
+	j = judged{Row: r, isSlow: isSlow, excess: max(0, r.Charged-u.median)}
+
+	hasFailed := r.Ending >= Denied && r.Ending != Inherited && (r.Error == "" || r.Error != u.failure)
+
+	switch c.harm {
+	case Failures:
+		j.isHarmed = hasFailed
+	case Delays:
+		j.isHarmed = isSlow || r.Ending == TimedOut
+	case FailuresAndDelays:
+		j.isHarmed = isSlow || hasFailed
+	case Rejections:
+		j.isHarmed = r.Ending == Rejected || r.Ending == Denied
+	case CallerFailures:
+		j.isHarmed = r.harmsCaller
+		return j, true
+	}
+
+	return j, j.isHarmed || r.Ending == Answered && !isSlow
+}
+
+// Harmed returns the harmed calls, sorted by start.
+func (c *Comparison) Harmed() (rows []*Row) {
+	for _, j := range c.during {
+		if j.isHarmed {
+			rows = append(rows, j.Row)
+		}
+	}
+	return rows
+}
+
+// concurrent returns the calls that began from the first harmed call to the last.
+func (c *Comparison) concurrent() (calls []judged) {
+	harmed := c.Harmed()
+	if len(harmed) == 0 {
+		return nil
+	}
+
+	period := evidence.Range{Start: harmed[0].Start - 1, End: harmed[len(harmed)-1].Start}
+
+	for _, j := range c.during {
+		if period.Contains(j.Start) {
+			calls = append(calls, j)
+		}
+	}
+	return calls
+}
+
+// Tally counts the harmed calls, and the calls that work at the same time.
+func (c *Comparison) Tally() (t Tally) {
+	for _, j := range c.concurrent() {
+		t = t.Plus(j.tally())
+	}
+	return t
+}
+
+func (j judged) tally() Tally {
+	if j.isHarmed {
+		return Tally{Calls: 1, Harmed: 1}
+	}
+	return Tally{Calls: 1}
+}
+
+// ByOperation returns the operations to which the harm is confined, or nil. A connection that is established does not
+// show that the callee works.
+func (c *Comparison) ByOperation() *Split {
+	tallies := map[string]Tally{}
+
+	for _, j := range c.concurrent() {
+		if j.isHarmed && j.Operation == "" {
+			return nil
+		}
+
+		if j.isHarmed || j.Kind != Connect {
+			tallies[j.Operation] = tallies[j.Operation].Plus(j.tally())
+		}
+	}
+	return Divide(tallies)
+}
+
+// By returns the values of a column to which the harm is confined, or nil. Only the calls that harmed callers make to
+// harmed operations are controls, and only if the column has a value for all harmed calls.
+func (c *Comparison) By(column Column) *Split {
+	operations, callers := map[string]bool{}, map[string]bool{}
+
+	for _, r := range c.Harmed() {
+		if column(r) == "" {
+			return nil
+		}
+
+		operations[r.Operation] = true
+		callers[r.Caller.Entity] = true
+	}
+
+	tallies := map[string]Tally{}
+
+	for _, j := range c.concurrent() {
+		isComparable := callers[j.Caller.Entity] && (operations[j.Operation] || operations[""])
+
+		if value := column(j.Row); value != "" && isComparable {
+			tallies[value] = tallies[value].Plus(j.tally())
+		}
+	}
+	return Divide(tallies)
+}
+
+// From returns the comparison of the calls that one entity makes.
+func (c *Comparison) From(caller string) *Comparison {
+	own := &Comparison{harm: c.harm, onset: c.onset, before: c.before}
+
+	for _, j := range c.during {
+		if j.Caller.Entity == caller {
+			own.during = append(own.during, j)
+		}
+	}
+	return own
+}
+
+// Overlap returns the comparison of the calls in the time in which a column had each of two values.
+func (c *Comparison) Overlap(column Column, a, b string) *Comparison {
+	periods := map[string]evidence.Range{}
+
+	for _, j := range c.during {
+		value := column(j.Row)
+		periods[value] = evidence.Range{Start: cmp.Or(periods[value].Start, j.Start), End: j.Start}
+	}
+
+	start, end := max(periods[a].Start, periods[b].Start), min(periods[a].End, periods[b].End)
+	overlap := &Comparison{harm: c.harm, onset: c.onset, before: c.before}
+
+	for _, j := range c.during {
+		if value := column(j.Row); j.Start >= start && j.Start <= end && (value == a || value == b) {
+			overlap.during = append(overlap.during, j)
+		}
+	}
+	return overlap
+}
+
+// Count returns the calls of the whole fault for each value of a column. It omits those without a value.
+func (c *Comparison) Count(column Column) map[string]Tally {
+	tallies := map[string]Tally{}
+
+	for _, j := range c.during {
+		if value := column(j.Row); value != "" {
+			tallies[value] = tallies[value].Plus(j.tally())
+		}
+	}
+	return tallies
+}
+
+// Mostly reports whether most harmed calls have one of some endings.
+func (c *Comparison) Mostly(endings ...Ending) bool {
+	harmed, matching := c.Harmed(), 0
+
+	for _, r := range harmed {
+		if slices.Contains(endings, r.Ending) {
+			matching++
+		}
+	}
+	return 2*matching > len(harmed)
+}
+
+// TimedOutAtUsualSpeed returns the calls that timed out although the callee handled them in its usual time, or 0 unless
+// they are most of the harmed ones.
+func (c *Comparison) TimedOutAtUsualSpeed() (calls int) {
+	for _, j := range c.during {
+		if j.isHarmed && j.Ending == TimedOut && !j.isSlow && j.Span().Entity == j.Callee.Entity && j.Span().Marks == 0 {
+			calls++
+		}
+	}
+
+	if len(c.before) == 0 || 2*calls <= len(c.Harmed()) {
+		return 0
+	}
+	return calls
+}
+
+// Example returns the harmed call with the most telling error, or nil. That is the most specific one among those that
+// are not rare, then the most frequent one, and then that of the longest stored call of the worst operation.
+func (c *Comparison) Example() *Row {
+	const minShare = 0.1
+
+	harmed := c.Harmed()
+	if len(harmed) == 0 {
+		return nil
+	}
+
+	counts := map[string]int{}
+	for _, r := range harmed {
+		counts[r.Error]++
+	}
+
+	// Messages with an ID differ from call to call, so their share is counted by specificity.
+	specificity, shares := map[string]int{}, map[int]float64{}
+
+	for text, count := range counts {
+		specificity[text] = symptom.Specificity(text)
+		shares[specificity[text]] += float64(count)
+	}
+
+	for text, level := range specificity {
+		if shares[level] < minShare*float64(len(harmed)) {
+			specificity[text] = 0
+		}
+	}
+
+	// A slow call of another operation would not show the fault.
+	worst := c.WorstOperation()
+	isTypical := func(r *Row) bool { return worst == nil || r.Operation == worst.Name }
+
+	return slices.MaxFunc(harmed, func(a, b *Row) int {
+		return cmp.Or(
+			cmp.Compare(specificity[a.Error], specificity[b.Error]), cmp.Compare(counts[a.Error], counts[b.Error]),
+			compareBools(isTypical(a), isTypical(b)), compareBools(!a.Trace.Dropped, !b.Trace.Dropped), cmp.Compare(a.Charged, b.Charged),
+		)
+	})
+}
+
+// compareBools orders false before true.
+func compareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}

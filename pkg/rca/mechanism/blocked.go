@@ -1,0 +1,177 @@
+package mechanism
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/call"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// suspectBlocked returns the place in which requests wait, if that lies behind the owner. A call has no span until it
+// ends, so the ledger charges its time to the last service that the spans reach.
+func (a *analysis) suspectBlocked(charged symptom.Observation) suspect {
+	// minHangSeconds is the time from which a call may outlast the analysis of its request.
+	const minHangSeconds = 1
+
+	if callee := a.delayedDependency(); callee != "" && charged.Kind == symptom.SelfTime && a.lacksCallsTo(callee) {
+		return a.blockedCall(charged, call.Step{Caller: a.main.Owner, Callee: callee})
+	}
+
+	hangsInOwner := charged.Kind == symptom.SelfTime && a.usage.during.secondsPerCall() >= minHangSeconds
+	if a.Fault.Owner == "" || !hangsInOwner && !a.mayHangInOwner() {
+		return suspect{}
+	}
+
+	if hangsInOwner {
+		missing := a.unfinishedCallees()
+		if len(missing) == 0 {
+			return suspect{}
+		}
+
+		// The calls after a blocked one are missing too, and only traces show their order.
+		step, isFound := a.Calls.Blocked(a.main.Entry, a.main.Owner, a.main.Window)
+		if isFound && step.Caller == a.main.Owner && slices.Contains(missing, step.Callee) {
+			return a.blockedCall(charged, step)
+		}
+
+		if len(missing) == 1 {
+			return a.blockedCall(charged, call.Step{Caller: a.main.Owner, Callee: missing[0]})
+		}
+		return suspect{}
+	}
+
+	// A service that completes some of its work is not frozen, so a blocked call is the better explanation.
+	step, isFound := a.Calls.Blocked(a.main.Entry, a.main.Owner, a.main.Window)
+	if !isFound || len(charged.Instances) > 0 {
+		return suspect{}
+	}
+
+	if step.Operation == "" {
+		return suspect{Located: a.hangingService(step.Callee, charged), grade: demonstrated}
+	}
+
+	s := a.blockedCall(charged, step)
+	s.grade = demonstrated
+
+	return s
+}
+
+// lacksCallsTo reports whether most harmed requests of the owner have no call to a dependency that each usual one makes.
+func (a *analysis) lacksCallsTo(callee string) bool {
+	isUsual := slices.ContainsFunc(harm.AllCharges(a.main.Entry), func(c *evidence.Charge) bool {
+		isCall := c.Owner == callee && c.Client == a.main.Owner && c.Part != evidence.PartQueue
+		return isCall && a.usageOf(c).before.calls >= a.usage.before.calls
+	})
+
+	harmed, lacking := a.calls.Harmed(), 0
+
+	for _, r := range harmed {
+		if !slices.ContainsFunc(r.Trace.Spans, func(s evidence.Span) bool { return s.Peer == callee }) {
+			lacking++
+		}
+	}
+	return isUsual && a.Fault.Owner != "" && 2*lacking > len(harmed)
+}
+
+// unfinishedCallees returns the dependencies without spans whose usual calls from the owner are missing.
+func (a *analysis) unfinishedCallees() (missing []string) {
+	for _, c := range harm.AllCharges(a.main.Entry) {
+		u := a.usageOf(c)
+		isCall := c.Client == a.main.Owner && c.Part == evidence.PartDependency && c.OwnerKind != evidence.Service
+
+		if isCall && minCallFactor*u.during.calls/a.usage.during.calls < u.before.calls/a.usage.before.calls {
+			missing = append(missing, c.Owner)
+		}
+	}
+	return missing
+}
+
+// blockedCall returns the side of a call that keeps it from ending: the statement if others end, the caller if other
+// clients are served, and otherwise the callee.
+func (a *analysis) blockedCall(charged symptom.Observation, step call.Step) suspect {
+	name, client := entity.ServiceName(step.Callee), entity.ServiceName(step.Caller)
+	calls := a.compareEdge(step.Caller, step.Callee)
+
+	// Some instrumentation puts a query that waited for a connection into another trace.
+	if all := calls.Tally(); 2*all.Harmed >= max(all.Calls, minExpectedCalls) && calls.Mostly(call.Answered) {
+		s := a.dependency(step.Callee, charged, symptom.CallLatency, fmt.Sprintf("Requests wait in %s, and its calls to %s are slow.", client, name))
+		s.grade = demonstrated
+		s.isSlow = true
+		s.Check = "The slow calls are not in the traces of the slow requests. Check whether {entity} has slow queries."
+
+		if worst := calls.WorstOperation(); worst != nil {
+			s.hotspot = describePart(worst, step.Callee, call.Delays)
+		}
+		return s
+	}
+
+	if stalled, others := calls.Stalled(); stalled != nil {
+		s := a.dependency(step.Callee, charged, symptom.CallLatency, fmt.Sprintf("Requests hang in %s, and one of their statements to %s no longer ends.", client, name))
+		s.grade = demonstrated
+		s.Check = "A query has no span until it ends. Check whether {entity} has a lock on the tables of that statement."
+		s.Controls = []string{fmt.Sprintf("%.0f sampled requests completed other statements to %s after the last call of that one.", others, name)}
+		s.hotspot = describeStalled(stalled, step.Callee)
+
+		return s
+	}
+
+	otherClients := a.otherClientsWork(step.Callee, step.Caller)
+	hasPool := a.kindOf(step.Callee) == evidence.Database && !a.hasBadState(step.Callee)
+
+	// Other clients also work while a table is locked that only this one uses.
+	if hasPool && (otherClients != "" && a.blocksSeveralStatements() || a.showsFullPool(step.Caller, charged.ErrorText)) {
+		return a.waitingClient(charged, step, otherClients)
+	}
+
+	s := a.dependency(step.Callee, charged, timedOutCalls, fmt.Sprintf("Requests hang in %s, and their usual calls to %s do not end.", client, name))
+	s.Check = "Check whether {entity} answers. " + client + " may also be blocked before it makes the call."
+
+	switch {
+	case a.hasBadState(step.Callee) || a.stoppedSending(step.Callee):
+		s.Observations[len(s.Observations)-1].Kind = symptom.Unanswered
+	case hasPool && a.hasOneHarmedClient() && (a.blocksSeveralStatements() || calls.HaveCeased()):
+		// A frozen database and an exhausted pool look alike from one client.
+		s.Share = lastReachedShare
+		s.Rival = step.Caller
+		s.Check = "Check whether {entity} answers another client. If it does, the connection pool of " + client + " is exhausted."
+	}
+	return s
+}
+
+// blocksSeveralStatements reports whether the harmed operations wait in different calls.
+func (a *analysis) blocksSeveralStatements() bool {
+	steps := map[call.Step]bool{}
+
+	for _, s := range a.Fault.Shares {
+		if step, isFound := a.Calls.Blocked(s.Entry, a.main.Owner, s.Window); isFound {
+			steps[step] = true
+		}
+	}
+	return len(steps) > 1
+}
+
+// waitingClient returns the caller of a step as a client that gets no connection.
+func (a *analysis) waitingClient(charged symptom.Observation, step call.Step, control string) suspect {
+	name, client := entity.ServiceName(step.Callee), entity.ServiceName(step.Caller)
+
+	o := charged
+	o.Kind = symptom.PoolWait
+	o.Entity = step.Caller
+	o.Peer = step.Callee
+	o.Statement = fmt.Sprintf("Requests wait in %s, and do not make their usual calls to %s.", client, name)
+
+	s := suspect{grade: demonstrated, Located: faulttype.Located{
+		Entity: step.Caller, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(step.Caller), o),
+		Check: "A query has no span until it ends. Check whether " + name + " has blocked queries of {entity}.",
+	}}
+
+	if control != "" {
+		s.Controls = []string{control}
+	}
+	return s
+}

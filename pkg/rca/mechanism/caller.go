@@ -1,0 +1,364 @@
+package mechanism
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/call"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// client returns the service that calls the owner for the main entry, or "".
+func (a *analysis) client() string {
+	if a.charge.Client != "" {
+		return a.charge.Client
+	}
+
+	for _, c := range a.main.Charges {
+		if c.Part == evidence.PartTransit {
+			return c.Client
+		}
+	}
+	return ""
+}
+
+// hasOneHarmedClient reports whether all harmed calls to the owner come from one service.
+func (a *analysis) hasOneHarmedClient() bool {
+	for _, s := range a.Fault.Shares {
+		if c := s.LargestCharge(); s.Owner == a.main.Owner && c.Client != "" && c.Client != a.charge.Client {
+			return false
+		}
+	}
+	return true
+}
+
+// suspectCaller returns the client of the owner, with the part of it that has the strongest evidence: its process, its
+// pool, its timeout, some of its instances, its access to the owner, its statements or its change.
+func (a *analysis) suspectCaller(charged symptom.Observation) (best suspect) {
+	if a.client() == "" || a.charge.Part == evidence.PartQueue {
+		return suspect{}
+	}
+
+	parts := []suspect{a.suspectProcess(charged)}
+	if a.Fault.Owner != "" && !a.hasBadState(a.main.Owner) {
+		parts = append(parts,
+			a.suspectPool(charged), a.suspectTimeout(charged), a.suspectInstances(charged),
+			a.suspectAccess(charged), a.suspectStatement(charged), a.suspectChange(charged),
+		)
+	}
+
+	for _, s := range parts {
+		if s.grade > best.grade {
+			best = s
+		}
+	}
+	return best
+}
+
+// caller returns the client as a suspect that has the charged symptom with another kind. A control demonstrates it.
+func (a *analysis) caller(charged symptom.Observation, kind symptom.Kind, control string) suspect {
+	o := charged
+	o.Kind = kind
+	o.Entity = a.client()
+	o.Instances = nil
+
+	if slices.Contains([]symptom.Kind{symptom.PoolWait, shortTimeout, blockedCalls, failedStatement}, kind) {
+		o.Peer = a.charge.Owner
+	}
+
+	s := suspect{grade: indicated}
+	s.Located = faulttype.Located{
+		Entity: o.Entity, Kind: evidence.Service, Share: a.share(), Observations: append(a.evidenceOf(o.Entity), o), Charge: a.describeShareOfCalls(),
+	}
+
+	if control != "" {
+		s.grade = demonstrated
+		s.Controls = []string{control}
+	}
+	return s
+}
+
+// suspectProcess returns a client that lacks the CPU time to send its calls and to read the responses.
+func (a *analysis) suspectProcess(charged symptom.Observation) suspect {
+	c := a.charge
+
+	var s suspect
+
+	switch {
+	case !a.isDelay() || c.Client == "":
+		return suspect{}
+	case c.Part == evidence.PartDependency && !a.hasBadState(c.Owner) && a.isStalled(c.Client):
+		s = a.caller(charged, faulttype.Stalls, a.otherClientsWork(c.Owner, c.Client))
+		s.Share = 1
+
+		// A client that waits for a slow dependency also lets its requests queue.
+		if s.grade != demonstrated {
+			s.grade = possible
+		}
+	case c.Part == evidence.PartTransit && a.isStarved(c.Client):
+		s = a.caller(charged, faulttype.Stalls, "")
+	}
+
+	s.Check = "Check whether {entity} is throttled or paused, or the network delays its calls."
+	s.RivalCheck = "Check whether " + entity.ServiceName(c.Client) + " is throttled."
+
+	return s
+}
+
+// isStarved reports whether a client is short of CPU while the owner is not, and makes all delayed calls.
+func (a *analysis) isStarved(client string) bool {
+	if a.isUnanswered() || !a.has(client, symptom.CPU) || a.has(a.charge.Owner, symptom.CPU) {
+		return false
+	}
+
+	for _, s := range a.Fault.Shares {
+		isRelevant := s.Owner == a.charge.Owner || a.Fault.Owner == "" && s.Owner != client
+		if isRelevant && s.LargestCharge().Client != client {
+			return false
+		}
+	}
+	return true
+}
+
+// isStalled reports whether the calls to a service and its own work are both much slower, as when it is not scheduled.
+func (a *analysis) isStalled(service string) bool {
+	var isSlowToAnswer, isSlowToWork bool
+
+	for _, c := range harm.AllCharges(a.main.Entry) {
+		if c.Owner == service && a.usageOf(c).isGrosslyDelayed() {
+			isSlowToAnswer = isSlowToAnswer || c.Part == evidence.PartTransit
+			isSlowToWork = isSlowToWork || c.Part == evidence.PartSelf
+		}
+	}
+	return isSlowToAnswer && isSlowToWork
+}
+
+// suspectPool returns a client that waits for connections. Slow calls fill a pool too, so any that the owner answers
+// slowly or that stall contradict it.
+func (a *analysis) suspectPool(charged symptom.Observation) suspect {
+	c := a.charge
+	if !a.isDelay() || c.OwnerKind == evidence.Service && c.Part != evidence.PartPool || a.holdsConnections(c.Owner, c.Client) {
+		return suspect{}
+	}
+
+	otherClients := a.otherClientsWork(c.Owner, c.Client)
+
+	var s suspect
+
+	switch {
+	case c.Part == evidence.PartPool:
+		s = a.caller(charged, symptom.PoolWait, otherClients)
+		s.grade = demonstrated
+		s.isSlow = true
+	case a.showsFullPool(c.Client, charged.ErrorText) && a.hasOneHarmedClient() && a.calls.ByOperation() == nil:
+		// The spans of the calls include the wait.
+		s = a.caller(charged, symptom.PoolWait, otherClients)
+	}
+
+	s.Check = "Check whether other clients can use " + entity.ServiceName(c.Owner) + ", and whether it has blocked queries."
+	s.RivalCheck = "Check whether the connection pool of " + entity.ServiceName(c.Client) + " is exhausted."
+
+	return s
+}
+
+// holdsConnections reports whether the calls of a client to a callee keep their connections for much longer than before.
+func (a *analysis) holdsConnections(callee, client string) bool {
+	if stalled, _ := a.compareEdge(client, callee).Stalled(); stalled != nil {
+		return true
+	}
+
+	if a.charge.Part != evidence.PartPool {
+		return a.calls.Mostly(call.Answered, call.Failed)
+	}
+
+	for _, c := range a.main.Charges {
+		if c.Part == evidence.PartDependency && a.usageOf(c).hasSlowerCalls() {
+			return true
+		}
+	}
+	return false
+}
+
+// compareEdge compares the durations of the sampled calls from a client to a callee.
+func (a *analysis) compareEdge(client, callee string) *call.Comparison {
+	return call.Compare(a.Calls.To(callee), call.Criteria{Window: a.main.Window, Harm: call.Delays, Keep: func(r *call.Row) bool { return r.Caller.Entity == client }})
+}
+
+// compareEdgeFailures compares the endings of the sampled calls from a client to a callee.
+func (a *analysis) compareEdgeFailures(client, callee string) *call.Comparison {
+	return call.Compare(a.Calls.To(callee), call.Criteria{Window: a.main.Window, Harm: call.Failures, Keep: func(r *call.Row) bool { return r.Caller.Entity == client }})
+}
+
+// showsFullPool reports whether a metric or a log of a client, or the error of its calls, shows a wait for connections.
+func (a *analysis) showsFullPool(client, errorText string) bool {
+	for _, o := range a.evidenceOf(client) {
+		if o.Strength >= present && (o.Kind == symptom.PoolWait || a.isErrorOf(poolTimeout, o.ErrorText)) {
+			return true
+		}
+	}
+	return a.isErrorOf(poolTimeout, errorText)
+}
+
+// suspectTimeout returns a client that gives up although the owner is as fast as before.
+func (a *analysis) suspectTimeout(charged symptom.Observation) suspect {
+	const minCalls = 5
+
+	calls := a.calls.TimedOutAtUsualSpeed()
+	if calls < minCalls || a.isDelay() || a.calls.Example().Caller.Entity != a.client() {
+		return suspect{}
+	}
+
+	name := entity.ServiceName(a.main.Owner)
+	charged.Statement = fmt.Sprintf("%s gives up before %s answers.", entity.ServiceName(a.client()), name)
+
+	return a.caller(charged, shortTimeout, fmt.Sprintf("%s handled %d sampled calls that timed out in its usual time.", name, calls))
+}
+
+// suspectInstances returns some instances of the client, if the owner serves its other instances as usual. Those of
+// another cluster may call another server under the same name.
+func (a *analysis) suspectInstances(charged symptom.Observation) suspect {
+	if a.charge.Client == "" || len(charged.Instances) > 0 || !a.hasOneHarmedClient() {
+		return suspect{}
+	}
+
+	instances, _ := a.harmedInstances(a.charge.Client)
+	if cluster, _ := a.harmedCluster(); len(instances) == 0 || cluster != "" {
+		return suspect{}
+	}
+	return a.callerInstances(charged)
+}
+
+func (a *analysis) callerInstances(charged symptom.Observation) suspect {
+	instances, control := a.harmedInstances(a.charge.Client)
+
+	kind := symptom.ErrorOrigin
+	if a.isDelay() {
+		kind = symptom.Latency
+	}
+
+	s := a.caller(charged, kind, control)
+	s.grade = demonstrated
+	s.Observations[len(s.Observations)-1].Instances = instances
+	s.Check = "Compare the version, node and zone of the harmed instances of {entity} with those that " + entity.ServiceName(a.main.Owner) + " serves as usual."
+
+	return s
+}
+
+// suspectAccess returns a client whose calls are refused, while the owner serves its other clients.
+func (a *analysis) suspectAccess(charged symptom.Observation) suspect {
+	c := a.charge
+
+	// The account of a database belongs to its client, whereas the provider of an API manages its keys.
+	isDenied := c.OwnerKind == evidence.Database && a.calls.Mostly(call.Denied)
+	if c.Client == "" || !a.calls.Mostly(call.Refused) && !isDenied || len(charged.Instances) > 0 {
+		return suspect{}
+	}
+
+	// A part of the calls is refused while one instance of the owner is down, or while it has reached a limit.
+	if all := a.compareEdgeFailures(c.Client, c.Owner).Tally(); 2*all.Harmed < all.Calls || a.changeAtOnset(c.Owner) != nil {
+		return suspect{}
+	}
+
+	control := a.otherClientsWork(c.Owner, c.Client)
+	if cluster, _ := a.harmedCluster(); control == "" || cluster != "" {
+		return suspect{}
+	}
+	return a.caller(charged, blockedCalls, control)
+}
+
+// suspectStatement returns a client whose statement the database refuses, although that is running.
+func (a *analysis) suspectStatement(charged symptom.Observation) suspect {
+	example := a.calls.Example()
+	if example == nil || example.Kind != call.Statement || !a.answersWithError(charged) {
+		return suspect{}
+	}
+
+	control := a.otherOperationsWork()
+	if control == "" && !symptom.IsSchemaError(charged.ErrorText) {
+		return suspect{}
+	}
+
+	s := a.caller(charged, failedStatement, control)
+	s.Check = "Check whether other statements to " + entity.ServiceName(a.charge.Owner) + " work, and which side was changed."
+	s.RivalCheck = "Check whether the statements of " + entity.ServiceName(a.client()) + " match the schema."
+
+	return s
+}
+
+// suspectChange returns the only harmed client, if the failures began with its change.
+func (a *analysis) suspectChange(charged symptom.Observation) suspect {
+	client, owner := a.client(), a.main.Owner
+	if !a.isFailure() || a.charge.Part == evidence.PartTransit || !a.hasOneHarmedClient() {
+		return suspect{}
+	}
+
+	s := a.caller(charged, symptom.ErrorOrigin, "")
+	s.Check = "Check whether other clients can use " + entity.ServiceName(owner) + ", and the requests, address and credentials of {entity}."
+
+	switch {
+	case a.charge.Client != "" && a.changeAtOnset(client) != nil, a.failsRequestsOfNewClient():
+		s.RivalCheck = "The failures began when " + entity.ServiceName(client) + " was changed. Check its requests, address and credentials."
+	case a.isOwnFailure() && a.wasChangingAtOnset(client) && a.changeAtOnset(owner) == nil:
+		s.grade = possible
+		s.RivalCheck = "The errors began when " + entity.ServiceName(client) + " was changed. Check whether its requests to {entity} have changed."
+	case charged.Kind == symptom.Unanswered && a.beganWithNewInstanceOf(client):
+		s.grade = possible
+		s.isAlike = true
+		s.RivalCheck = "The failures began with a new instance of " + entity.ServiceName(client) +
+			", which may have read another address, as from a Secret. Check that before you restart {entity}."
+	case charged.Kind == symptom.Unanswered && a.answersScrapes(owner):
+		s.grade = possible
+		s.RivalCheck = "{entity} still answers scrapes. Check the address that " + entity.ServiceName(client) + " uses, and any proxy between them."
+	default:
+		return suspect{}
+	}
+	return s
+}
+
+// beganWithNewInstanceOf reports whether the harm began when a client started an instance without a known change, while
+// nothing else shows a fault of the owner.
+func (a *analysis) beganWithNewInstanceOf(client string) bool {
+	if a.showsStop() || a.changeAtOnset(a.charge.Owner) != nil {
+		return false
+	}
+
+	return slices.ContainsFunc(a.Snapshot.Changes, func(c evidence.Change) bool {
+		isNewInstance := c.Entity == client && c.Kind == evidence.Scale && c.Instance != ""
+		return isNewInstance && c.Time.Sub(a.Fault.Range.Start).Abs() <= 2*baseline.Resolution
+	})
+}
+
+// failsRequestsOfNewClient reports whether a service began to fail when its only harmed client was edited, and
+// nothing else shows a fault of that service. It must not fail the requests of older instances of the client.
+func (a *analysis) failsRequestsOfNewClient() bool {
+	owner, client := a.main.Owner, a.client()
+	if !a.isOwnFailure() || a.isDelay() || !a.wasEditedAtOnset(client) {
+		return false
+	}
+
+	edit := a.changeAtOnset(client)
+	instances, _ := a.harmedInstances(owner)
+
+	hasOwnFault := a.wasChangingAtOnset(owner) || a.isWorking() || len(instances) > 0
+	if hasOwnFault || edit.Time.Sub(a.Fault.Range.Start) > baseline.Resolution {
+		return false
+	}
+
+	for _, s := range a.Fault.Shares {
+		if s.Owner == owner && analyze(a.Input, s).client() != client {
+			return false
+		}
+	}
+
+	for _, r := range a.calls.Harmed() {
+		if r.Caller.Entity == client && r.Caller.Version != "" && edit.Version != "" && r.Caller.Version != edit.Version {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,261 @@
+// Package result defines the diagnosis of an incident. Each of the five questions adds its answer to one.
+package result
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// LikelyConfidence and ConfirmedConfidence are the lowest confidences of these verdicts.
+	LikelyConfidence, ConfirmedConfidence = 0.5, 0.9
+	// CircumstantialConfidence is the highest confidence of a cause that lacks a witness.
+	CircumstantialConfidence = 0.85
+	// DirectConfidence is that of a cause whose own system reports the fault.
+	DirectConfidence = 0.95
+	// MaxConfidence allows for faults that no model describes.
+	MaxConfidence = 0.98
+)
+
+// Verdict summarizes how well the evidence supports the first cause.
+type Verdict string
+
+// The verdicts.
+const (
+	Confirmed    Verdict = "confirmed"
+	Likely       Verdict = "likely"
+	Inconclusive Verdict = "inconclusive"
+)
+
+// Diagnosis explains the symptoms of one window. Entities are identified by their IDs.
+type Diagnosis struct {
+	Window  symptom.Window
+	Verdict Verdict
+	// Title, if set, says what is known although there are no causes.
+	Title string `json:",omitempty"`
+	// Causes has at most one element per entity, most probable first. The confidences sum to at most
+	// 1. It is empty if there are no symptoms.
+	Causes []Cause
+	// Rejected lists plausible alternatives that the evidence does not support.
+	Rejected []Rejection
+	// Changes lists the changes near the start of the fault, by time.
+	Changes []Change
+	// Health has the state of every entity, sorted by ID.
+	Health []Health
+	// Symptoms has, for each entity with a symptom, the strength of each measured one.
+	Symptoms map[string]map[symptom.Kind]float64
+	// Candidates has every entity that was considered as the cause, for fitting the weights of a ranking.
+	Candidates []Candidate `json:"-"`
+	// Concurrent has a diagnosis for each further, independent fault in the window. Their own
+	// Concurrent is empty.
+	Concurrent []Diagnosis
+}
+
+// Unconfirmed returns d with the verdict and the confidences of circumstantial evidence, at most.
+func (d Diagnosis) Unconfirmed() Diagnosis {
+	if d.Verdict == Confirmed {
+		d.Verdict = Likely
+	}
+
+	d.Causes = slices.Clone(d.Causes)
+	for i := range d.Causes {
+		d.Causes[i].Confidence = min(d.Causes[i].Confidence, CircumstantialConfidence)
+	}
+	return d
+}
+
+// Reassessed returns d with the verdict that follows from the confidence of its first cause. The other causes
+// share at most the remaining probability.
+func (d Diagnosis) Reassessed() Diagnosis {
+	d.Causes = slices.Clone(d.Causes)
+	d.Verdict = d.Causes[0].Verdict()
+
+	remaining := 1.0
+	for i := range d.Causes {
+		c := &d.Causes[i]
+		c.Confidence = min(c.Confidence, remaining, d.Causes[0].Confidence)
+		c.Tied = c.Tied && d.Causes[0].Tied
+		remaining -= c.Confidence
+	}
+	return d
+}
+
+// Candidate is an entity with the evidence that it is the cause.
+type Candidate struct {
+	Entity   string
+	Features Features
+}
+
+// Feature is a kind of evidence in a ranking of candidates.
+type Feature string
+
+// Features has the value of each feature for one candidate. Missing values are 0.
+type Features map[Feature]float64
+
+// Cause is an entity and its fault type.
+type Cause struct {
+	Entity string
+	Kind   knowledge.Kind
+	// Mechanism is the way in which a bad deploy, configuration, instance or node fails, such as
+	// knowledge.SlowCode. For other types it equals Kind.
+	Mechanism knowledge.Kind
+	// Instances, Version and Node are set if the fault is confined to them. A bad deploy has no
+	// Instances if telemetry shows which instances run its Version.
+	Instances     []string
+	Version, Node string
+	// Object and Field are the Kubernetes object at fault and the path of its field, and Problem is what is wrong
+	// with it. Each may be empty.
+	Object  kube.Object `json:",omitzero"`
+	Field   string      `json:",omitempty"`
+	Problem kube.Reason `json:",omitempty"`
+	// Confidence orders the causes and determines the verdict, from 0 to 1. For a cause in the ledger, it is not calibrated.
+	Confidence float64
+	// Tied is true for the leading causes if the evidence does not distinguish them.
+	Tied bool
+	// Title is a headline such as "payment is down". Explanation adds the main evidence.
+	Title, Explanation string
+	// Evidence has a few observations of distinct kinds, the defining ones first.
+	Evidence []symptom.Observation
+	// ErrorText is a typical error message, if there is one.
+	ErrorText string
+	// Why leads from the most visible symptom to the cause in at most five steps.
+	Why []Step
+	// Path is the propagation path from Entity to the outermost affected entity, including both.
+	Path []string
+	// Affected lists the entities whose symptoms the cause explains, including Entity, sorted.
+	Affected []string
+	// NextSteps suggests checks and mitigations.
+	NextSteps []knowledge.Step
+	// HarmShare states the part of the harm that the request ledger charges to its owner, if it does.
+	HarmShare string `json:",omitempty"`
+	// Cohort is set if the harm is confined to the requests with one attribute value.
+	Cohort *Cohort `json:",omitempty"`
+	// NoCohortReason is set instead if traces were examined.
+	NoCohortReason string `json:",omitempty"`
+	// OtherSuspect is another entity to which the fault may belong, such as a dependency that failed first.
+	OtherSuspect string `json:",omitempty"`
+	// Cluster is set if the fault is confined to one Kubernetes cluster.
+	Cluster string `json:",omitempty"`
+	// Frame is the application code in which the error arose, if a stack trace shows it.
+	Frame string `json:",omitempty"`
+	// Hotspot is set if one part of the cause has most of the harm.
+	Hotspot *Hotspot `json:",omitempty"`
+	// Witnesses has the evidence on which the verdict rests.
+	Witnesses []Witness `json:",omitempty"`
+	// MissingWitness is the check or the telemetry that would confirm the cause. It is also one of NextSteps.
+	MissingWitness string `json:",omitempty"`
+}
+
+// Hotspot is the statement, route, job or internal span that has most of the harm, or the source of added load.
+type Hotspot struct {
+	// Kind is a value of call.Kind, or SourceHotspot.
+	Kind, Name string
+	// Description has the name and the figures in one sentence.
+	Description string
+	// Before and During are the mean durations of a sampled call. Each is 0 if there was no such call.
+	Before, During time.Duration
+	// Calls counts the sampled calls during the fault, and Harmed a part of them.
+	Calls, Harmed int
+}
+
+// SourceHotspot is the kind of a Hotspot that sends added load.
+const SourceHotspot = "source"
+
+// WitnessKind is the type of a Witness.
+type WitnessKind string
+
+// The kinds of witnesses. A cause of harmed requests is confirmed by its charge and one of the others.
+const (
+	// ChargeWitness means that the harmed requests lead to the cause.
+	ChargeWitness WitnessKind = "charge"
+	// ControlWitness means that other calls work at the same time, which rules out another cause.
+	ControlWitness WitnessKind = "control"
+	// StateWitness is a state, metric, log or response of the cause itself.
+	StateWitness WitnessKind = "state"
+)
+
+// Witness is a piece of evidence for a cause.
+type Witness struct {
+	Kind      WitnessKind
+	Statement string
+}
+
+// LacksWitness limits c to a likely cause, and makes a check its last next step.
+func (c *Cause) LacksWitness(check string) {
+	c.Confidence = min(c.Confidence, CircumstantialConfidence)
+	c.MissingWitness = check
+	c.NextSteps = append(slices.Clip(c.NextSteps), knowledge.Step{View: knowledge.SignalsView, Text: check})
+}
+
+// Verdict returns the verdict of a diagnosis whose first cause is c.
+func (c *Cause) Verdict() Verdict {
+	switch {
+	case c.Tied || c.Confidence < LikelyConfidence:
+		return Inconclusive
+	case c.Confidence < ConfirmedConfidence || c.Kind == knowledge.Unknown:
+		return Likely
+	}
+	return Confirmed
+}
+
+// Cohort is the set of requests in which a service has one of a few attribute values.
+type Cohort struct {
+	// Value joins the Values with "or".
+	Entity, Key, Value string
+	Values             []string
+	// The counts are estimated from sampled traces. The other requests are those of the same entry.
+	Harmed, Requests           float64
+	OtherHarmed, OtherRequests float64
+	// Statement has the counts in one sentence.
+	Statement string
+}
+
+// Step is one level of a 5-Why chain. No two steps of a chain have the same evidence.
+type Step struct {
+	Question, Answer string
+	Entity           string
+	Evidence         symptom.Observation
+}
+
+// Rejection is an alternative cause with the reason why it was rejected.
+type Rejection struct {
+	Entity string
+	Kind   knowledge.Kind
+	Reason string
+}
+
+// Change is a change with an assessment of its part in the fault.
+type Change struct {
+	evidence.Change
+	// Implicated is true if the change is evidence for the first cause.
+	Implicated bool
+	Assessment string
+}
+
+// State is the health of an entity.
+type State string
+
+// The states.
+const (
+	Healthy  State = "healthy"
+	Degraded State = "degraded"
+	Failing  State = "failing"
+	// Unknown means that too little was measured to decide.
+	Unknown State = "unknown"
+)
+
+// Health is the posterior distribution of the state of an entity.
+type Health struct {
+	Entity string
+	// State is the most probable state.
+	State State
+	// The four probabilities sum to 1.
+	Healthy, Degraded, Failing, Unknown float64
+	// Reason is empty for a healthy entity.
+	Reason string
+}
