@@ -61,6 +61,7 @@ type servicesGroup struct {
 	Show         servicecmd.Services      `cmd:"" default:"withargs" help:"Print request statistics of all services, or the details of one (default)."`
 	Graph        servicecmd.Graph         `cmd:"" help:"Print the calls between services and to their dependencies."`
 	Charges      servicecmd.Charges       `cmd:"" help:"Print the services and dependencies in which requests spend their time and fail."`
+	Statements   servicecmd.Statements    `cmd:"" help:"Print the statements of a database by their total time."`
 	Entities     servicecmd.Entities      `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
 	Availability incidentcmd.Availability `cmd:"" help:"Print the observed availability of services, or calculate it from an assumed MTBF and MTTR."`
 }

@@ -31,7 +31,7 @@ var report = template.Must(template.New("report").Funcs(template.FuncMap{
 	"text": escape, "word": EnumWord, "time": FormatTime, "service": entity.ServiceName, "withoutEvidence": withoutEvidence,
 	"disposition": DispositionPhrase, "nextSteps": NextSteps, "otherErrors": OtherErrors, "messages": Messages,
 	"contains": strings.Contains, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
-	"percent": func(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) },
+	"verdict": Verdict, "tieNote": TieNote, "witnesses": Witnesses,
 	"duration": func(from, to *timestamppb.Timestamp) time.Duration {
 		return to.AsTime().Sub(from.AsTime()).Round(time.Second)
 	},
@@ -102,6 +102,30 @@ func DispositionPhrase(d *diagnosisv1.Disposition) string {
 	default:
 		return ""
 	}
+}
+
+// Verdict returns the verdict of i as a word, with a note if its first cause is tied with another.
+func Verdict(i *diagnosisv1.Incident) string {
+	if len(i.GetCauses()) == 0 {
+		return EnumWord(i.GetVerdict())
+	}
+	return EnumWord(i.GetVerdict()) + TieNote(i.GetCauses()[0])
+}
+
+// TieNote returns " (tied)" if the evidence does not distinguish c from another cause, and otherwise "".
+func TieNote(c *diagnosisv1.Cause) string {
+	if c.GetTied() {
+		return " (tied)"
+	}
+	return ""
+}
+
+// Witnesses returns the statements of the witnesses of c.
+func Witnesses(c *diagnosisv1.Cause) (statements []string) {
+	for _, w := range c.GetWitnesses() {
+		statements = append(statements, w.GetStatement())
+	}
+	return statements
 }
 
 // OtherErrors returns the patterns of the frequent errors of i to which its typical error does not belong.

@@ -22,7 +22,8 @@ func TestReport(t *testing.T) {
 		severity: SEVERITY_CRITICAL verdict: VERDICT_LIKELY services: ["cart", "front"] impact {summary: "Half of the requests failed."}
 		causes {
 			title: "Version 2 of cart fails" confidence: 0.8 error_text: "no_such_column" explanation: "It is new. Errors rose to 50%."
-			propagation_path: ["cart,namespace=shop", "front"] next_steps: "Roll back."
+			propagation_path: ["cart,namespace=shop", "front"] next_steps: "Roll back." frame: "rate (tax.js:88)"
+			witnesses {statement: "All 412 calls from billing to db at the same time were normal."}
 			evidence {statement: "Errors rose to 50%." error_text: "no_such_column" trace {trace_id: "ab"}}
 		}
 		causes {title: "front fails" confidence: 0.1}
@@ -43,10 +44,12 @@ func TestReport(t *testing.T) {
 
 ## Diagnosis
 
-- **Verdict:** likely, confidence 80%
+- **Verdict:** likely
+  - All 412 calls from billing to db at the same time were normal.
 - **Explanation:** It is new.
 - **Propagation:** cart → front
 - **Error:** no_such_column
+- **Code:** rate (tax.js:88)
 
 ## Changes
 
@@ -63,7 +66,7 @@ func TestReport(t *testing.T) {
 
 ## Other possible causes
 
-- front fails, confidence 10%
+- front fails
 
 ## Next steps
 

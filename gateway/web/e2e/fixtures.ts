@@ -188,6 +188,10 @@ export function shopHandlers(): Handlers {
       const { service } = request as unknown as { service: string };
       return { entries: entries.filter((e) => !service || e.serviceId === service) };
     },
+    "AssemblyService/ListStatements": () => ({
+      statements: [{ text: "SELECT id FROM carts WHERE owner = ?", calls: 20, failedCalls: 1, seconds: 3 }],
+      traces: { traces: 20 },
+    }),
     "AssemblyService/ListEntities": () => ({
       entities: [
         {

@@ -1,6 +1,8 @@
 import { readFile } from "node:fs/promises";
 import type { Page } from "playwright-core";
 import { expect, test, vi } from "vitest";
+import { NodeKind } from "../src/gen/triflow/assembly/v1/assembly_pb";
+import { type Incident, WitnessKind } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
 import { RemediationState, StepState } from "../src/gen/triflow/remediation/v1/remediation_pb";
 import { expectAccessible, openPage } from "./browser";
 import { shopHandlers } from "./fixtures";
@@ -55,7 +57,7 @@ test("summarizes an incident on the first screen", async () => {
     expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(900);
   }
 
-  expect(await page.locator(".incident-facts").textContent()).toMatch(/Warning.*Inconclusive, 45 % confidence/s);
+  expect(await page.locator(".incident-facts").textContent()).toMatch(/Warning.*Inconclusive/s);
   expect(await page.locator(".propagation .is-cause").count()).toBe(0);
   expect(await page.getByRole("link", { name: "Commit" }).getAttribute("href")).toBe(
     "https://git.example/cart/commit/4f2a",
@@ -68,6 +70,46 @@ test("summarizes an incident on the first screen", async () => {
   await page.getByText("Escalated after 35 s · Warning", { exact: true }).waitFor();
   expect(await page.getByText("Latency rose from 20 ms to 200 ms.").count()).toBe(1);
   await expectAccessible(page);
+});
+
+test("shows the witnesses and the statement of a cause", async () => {
+  const statement = "SELECT id FROM carts WHERE owner = ?";
+  const handlers = { ...shopHandlers(), ...remediationHandlers([]) };
+  const { incident } = handlers["DiagnosisService/GetIncident"]?.({} as never) as { incident: Incident };
+
+  const cause = {
+    ...incident.causes[0],
+    hotspot: { name: statement, description: `A call spends 2 s instead of 4 ms in the statement ${statement}.` },
+    frame: "load (/app/cart.js:12)",
+    witnesses: [{ kind: WitnessKind.CONTROL, statement: "All 412 calls from billing were normal." }],
+    missingWitness: "Send the metrics of cart.",
+  };
+
+  mock.handlers = {
+    ...handlers,
+    "DiagnosisService/GetIncident": () => ({ incident: { ...incident, causes: [cause] } }),
+  };
+
+  const { page } = await openPage(browser, mock.url);
+  await page.goto("/incidents/i1");
+
+  const how = page.getByRole("region", { name: "How?" });
+  await how.getByText(statement, { exact: true }).waitFor();
+  await how.getByText(cause.frame).waitFor();
+
+  expect(await page.getByRole("region", { name: "Where?" }).textContent()).toMatch(
+    /Still works: All 412 calls.*To confirm: Send the metrics/s,
+  );
+  await expectAccessible(page);
+});
+
+test("lists the statements of a database", async () => {
+  const service = { id: "cart-db", name: "cart-db", kind: NodeKind.DATABASE, red: {} };
+  mock.handlers = { ...shopHandlers(), "AssemblyService/GetService": () => ({ service }) };
+
+  const { page } = await openPage(browser, mock.url);
+  await page.goto("/services/cart-db");
+  await page.getByRole("row", { name: /SELECT id FROM carts.*150.ms/ }).waitFor();
 });
 
 test("has the action on the first screen of a phone", async () => {

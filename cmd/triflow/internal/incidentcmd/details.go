@@ -59,7 +59,8 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	} else {
 		t.Field("Cause:", causeName(first.GetServiceId(), first.GetFaultType()), first.GetExplanation())
 		t.Field("Cohort:", first.GetCohort().GetStatement())
-		t.Field("Verdict:", incidentreport.EnumWord(i.GetVerdict())+", confidence "+confidenceOf(first))
+		t.Field("Verdict:", incidentreport.Verdict(i))
+		t.Field("Witnesses:", incidentreport.Witnesses(first)...)
 	}
 	if f := i.GetFeedback(); f != nil {
 		t.Field("Feedback:", formatFeedback(f), f.GetComment())
@@ -71,7 +72,9 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 	t.Field("Instances:", strings.Join(first.GetInstances(), ", "))
 	t.Field("Version:", first.GetVersion())
 	t.Field("Node:", first.GetNode())
+	t.Field("Cluster:", first.GetCluster())
 	t.Field("Error:", first.GetErrorText())
+	t.Field("Code:", first.GetFrame())
 	t.Field("Other errors:", incidentreport.OtherErrors(i)...)
 	if path := first.GetPropagationPath(); len(path) > 1 {
 		t.Field("Propagation:", serviceLabels(path, " -> "))
@@ -123,7 +126,7 @@ func evidence(c *diagnosisv1.Cause) (t cli.Table) {
 
 func ranked(causes []*diagnosisv1.Cause) (t cli.Table) {
 	for n, c := range causes {
-		t.Row(fmt.Sprintf("%d.", n+1), causeName(c.GetServiceId(), c.GetFaultType()), confidenceOf(c))
+		t.Row(fmt.Sprintf("%d.", n+1), causeName(c.GetServiceId(), c.GetFaultType())+incidentreport.TieNote(c))
 	}
 	return t
 }

@@ -2,7 +2,6 @@ package incidentcmd
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 	"time"
 
@@ -17,16 +16,13 @@ func FormatIncidents(incidents []*diagnosisv1.Incident) string {
 		return "No incidents.\n"
 	}
 
-	t := cli.Table{{"ID", "START", "DURATION", "STATE", "SEVERITY", "VERDICT", "CONFIDENCE", "TITLE"}}
+	t := cli.Table{{"ID", "START", "DURATION", "STATE", "SEVERITY", "VERDICT", "TITLE"}}
 	for _, i := range incidents {
-		confidence, title := "-", i.GetTitle()
-		if causes := i.GetCauses(); len(causes) > 0 {
-			confidence = confidenceOf(causes[0])
-		}
+		title := i.GetTitle()
 		if f := i.GetFeedback(); f.GetConfirmed() { // the title already names a corrected cause
 			title += "; " + formatFeedback(f)
 		}
-		t.Row(i.GetId(), incidentreport.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), confidence, title)
+		t.Row(i.GetId(), incidentreport.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.Verdict(i), title)
 	}
 	return t.Format("")
 }
@@ -98,7 +94,7 @@ func changeDetails(c *diagnosisv1.Change) string {
 	}
 
 	var details []string
-	for _, detail := range []string{versions, c.GetInstance(), c.GetReason(), c.GetUrl()} {
+	for _, detail := range []string{versions, c.GetInstance(), c.GetReason(), c.GetUrl(), c.GetCompareUrl()} {
 		if !mentioned(detail) {
 			details = append(details, detail)
 		}
@@ -117,17 +113,6 @@ func causeName(serviceID, faultType string) string {
 		return cli.ServiceLabel(serviceID)
 	}
 	return cli.ServiceLabel(serviceID) + " (" + faultType + ")"
-}
-
-func confidenceOf(c *diagnosisv1.Cause) string {
-	text := fmt.Sprintf("%.0f%%", 100*c.GetConfidence())
-	if text == "0%" {
-		text = "<1%"
-	}
-	if c.GetTied() {
-		text += " (tied)"
-	}
-	return text
 }
 
 func state(i *diagnosisv1.Incident) string {

@@ -27,8 +27,8 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 }
 
 func TestListShowsTiesAndCorrections(t *testing.T) {
-	require.Equal(t, `ID  START                 DURATION  STATE              SEVERITY  VERDICT       CONFIDENCE  TITLE
-i1  2026-01-02T10:00:00Z  ongoing   open (historical)  warning   inconclusive  45% (tied)  cart is failing
+	require.Equal(t, `ID  START                 DURATION  STATE              SEVERITY  VERDICT              TITLE
+i1  2026-01-02T10:00:00Z  ongoing   open (historical)  warning   inconclusive (tied)  cart is failing
 `, FormatIncidents([]*diagnosisv1.Incident{tiedIncident(t)}))
 }
 
@@ -40,7 +40,7 @@ func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
   Severity:    warning
   Cause:       cart (errors)
   Cohort:      9 of 9 requests with zone=b failed.
-  Verdict:     inconclusive, confidence 45% (tied)
+  Verdict:     inconclusive (tied)
   Feedback:    corrected to db (disk) by ann
   Error:       timeout at db.js\x1b[2J
   Next steps:  Read the logs.
@@ -55,8 +55,8 @@ Evidence
      Trace: 0af7
 
 Ranked causes
-  1.  cart (errors)  45% (tied)
-  2.  db             44% (tied)
+  1.  cart (errors) (tied)
+  2.  db (tied)
 `, FormatIncident(tiedIncident(t)))
 }
 

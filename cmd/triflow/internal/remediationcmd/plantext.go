@@ -82,7 +82,7 @@ func summary(p *remediationv1.Remediation) (t cli.Table) {
 	t.Field("ID:", p.GetId())
 	t.Field("State:", formatState(p), p.GetReason())
 	t.Field("Incident:", p.GetIncidentId())
-	t.Field("Cause:", fmt.Sprintf("%s (%s), confidence %.0f%%", cli.ServiceLabel(p.GetServiceId()), p.GetFaultType(), 100*p.GetConfidence()))
+	t.Field("Cause:", fmt.Sprintf("%s (%s)", cli.ServiceLabel(p.GetServiceId()), p.GetFaultType()))
 	t.Field("Playbook:", p.GetPlaybook())
 	t.Field("Decided by:", p.GetDecidedBy())
 	if s := p.GetState(); s == remediationv1.RemediationState_REMEDIATION_STATE_PLANNED || s == remediationv1.RemediationState_REMEDIATION_STATE_APPROVED {

@@ -26,7 +26,7 @@ func TestDetailsShowExactDiffAndUnknownValues(t *testing.T) {
 	require.Equal(t, `Roll back\x1b[2J
   ID:         p1
   State:      awaiting approval
-  Cause:      cart (bad_deploy), confidence 90%
+  Cause:      cart (bad_deploy)
   Expires:    2026-01-02T10:00:00Z
   Plan hash:  ab12
 

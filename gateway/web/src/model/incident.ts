@@ -44,10 +44,12 @@ export function isDoubtful({ feedback, verdict }: Incident): boolean {
   return feedback ? !feedback.confirmed : verdict === Verdict.INCONCLUSIVE;
 }
 
-/** Returns the explanation of a cause without the sentences that its title and evidence have. */
-export function causeSummary({ title, explanation, evidence }: Cause): string {
+/** Returns the explanation of a cause without the sentences that its title, hotspot and evidence have. */
+export function causeSummary({ title, explanation, evidence, hotspot }: Cause): string {
   if (explanation === title) return "";
-  return evidence.reduce((text, e) => text.replace(` ${e.statement}`, ""), explanation);
+
+  const rest = hotspot ? explanation.replace(` ${hotspot.description}`, "") : explanation;
+  return evidence.reduce((text, e) => text.replace(` ${e.statement}`, ""), rest);
 }
 
 /** Returns the chart of the harm. Diagnoses and incidents of older versions have only those of their evidence. */
@@ -188,6 +190,11 @@ export function commitUrl({ url }: Change): string {
   return /^https?:\/\//i.test(url) ? url : "";
 }
 
+/** Like commitUrl, for the page that compares the commits before and after a deploy. */
+export function compareUrl(change: Change): string {
+  return commitUrl({ ...change, url: change.compareUrl });
+}
+
 export type MuteScope = Pick<Mute, "service" | "namespace" | "environment">;
 
 /** Returns the scopes of the mutes that would match an incident, narrowest first. */
@@ -214,9 +221,10 @@ export function muteLabel({ service, namespace, environment }: MuteScope): strin
   return label.charAt(0).toUpperCase() + label.slice(1);
 }
 
-/** Describes the version, node and instances to which a fault is confined, or returns "". */
-export function causeScope({ version, node, instances }: Cause): string {
+/** Describes the cluster, version, node and instances to which a fault is confined, or returns "". */
+export function causeScope({ cluster, version, node, instances }: Cause): string {
   return [
+    cluster && `cluster ${cluster}`,
     version && `version ${version}`,
     node && `node ${node}`,
     instances.length > 0 && `${instances.length === 1 ? "instance" : "instances"} ${instances.join(", ")}`,

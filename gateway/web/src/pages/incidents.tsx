@@ -9,7 +9,6 @@ import { type Incident, IncidentState, type Severity } from "../gen/triflow/diag
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { causeLabel, dispositionLabel, incidentDuration } from "../model/incident";
 import { incidentSeverityLabels, verdictLabels } from "../model/labels";
-import { formatPercent } from "../model/number";
 import { allTime } from "../model/range";
 import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
@@ -138,8 +137,7 @@ function causeText({ feedback, causes }: Incident): string {
 
 function verdictText({ feedback, verdict, causes: [cause] }: Incident): string {
   if (feedback) return feedback.confirmed ? "Confirmed by a user" : "Corrected by a user";
-  if (!cause) return verdictLabels[verdict];
-  return `${verdictLabels[verdict]}, ${cause.tied ? "tied" : formatPercent(cause.confidence)}`;
+  return cause?.tied ? `${verdictLabels[verdict]}, tied` : verdictLabels[verdict];
 }
 
 export function IncidentSeverity({ severity }: { severity: Severity }) {

@@ -37,6 +37,7 @@ import { ChangeTable } from "./changes";
 import { Charges } from "./charges";
 import { IncidentTable } from "./incidents";
 import { useMetricChart } from "./metric-chart";
+import { Statements } from "./statements";
 
 /** The requests, incidents, changes, instances and dependencies of a service, given by ID or unique name. */
 export function ServicePage({ name }: { name: string }) {
@@ -176,6 +177,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
       <Charts id={id} data={data} range={range} changes={changes.data?.changes} incidents={incidents.data} />
       <Incidents id={id} query={incidents} range={range} />
       <Changes id={id} query={changes} note="Marked on the charts by dashed lines" />
+      {data.service?.kind === NodeKind.DATABASE && <Statements id={id} callers={ownCondition(data)} range={range} />}
       <Section
         title="Operations"
         flush

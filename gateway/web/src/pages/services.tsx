@@ -5,7 +5,7 @@ import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
-import { Confidence, Status, StatusIcon } from "../components/status";
+import { Status, StatusIcon } from "../components/status";
 import { Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
@@ -251,7 +251,6 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
           </span>
         </div>
       )}
-      {cause && <Confidence value={cause.confidence} />}
       {plan && (
         <a class="button is-primary alert-action" href={`/remediations/${plan}`}>
           Review plan

@@ -170,7 +170,7 @@ func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, inc
 // describeEvidence summarizes a cause for the audit log.
 func describeEvidence(c *diagnosisv1.Cause) string {
 	const maxStatements = 3
-	text := fmt.Sprintf("cause: %s (confidence %.2f).", c.GetTitle(), c.GetConfidence())
+	text := "cause: " + c.GetTitle() + "."
 	for _, e := range c.GetEvidence()[:min(len(c.GetEvidence()), maxStatements)] {
 		text += " " + e.GetStatement()
 	}

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { StatusIcon } from "../../components/status";
-import type { Cause, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Cause, type Hotspot, type Incident, WitnessKind } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { causeHeading, causeLabel, causeScope, causeSummary, otherErrors, rankChanges } from "../../model/incident";
 import { cohortQuery } from "../../model/investigation";
 import { pluralize } from "../../model/labels";
@@ -69,6 +69,7 @@ function Where({ cause, incident }: { cause: Cause; incident: Incident }) {
     <>
       <PropagationPath cause={cause} incident={incident} />
       {cause.harmShare && <p>{cause.harmShare}</p>}
+      <Witnesses cause={cause} />
       {ties.length > 0 && (
         <p>
           <StatusIcon tone="warn" /> Tied with <strong>{ties.map(causeLabel).join("; ")}</strong>. The evidence does not
@@ -79,16 +80,57 @@ function Where({ cause, incident }: { cause: Cause; incident: Incident }) {
   );
 }
 
+/** The witnesses besides the charge, and the one that is missing. */
+function Witnesses({ cause }: { cause: Cause }) {
+  const witnesses = cause.witnesses.filter((w) => w.kind !== WitnessKind.CHARGE);
+
+  return (
+    <>
+      {witnesses.map((w) => (
+        <p key={w.statement}>
+          <StatusIcon tone="ok" />{" "}
+          <strong>{w.kind === WitnessKind.CONTROL ? "Still works:" : "Its own evidence:"}</strong> {w.statement}
+        </p>
+      ))}
+      {cause.missingWitness && (
+        <p>
+          <StatusIcon tone="warn" /> <strong>To confirm:</strong> {cause.missingWitness}
+        </p>
+      )}
+    </>
+  );
+}
+
 function How({ cause, incident }: { cause: Cause; incident: Incident }) {
   return (
     <>
       <p>{causeSummary(cause) || cause.title}</p>
+      {cause.hotspot && <HotspotText hotspot={cause.hotspot} />}
       <ErrorText text={cause.errorText} />
+      {cause.frame && (
+        <p>
+          It arises in <code>{cause.frame}</code>.
+        </p>
+      )}
       {otherErrors(incident).map((pattern) => (
         <ErrorText key={pattern} text={pattern} />
       ))}
       <Example incident={incident} />
     </>
+  );
+}
+
+/** The description of a hotspot, with its name as code. */
+function HotspotText({ hotspot: { description, name } }: { hotspot: Hotspot }) {
+  const at = description.lastIndexOf(name);
+  if (at < 0) return <p>{description}</p>;
+
+  return (
+    <p>
+      {description.slice(0, at)}
+      <code>{name}</code>
+      {description.slice(at + name.length)}
+    </p>
   );
 }
 

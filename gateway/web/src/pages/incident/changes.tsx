@@ -1,7 +1,7 @@
 import { Diff } from "../../components/diff";
 import { TimeOfDay } from "../../components/page";
 import type { Change, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { changeDetails, commitUrl, formatOffset } from "../../model/incident";
+import { changeDetails, commitUrl, compareUrl, formatOffset } from "../../model/incident";
 import { changeLabels } from "../../model/labels";
 import { parseServiceId, serviceLabel } from "../../model/service";
 import { millis } from "../../model/time";
@@ -34,6 +34,7 @@ export function ChangeLine({ change, incident }: { change: Change; incident: Inc
 function ChangeText({ change, incident }: { change: Change; incident: Incident }) {
   const { serviceId, implicated } = change;
   const url = commitUrl(change);
+  const comparison = compareUrl(change);
   // The instances of a rollout would hide its versions.
   const details = changeDetails(implicated && change.version ? { ...change, instance: "" } : change);
 
@@ -59,6 +60,12 @@ function ChangeText({ change, incident }: { change: Change; incident: Incident }
       {url && (
         <a href={url} target="_blank" rel="noreferrer" title={url}>
           Commit
+        </a>
+      )}
+      {comparison && " · "}
+      {comparison && (
+        <a href={comparison} target="_blank" rel="noreferrer" title={comparison}>
+          Compare revisions
         </a>
       )}
     </p>

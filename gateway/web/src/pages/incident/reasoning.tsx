@@ -1,5 +1,4 @@
 import { Fold } from "../../components/page";
-import { Confidence } from "../../components/status";
 import { CauseKind, type Incident, type RejectedCause } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { causeLabel, rankChanges } from "../../model/incident";
 import { serviceLabel } from "../../model/service";
@@ -49,12 +48,12 @@ export function Reasoning({ incident }: { incident: Incident }) {
   );
 }
 
-/** Lower confidences would be displayed as 0 %. */
+/** Causes with a lower score are not worth a look. */
 const minConfidence = 0.005;
 
 function RankedCauses({ incident }: { incident: Incident }) {
   const causes = incident.causes.filter((c, i) => i === 0 || c.confidence >= minConfidence);
-  const rest = 1 - causes.reduce((sum, c) => sum + c.confidence, 0);
+  if (causes.length < 2) return null;
 
   return (
     <div class="incident-stack">
@@ -67,7 +66,6 @@ function RankedCauses({ incident }: { incident: Incident }) {
                 {causeLabel(c)}
                 {c.tied && " (tied)"}
               </strong>
-              <Confidence value={c.confidence} />
             </div>
             {i > 0 && c.evidence.length > 0 && (
               <details>
@@ -77,12 +75,6 @@ function RankedCauses({ incident }: { incident: Incident }) {
             )}
           </li>
         ))}
-        {rest >= minConfidence && (
-          <li class="cause-head">
-            <span class="muted">Other or unknown cause</span>
-            <Confidence value={rest} />
-          </li>
-        )}
       </ol>
     </div>
   );

@@ -5,7 +5,6 @@ import { type Incident, Verdict } from "../../gen/triflow/diagnosis/v1/diagnosis
 import { harmSummary, incidentDuration, incidentPlace, isDoubtful, nextSteps } from "../../model/incident";
 import { availableView } from "../../model/investigation";
 import { verdictLabels } from "../../model/labels";
-import { formatPercent } from "../../model/number";
 import { formatTimestamp, millis } from "../../model/time";
 import { IncidentSeverity, IncidentStatus } from "../incidents";
 import { MuteNote } from "../mutes";
@@ -58,7 +57,7 @@ function Facts({ incident }: { incident: Incident }) {
 
   // Users can confirm a cause too.
   const label = incident.verdict === Verdict.CONFIRMED ? "Confirmed by evidence" : verdictLabels[incident.verdict];
-  const verdict = cause && `${label}, ${formatPercent(cause.confidence)} confidence`;
+  const verdict = cause && label;
 
   return (
     <p class="incident-facts">

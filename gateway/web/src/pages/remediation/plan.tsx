@@ -12,7 +12,6 @@ import {
   RemediationState,
 } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { useKeys } from "../../keys";
-import { formatPercent } from "../../model/number";
 import { awaitsApproval, blockingGuards, canOverride, isPending } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
@@ -95,8 +94,7 @@ function Origin({ plan }: { plan: Remediation }) {
   return (
     <>
       <a href={planHref(plan)}>{plan.playbook}</a> for{" "}
-      <a href={`/incidents/${encodeURIComponent(plan.incidentId)}`}>{planCause(plan)}</a> with{" "}
-      {formatPercent(plan.confidence)} confidence
+      <a href={`/incidents/${encodeURIComponent(plan.incidentId)}`}>{planCause(plan)}</a>
     </>
   );
 }

@@ -3,6 +3,7 @@ package event
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
@@ -58,7 +59,7 @@ func describeEdit(c *diagnosisv1.Change) string {
 func describeChange(c *diagnosisv1.Change) string {
 	subject := changeNames[c.GetKind()] + " of " + c.GetService()
 	if c.GetVersion() != "" && c.GetPreviousVersion() != "" {
-		return fmt.Sprintf("%s from %s to %s", subject, c.GetPreviousVersion(), c.GetVersion())
+		return strings.TrimSpace(fmt.Sprintf("%s from %s to %s %s", subject, c.GetPreviousVersion(), c.GetVersion(), cmp.Or(c.GetCompareUrl(), c.GetUrl())))
 	}
 
 	if detail := cmp.Or(c.GetDescription(), c.GetVersion()); detail != "" {

@@ -64,6 +64,7 @@ func (e Event) Masked() Event {
 	texts := []*string{
 		&e.Condition.Summary, &in.Title, &in.Impact, &in.Operation, &in.ReopenReason, &in.History,
 		&cause.Explanation, &cause.ErrorText, &cause.OtherErrors, &cause.Cohort, &cause.Change, &cause.NextStep,
+		&cause.Hotspot, &cause.Control, &cause.Frame,
 	}
 
 	for _, p := range []*Plan{&e.Plan, &in.Fix} {
@@ -148,6 +149,12 @@ type Cause struct {
 	Confidence  float64 `json:"confidence"`
 	Tied        bool    `json:"tied,omitempty"`
 	ErrorText   string  `json:"errorText,omitempty"`
+	// Hotspot describes the statement, route, job or span with most of the harm, or the source of added load.
+	Hotspot string `json:"hotspot,omitempty"`
+	// Control states which calls still work.
+	Control string `json:"control,omitempty"`
+	// Frame is the application code in which the error arose.
+	Frame string `json:"frame,omitempty"`
 	// OtherErrors has the patterns of further frequent errors, separated by semicolons.
 	OtherErrors string `json:"otherErrors,omitempty"`
 	// Cohort describes the requests to which the harm is confined.
@@ -219,6 +226,13 @@ func summarizeCause(in *diagnosisv1.Incident, c *diagnosisv1.Cause) Cause {
 		Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied(),
 		ErrorText: clip(c.GetErrorText()), Cohort: clip(c.GetCohort().GetStatement()), Change: clip(implicatedChange(in, c)),
 		OtherErrors: clip(strings.Join(incidentreport.OtherErrors(in), "; ")),
+		Hotspot:     clip(c.GetHotspot().GetDescription()), Frame: clip(c.GetFrame()),
+	}
+
+	for _, w := range c.GetWitnesses() {
+		if w.GetKind() == diagnosisv1.WitnessKind_WITNESS_KIND_CONTROL && out.Control == "" {
+			out.Control = clip(w.GetStatement())
+		}
 	}
 
 	if steps := c.GetNextSteps(); len(steps) > 0 {

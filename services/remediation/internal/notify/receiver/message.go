@@ -96,7 +96,7 @@ func (m message) cause() string {
 		return ""
 	}
 
-	return fmt.Sprintf("%s, %s (%.0f%%, %s). %s", c.Service, strings.ReplaceAll(c.FaultType, "_", " "), 100*c.Confidence, m.verdict(), c.Explanation)
+	return fmt.Sprintf("%s, %s (%s). %s", c.Service, strings.ReplaceAll(c.FaultType, "_", " "), m.verdict(), c.Explanation)
 }
 
 // headline returns the severity, the environment and the harm of the incident.
@@ -145,8 +145,11 @@ func (m message) details() []string {
 	lines := []string{
 		labeled("Reopened", in.ReopenReason),
 		labeled("Cause", m.diagnosis()),
+		labeled("How", in.Cause.Hotspot),
+		labeled("Still works", in.Cause.Control),
 		labeled("Requests", in.Cause.Cohort),
 		labeled("Error", in.Cause.ErrorText),
+		labeled("Code", in.Cause.Frame),
 		labeled("Other errors", in.Cause.OtherErrors),
 		labeled("Change", in.Cause.Change),
 		labeled("Action", m.action()),
