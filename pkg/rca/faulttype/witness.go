@@ -64,7 +64,10 @@ func (n *Node) OwnEvidence() string {
 		// Request metrics count the same requests as spans do, and silence may be that of the pipeline.
 		isOfRequests := slices.Contains(ImpactKinds, f.Kind) && f.Kind != symptom.PoolWait && f.Kind != symptom.Lag || f.Kind == symptom.TrafficUp
 
-		if !f.Guessed && !f.IsStaleHeartbeat() && (isReported || isMeasured && !isOfRequests) {
+		// A service that logs a failed call has no fault of its own.
+		isOfCall := f.Kind == symptom.ErrorLogs && (symptom.IsUnprocessed(f.ErrorText) || symptom.IsFailedConnection(f.ErrorText))
+
+		if !f.Guessed && !f.IsStaleHeartbeat() && !isOfCall && (isReported || isMeasured && !isOfRequests) {
 			return f.Statement
 		}
 	}

@@ -70,9 +70,9 @@ func (a *analysis) controlsOfOwner() (cluster string, controls []string) {
 		otherCallees = a.otherCalleesWork(a.charge.Client, a.charge.Owner)
 	}
 
-	// An operation also fails alone if it needs a dependency that is not traced.
+	// An operation also fails or waits alone if it needs a dependency that is not traced.
 	var otherOperations string
-	if !a.isOwnFailure() {
+	if a.charge.Part != evidence.PartSelf {
 		otherOperations = a.otherOperationsWork()
 	}
 
