@@ -188,13 +188,17 @@ func (a *analysis) connectionError(charged symptom.Observation) string {
 		return a.lastConnectionError(c.Owner, baseline.Propagation)
 	}
 
-	isOwnFailure := a.isFailure() && c.OwnerKind == evidence.Service && !a.isDelay()
-	if !isOwnFailure || a.changeAtOnset(c.Owner) != nil {
+	if !a.isFailure() || c.OwnerKind != evidence.Service || a.changeAtOnset(c.Owner) != nil {
 		return ""
 	}
 
+	// A client that retries takes long to fail.
 	if c.Part == evidence.PartSelf && symptom.IsFailedConnection(charged.ErrorText) {
 		return charged.ErrorText
+	}
+
+	if a.isDelay() {
+		return ""
 	}
 	return a.connectionLog(c.Owner)
 }
@@ -328,20 +332,28 @@ func (a *analysis) allRunOn(host string, services []string) bool {
 	return true
 }
 
-// dependencyIn returns the store or queue of the owner that a text names most precisely, or "" if it names none or several.
+// dependencyIn returns the store or queue that a text names most precisely, or "" if it names none or several. Unless
+// spans show that the owner calls it, the text must have its host and its port or system.
 func (a *analysis) dependencyIn(text string) (named string) {
-	best := entity.NotMentioned
+	isCalled := map[string]bool{}
 
 	for _, e := range a.Snapshot.Edges {
-		if e.Caller != a.main.Owner || a.kindOf(e.Callee) == evidence.Service {
-			continue
-		}
+		isCalled[e.Callee] = isCalled[e.Callee] || e.Caller == a.main.Owner
+	}
 
-		switch mention := entity.MentionIn(e.Callee, text); {
+	best := entity.NotMentioned
+
+	for _, e := range a.Snapshot.Entities {
+		mention := entity.MentionIn(e.ID, text)
+		isStore := e.Kind == evidence.Database || e.Kind == evidence.Queue
+
+		switch {
+		case e.Kind == evidence.Service:
+		case !isCalled[e.ID] && (!isStore || mention != entity.ByHostAndSystem):
 		case mention > best:
 			best = mention
-			named = e.Callee
-		case mention == best && e.Callee != named:
+			named = e.ID
+		case mention == best:
 			named = ""
 		}
 	}
