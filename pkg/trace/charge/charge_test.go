@@ -133,6 +133,19 @@ func TestCalleeThatFailsAfterItsCallerGaveUpIsNotTheOrigin(t *testing.T) {
 	assert.Equal(t, callee, e.origin(), "the caller has received the error")
 }
 
+func TestCalleeThatEndsItsSpanLateHasNotTimedOut(t *testing.T) {
+	var e example
+	entry := e.add(tree.None, 1, 0, 431, Span{Role: Request, Outcome: Failed})
+	call := e.add(entry, 1, 1, 430, Span{Role: Wait, Outcome: Failed})
+	callee := e.add(call, 2, 5, 507, Span{Role: Request, Outcome: Failed})
+	query := e.add(callee, 2, 15, 50, Span{Role: Wait, Outcome: Failed})
+
+	assert.Equal(t, query, e.origin())
+
+	slow := e.add(callee, 2, 60, 500, Span{Role: Wait})
+	assert.Equal(t, slow, e.origin(), "the callee has handled the error")
+}
+
 func TestHandledErrorEndsTheChainOfFailures(t *testing.T) {
 	var e example
 	entry := e.add(tree.None, 1, 0, 100, Span{Role: Request, Outcome: Failed})

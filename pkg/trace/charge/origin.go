@@ -70,7 +70,7 @@ func (d *Divider) timedOut(i, failed int32) bool {
 	if failed != tree.None {
 		// A caller that gives up has not received the error of its callee, which may fail for that reason.
 		if d.spans[i].Role == Wait && d.spans[failed].Role == Request {
-			return d.spans[i].Canceled || d.outlasts(failed, i)
+			return d.spans[i].Canceled || d.outlasts(failed, i) && !d.failedInTime(failed, i)
 		}
 		return d.spans[i].Canceled && d.spans[failed].Canceled
 	}
@@ -95,6 +95,25 @@ func (d *Divider) outlasts(request, call int32) bool {
 
 	waited := d.tree.Duration(call)
 	return waited >= minTimeoutNanos && d.tree.Duration(request) > waited+waited/20
+}
+
+// failedInTime reports whether the last wait of a request had failed while its caller was still waiting. A busy server
+// ends its span long after it has responded with that error.
+func (d *Divider) failedInTime(request, call int32) bool {
+	failed := d.lastWait(request, Failed)
+	if failed == tree.None || d.spans[failed].Canceled {
+		return false
+	}
+
+	deadline := d.tree.Spans[request].Start + d.tree.Duration(call)
+
+	// The request may have handled the error, and timed out in another call.
+	for c := d.links[request].first; c != tree.None; c = d.links[c].next {
+		if s := &d.tree.Spans[c]; s.End > deadline && 2*d.tree.Duration(c) > d.tree.Duration(call) {
+			return false
+		}
+	}
+	return d.tree.Spans[failed].End <= deadline
 }
 
 // slowest returns the span with the largest share among span i and those below it.
