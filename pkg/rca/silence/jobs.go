@@ -3,12 +3,14 @@ package silence
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -17,17 +19,52 @@ const (
 	minMatchedJobs = 30
 	// Counts are equal if they differ by at most countTolerance, which allows for retries and the jobs in progress.
 	countTolerance = 0.2
+	// matchedTime is the longest period whose counts are compared.
+	matchedTime = 5 * time.Minute
 )
 
 // hasUnhandledJobs reports whether jobs for a consumer are still sent during its silence r, although no span names
-// their queue. The producer is recognized by its count: until r, it sent as many messages as the consumer had jobs.
+// their queue.
 func hasUnhandledJobs(s *evidence.Snapshot, consumer string, r evidence.Range) bool {
-	if r.Duration() < minWorkerSilence {
-		return false
-	}
+	return r.Duration() >= harm.MaxStall && (hasUnhandledLinkedJobs(s, consumer, r) || hasUnhandledUnlinkedJobs(s, consumer, r))
+}
 
-	before := evidence.Range{Start: r.Start.Add(-minWorkerSilence), End: r.Start}
-	during := evidence.Range{Start: r.End.Add(-minWorkerSilence), End: r.End}
+// hasUnhandledLinkedJobs recognizes the producer by its spans: until r, they were the parents of the consumer's jobs.
+func hasUnhandledLinkedJobs(s *evidence.Snapshot, consumer string, r evidence.Range) bool {
+	type operation struct{ service, name string }
+
+	isProducer := map[operation]bool{}
+	unhandled := 0.0
+
+	for i := range s.Traces {
+		t := &s.Traces[i]
+
+		for j := range t.Spans {
+			span := &t.Spans[j]
+			if span.Kind != int(otlp.KindProducer) || span.Entity == consumer {
+				continue
+			}
+
+			op := operation{service: span.Entity, name: span.Name}
+			job := slices.IndexFunc(t.Spans, func(child evidence.Span) bool { return child.Parent == j && t.End(&child) <= r.End })
+
+			switch {
+			case t.Start <= r.Start && job >= 0 && t.Spans[job].Entity == consumer:
+				isProducer[op] = true
+			case r.Contains(t.Start) && job < 0 && isProducer[op] && span.Peer == "" && !span.Failed:
+				unhandled += t.Weight
+			}
+		}
+	}
+	return unhandled >= minMatchedJobs
+}
+
+// hasUnhandledUnlinkedJobs recognizes the producer by its count: until r, it sent as many messages as the consumer had jobs.
+func hasUnhandledUnlinkedJobs(s *evidence.Snapshot, consumer string, r evidence.Range) bool {
+	length := min(r.Duration(), matchedTime)
+
+	before := evidence.Range{Start: r.Start.Add(-matchedTime), End: r.Start}
+	during := evidence.Range{Start: r.End.Add(-length), End: r.End}
 
 	handled := jobCounts(s, before)[consumer]
 	if len(handled) == 0 {
@@ -38,7 +75,7 @@ func hasUnhandledJobs(s *evidence.Snapshot, consumer string, r evidence.Range) b
 	delete(handledDuring, consumer)
 
 	for producer, sent := range unaddressedMessages(s, before) {
-		continues := 2*sentDuring[producer] >= sent
+		continues := sentDuring[producer] >= max(minMatchedJobs, sent/2*length.Seconds()/matchedTime.Seconds())
 		if !continues || !matchesAny(handled, sent) {
 			continue
 		}
@@ -54,8 +91,8 @@ func hasUnhandledJobs(s *evidence.Snapshot, consumer string, r evidence.Range) b
 	return false
 }
 
-// stalledConsumer returns the lag of a service that still sends metrics, but handles none of its jobs.
-// It is running, so its silence does not mean that it is down.
+// stalledConsumer returns the lag of a service that handles none of its jobs, unless its metrics have stopped too.
+// Until then, its silence does not mean that it is down.
 func (o *observer) stalledConsumer(id string) (lag symptom.Observation, ok bool) {
 	spans := o.senders.Activity(baseline.Sender{Entity: id}, evidence.Spans)
 
@@ -64,14 +101,15 @@ func (o *observer) stalledConsumer(id string) (lag symptom.Observation, ok bool)
 		return symptom.Observation{}, false
 	}
 
+	// The next export of its metrics may not be due yet.
 	secondHalf := evidence.Range{Start: g.Start.Add(g.Duration() / 2), End: g.End}
-	if !o.senders.Sends(id, secondHalf, evidence.Metrics) {
+	if secondHalf.Duration() >= baseline.Smoothing && !o.senders.Sends(id, secondHalf, evidence.Metrics) {
 		return symptom.Observation{}, false
 	}
 
 	return symptom.Observation{
 		Kind: symptom.Lag, Entity: id, Series: o.items(id, nil, evidence.Spans), Strength: g.Strength(), Score: scorePerPause * g.Pauses(), Onset: g.Start,
-		Statement: fmt.Sprintf("%s is running, but completed no job for %s while messages were still sent.", entity.ServiceName(id), g.Duration().Round(time.Second)),
+		Statement: fmt.Sprintf("%s completed no job for %s while messages were still sent.", entity.ServiceName(id), g.Duration().Round(time.Second)),
 	}, true
 }
 
