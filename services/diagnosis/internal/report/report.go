@@ -390,7 +390,11 @@ func FirstCause(i *diagnosisv1.Incident) *diagnosisv1.Cause {
 // SameCause reports whether the first causes of two incidents have the same entity and type.
 func SameCause(a, b *diagnosisv1.Incident) bool {
 	x, y := FirstCause(a), FirstCause(b)
-	return x.GetServiceId() == y.GetServiceId() && x.GetFaultType() == y.GetFaultType()
+
+	// Any service of a faulty node can represent it.
+	isSameNode := x.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_BAD_NODE && x.GetNode() == y.GetNode()
+
+	return (x.GetServiceId() == y.GetServiceId() || isSameNode) && x.GetFaultType() == y.GetFaultType()
 }
 
 // KeepDetails gives the first cause of a revised incident the error text and the frame that it had before, unless it has
