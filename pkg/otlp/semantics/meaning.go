@@ -103,6 +103,8 @@ type Properties struct {
 	// Heartbeat is true if the exporter reports the metric whenever it reaches its subject, whichever
 	// tables, queues or clients that has.
 	Heartbeat bool `yaml:"heartbeat"`
+	// InProgress is true if a gauge counts the requests or statements that a server is handling, including blocked ones.
+	InProgress bool `yaml:"in_progress"`
 }
 
 // Meaning is the interpretation of one series. It must not be modified.

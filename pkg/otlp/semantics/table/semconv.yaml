@@ -85,7 +85,8 @@ metrics:
     class: memory
     indirect: true
   - {names: [process.disk.io], class: disk, unit: By, min_change: 1048576}
-  - names: [http.server.active_requests, http.client.active_requests, go.goroutine.count, jvm.thread.count, process.thread.count,
+  - {names: [http.server.active_requests], class: unknown, harmful: up, indirect: true, in_progress: true}
+  - names: [http.client.active_requests, go.goroutine.count, jvm.thread.count, process.thread.count,
       process.open_file_descriptor.count, process.unix.file_descriptor.count, dotnet.exceptions, dotnet.monitor.lock_contentions]
     class: unknown
     harmful: up

@@ -52,6 +52,15 @@ metrics:
     min_change: 10
     exporter: postgresql
     subject: *server
+  - source: *pg
+    names: [pg_stat_activity_count]
+    class: pool
+    indirect: true
+    in_progress: true
+    min_change: 10
+    ignore: {state: idle.*|disabled|fastpath.*|unknown}
+    exporter: postgresql
+    subject: *server
   - {source: *pg, names: [pg_stat_activity_max_tx_duration], class: unknown, harmful: up, unit: s, min_change: 10, indirect: true, exporter: postgresql, subject: *server}
   - source: *pg
     class: ignored
@@ -79,7 +88,8 @@ metrics:
   - {source: &mysql 'https://github.com/prometheus/mysqld_exporter', names: [mysql_up], class: status, exporter: mysql, states: *unreachable}
   - {source: *mysql, names: [mysql_global_status_questions], class: traffic, heartbeat: true, counter: true, exporter: mysql}
   - {source: *mysql, names: [mysql_global_status_connection_errors_total], class: errors, min_change: 0.1, exporter: mysql}
-  - {source: *mysql, names: [mysql_global_status_threads_connected, mysql_global_status_threads_running], class: pool, indirect: true, min_change: 10, exporter: mysql}
+  - {source: *mysql, names: [mysql_global_status_threads_connected], class: pool, indirect: true, min_change: 10, exporter: mysql}
+  - {source: *mysql, names: [mysql_global_status_threads_running], class: pool, indirect: true, in_progress: true, min_change: 10, exporter: mysql}
   - source: *mysql
     names: [mysql_global_status_slow_queries, mysql_global_status_innodb_row_lock_waits]
     class: unknown
