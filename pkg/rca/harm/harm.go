@@ -74,6 +74,8 @@ type Harm struct {
 	Normal Normal
 	// Stopped is the service with which Missing requests stopped. It is empty if all services are running.
 	Stopped string
+	// Hanging is true if Missing requests have begun, but do not end.
+	Hanging bool
 	// Metric is set if the entry is read from a request metric instead of the ledger.
 	Metric *Metric
 	// Window has the period. Its baseline is the earlier time in which the entry was unharmed, with which metrics
@@ -233,7 +235,9 @@ func (h Harm) String() string {
 	switch {
 	case !h.IsCounted(), h.Kind == Slow && !h.Metric.isMeanSeconds():
 		return h.describeMetric()
-	case h.Stopped != "":
+	case h.Stopped != "" && h.Harmed < h.Requests:
+		return fmt.Sprintf("%s answered %.0f requests, although about %.0f were expected.", h.Entry.Name(), h.Requests-h.Harmed, h.Requests)
+	case h.Stopped != "", h.Hanging:
 		return fmt.Sprintf("No request to %s was answered, although about %.0f were expected.", h.Entry.Name(), h.Requests)
 	case h.Kind == Missing && h.Harmed < h.Requests:
 		return fmt.Sprintf("%s received %.0f requests, although at least %.0f were expected.", h.Entry.Name(), h.Requests-h.Harmed, h.Requests)

@@ -34,11 +34,13 @@ func (f *Finder) Missing(usual Traffic) (harms []Harm) {
 		if e := &f.snapshot.Entries[i]; e.Kind == otlp.KindServer && e.Sum(e.Requests, evidence.Range{End: f.end}) > 0 {
 			isCalledDirectly[e.Entity] = true
 			harms = append(harms, f.outages(e, usual)...)
+			harms = append(harms, f.hangs(e)...)
 		}
 	}
 
 	for i := range f.snapshot.Series {
 		if s := &f.snapshot.Series[i]; countsAllRequests(s) && isCalledDirectly[s.Entity] {
+			harms = append(harms, f.crashLoops(s, usual)...)
 			harms = append(harms, f.absences(s, harms, usual)...)
 		}
 	}
