@@ -122,8 +122,16 @@ func (a answered) absorb(later answered) bool {
 		return true
 	}
 
-	// The latest harm of a fault is charged to a service in front of its owner while the spans of that are late.
-	return later.MayBelongTo(a.fault.Owner) && !a.fault.IsBackgroundOf(later.fault) && a.fault.Extend(later.fault)
+	// Requests that hang have spans once they end, which then show their owner.
+	if a.fault.Shares[0].Hanging && a.MayBelongTo(later.fault.Owner) && a.fault.Extend(later.fault) {
+		a.fault.Owner = later.fault.Owner
+		return true
+	}
+
+	// A service in front of an owner is charged while the spans of that are late, or its circuit breaker is open.
+	isSame := later.MayBelongTo(a.fault.Owner) || a.SharesOutage(later.Result)
+
+	return isSame && !a.fault.IsBackgroundOf(later.fault) && a.fault.Extend(later.fault)
 }
 
 // joinByCause joins the faults that have one cause behind their owners, such as a client or a host. It calls

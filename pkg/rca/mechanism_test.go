@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -167,7 +166,7 @@ func TestConnectionErrorIsTheFaultOfAnUntracedServerUnlessItsAddressIsNew(t *tes
 	s := load(t, "pay-fails")
 	s.Traces = nil
 	addCheckout(s, 130, true, evidence.Span{Entity: "pay", Failed: true, Error: "dial tcp 10.0.0.7:6379: connect: connection refused"})
-	assert.Equal(t, []string{entity.Unidentified("pay", "") + " unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
+	assert.Equal(t, []string{"10.0.0.7:6379 unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
 
 	s.Changes = []evidence.Change{deployOf("pay", 119)}
 	assert.Equal(t, []string{"pay bad_deploy"}, causesOf(rca.Analyze(s, rca.Model{})))
@@ -176,6 +175,24 @@ func TestConnectionErrorIsTheFaultOfAnUntracedServerUnlessItsAddressIsNew(t *tes
 	s.Entities = append(s.Entities, evidence.Entity{ID: "redis@cache", Kind: evidence.Database})
 	addStep(s, evidence.Series{Entity: "redis@cache", Source: evidence.Metrics, Name: "redis_up"}, 1, 0)
 	assert.Equal(t, []string{"redis@cache unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
+}
+
+func TestRunningServiceWhoseCallsAreRefusedIsNotDown(t *testing.T) {
+	diagnose := func(metric string) rca.Diagnosis {
+		s := load(t, "orders-down")
+		s.Series = nil
+		s.Changes = nil
+
+		addStep(s, evidence.Series{Entity: "orders", Source: evidence.Metrics, Name: metric}, 20, 20)
+		return incidentIn(t, rca.Analyze(s, rca.Model{}), "orders").Diagnosis
+	}
+
+	d := diagnose("go.goroutine.count")
+	assert.Equal(t, "orders is running, but the calls from web do not reach it", d.Causes[0].Title)
+	assert.Equal(t, result.Inconclusive, d.Verdict)
+
+	// The kubelet also reports a pod whose process has stopped.
+	assert.Equal(t, "orders is down", diagnose("k8s.pod.memory.usage").Causes[0].Title)
 }
 
 func TestMetricsOfAServiceThatDoesNotAnswer(t *testing.T) {

@@ -45,6 +45,21 @@ func TestRequestsWithoutSpansAreHarmIfAScraperReportsThatTheirServiceStopped(t *
 	assert.True(t, incidents[0].Ongoing)
 }
 
+func TestRequestsThatPileUpAreHanging(t *testing.T) {
+	title := func(inProgress float64) string {
+		s := loadIdleEntry(t)
+		addStep(s, evidence.Series{Entity: "web", Source: evidence.Metrics, Name: "http.server.active_requests"}, 1, inProgress)
+
+		for _, i := range rca.Analyze(s, rca.Model{}) {
+			return i.Diagnosis.Causes[0].Title
+		}
+		return ""
+	}
+
+	assert.Equal(t, "Requests hang in web or its dependencies", title(40))
+	assert.NotContains(t, title(0), "hang")
+}
+
 func TestEntryThatIsScaledToZeroIsNoOutage(t *testing.T) {
 	s := load(t, "web-down")
 	s.Changes = []evidence.Change{{Time: windowTime(outageStart - 1), Kind: evidence.Scale, Entity: "web", Reason: "ScalingReplicaSet"}}

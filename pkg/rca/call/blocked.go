@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // maxCompared bounds the harmed and the usual requests that Blocked compares.
@@ -27,15 +28,23 @@ func (t *Table) Blocked(entry *evidence.Entry, service string, w symptom.Window)
 	var usual, harmed []*evidence.Trace
 
 	for _, r := range slices.Backward(t.To(entry.Entity)) {
-		end := r.Start.Add(r.Duration)
+		name, end := r.Span().Name, r.Start.Add(r.Duration)
 
+		// A request that hangs behind a proxy has no route, so it may belong to any.
 		switch {
-		case r.Span().Name != entry.Operation:
+		case name != entry.Operation && !spanclass.IsRouteOf(entry.Operation, name):
 		case r.Ending == Answered && w.InBaseline(end) && len(usual) < maxCompared:
 			usual = append(usual, r.Trace)
-		case w.Fault.Contains(end) && r.Start >= w.Fault.Start && len(harmed) < maxCompared:
+		case name == entry.Operation && w.Fault.Contains(end) && r.Start >= w.Fault.Start && len(harmed) < maxCompared:
 			harmed = append(harmed, r.Trace)
 		}
+	}
+
+	// Without a timeout, the requests themselves have no span.
+	if len(harmed) == 0 {
+		harmed = t.snapshot.Unfinished(entry.Entity, w.Fault)
+		harmed = harmed[:min(len(harmed), maxCompared)]
+		slices.Reverse(harmed)
 	}
 
 	active := t.activity(evidence.Range{Start: onsetOf(harmed, w), End: t.snapshot.Range.End})

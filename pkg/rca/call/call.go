@@ -82,6 +82,11 @@ type Row struct {
 // Span returns the first span of the callee or, if that sent none, the span of the caller.
 func (r *Row) Span() *evidence.Span { return &r.Trace.Spans[r.span] }
 
+// Calls reports whether the callee has a span for a call to another entity in this request.
+func (r *Row) Calls(id string) bool {
+	return slices.ContainsFunc(newTree(r.Trace).localSpans(r.span), func(i int) bool { return r.Trace.Spans[i].Peer == id })
+}
+
 // WithFailures returns rows and those of others that were not answered, sorted by start.
 func WithFailures(rows, others []Row) []Row {
 	all := slices.Clip(rows)
@@ -320,4 +325,9 @@ func endingOf(s *evidence.Span, text string) Ending {
 		return TimedOut
 	}
 	return Failed
+}
+
+// From returns a filter for the calls that an entity makes.
+func From(caller string) func(*Row) bool {
+	return func(r *Row) bool { return r.Caller.Entity == caller }
 }

@@ -34,6 +34,8 @@ type Harm uint8
 const (
 	// Failures are the calls that were denied, failed, were refused or timed out.
 	Failures Harm = iota
+	// AllFailures also include those that the callee inherited from its own calls.
+	AllFailures
 	// Delays are the calls that are slow or time out.
 	Delays
 	// FailuresAndDelays are both. A request can fail in one call after it has waited in another.
@@ -48,6 +50,7 @@ type Column func(*Row) string
 
 // The columns.
 var (
+	Caller         Column = func(r *Row) string { return r.Caller.Entity }
 	CallerInstance Column = func(r *Row) string { return r.Caller.ID }
 	CallerCluster  Column = func(r *Row) string { return r.Caller.Cluster }
 	CalleeInstance Column = func(r *Row) string { return r.Callee.ID }
@@ -234,6 +237,8 @@ func (c *Comparison) judge(r *Row, u usual) (j judged, counts bool) {
 	switch c.harm {
 	case Failures:
 		j.isHarmed = hasFailed
+	case AllFailures:
+		j.isHarmed = hasFailed || r.Ending == Inherited
 	case Delays:
 		j.isHarmed = isSlow || r.Ending == TimedOut
 	case FailuresAndDelays:
@@ -294,6 +299,7 @@ func (j judged) tally() Tally {
 // show that the callee works.
 func (c *Comparison) ByOperation() *Split {
 	tallies := map[string]Tally{}
+	hasHarmedOperation := false
 
 	for _, j := range c.concurrent() {
 		if j.isHarmed && j.Operation == "" {
@@ -303,6 +309,12 @@ func (c *Comparison) ByOperation() *Split {
 		if j.isHarmed || j.Kind != Connect {
 			tallies[j.Operation] = tallies[j.Operation].Plus(j.tally())
 		}
+
+		hasHarmedOperation = hasHarmedOperation || j.isHarmed && j.Kind != Connect
+	}
+
+	if !hasHarmedOperation {
+		return nil
 	}
 	return Divide(tallies)
 }
@@ -319,6 +331,11 @@ func (c *Comparison) By(column Column) *Split {
 
 		operations[r.Operation] = true
 		callers[r.Caller.Entity] = true
+
+		// A call that gets no connection could have been any operation.
+		if r.Kind == Connect {
+			operations[""] = true
+		}
 	}
 
 	tallies := map[string]Tally{}
@@ -387,6 +404,30 @@ func (c *Comparison) Mostly(endings ...Ending) bool {
 		}
 	}
 	return 2*matching > len(harmed)
+}
+
+// HaveReturned reports whether the callee has ended most harmed calls with an error of its own.
+func (c *Comparison) HaveReturned() bool {
+	harmed, returned := c.Harmed(), 0
+
+	for _, r := range harmed {
+		if s := r.Span(); s.Entity == r.Callee.Entity && s.Failed && symptom.IsServerError(s.Error) {
+			returned++
+		}
+	}
+	return 2*returned > len(harmed)
+}
+
+// AnsweredShare returns the part of the calls since the first harmed one that the callee has answered, however slowly.
+func (c *Comparison) AnsweredShare() float64 {
+	calls, answered := c.concurrent(), 0
+
+	for _, j := range calls {
+		if j.Ending == Answered && j.Kind != Connect {
+			answered++
+		}
+	}
+	return float64(answered) / float64(max(len(calls), 1))
 }
 
 // TimedOutAtUsualSpeed returns the calls that timed out although the callee handled them in its usual time, or 0 unless

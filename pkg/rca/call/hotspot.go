@@ -182,6 +182,23 @@ func (c *Comparison) HaveCeased() bool {
 	return len(statements) > 1 && !slices.ContainsFunc(c.during, isAnswered)
 }
 
+// AroundFirstRetry returns the median times in which the callee handled the slow calls that timed out: for those that began
+// before the first retry, and for the later ones. Each is 0 if there are none.
+func (c *Comparison) AroundFirstRetry() (before, after time.Duration) {
+	var earlier, later []*Row
+
+	for _, j := range c.during {
+		switch {
+		case !j.isSlow || j.Ending != TimedOut || j.Span().Entity != j.Callee.Entity:
+		case j.Attempt > 1 || len(later) > 0:
+			later = append(later, j.Row)
+		default:
+			earlier = append(earlier, j.Row)
+		}
+	}
+	return usualOf(earlier).median, usualOf(later).median
+}
+
 func (c *Comparison) rowsDuring() (rows []*Row) {
 	for _, j := range c.during {
 		rows = append(rows, j.Row)

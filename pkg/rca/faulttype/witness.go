@@ -72,7 +72,7 @@ func (n *Node) OwnEvidence() string {
 		}
 	}
 
-	if f := n.Find(symptom.ErrorOrigin); f.Present() && n.Mechanism().Kind == knowledge.Errors && isOwnError(f.ErrorText) {
+	if f := n.Find(symptom.ErrorOrigin); f.Present() && f.Peer == "" && n.Mechanism().Kind == knowledge.Errors && isOwnError(f.ErrorText) {
 		return n.Name() + " records the reason for its failures itself."
 	}
 

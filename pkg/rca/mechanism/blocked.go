@@ -22,7 +22,7 @@ func (a *analysis) suspectBlocked(charged symptom.Observation) suspect {
 		return a.blockedCall(charged, call.Step{Caller: a.main.Owner, Callee: callee})
 	}
 
-	hangsInOwner := charged.Kind == symptom.SelfTime && a.usage.during.secondsPerCall() >= minHangSeconds
+	hangsInOwner := charged.Kind == symptom.SelfTime && a.usage.during.secondsPerCall() >= minHangSeconds && !a.hasUnfinishedRequests()
 	if a.Fault.Owner == "" || !hangsInOwner && !a.mayHangInOwner() {
 		return suspect{}
 	}
@@ -50,13 +50,19 @@ func (a *analysis) suspectBlocked(charged symptom.Observation) suspect {
 	if !isFound || len(charged.Instances) > 0 {
 		return suspect{}
 	}
+	return a.blockedStep(charged, step)
+}
 
+// blockedStep returns the cause of requests that wait for a call to a service or a dependency.
+func (a *analysis) blockedStep(charged symptom.Observation, step call.Step) suspect {
 	if step.Operation == "" {
-		return suspect{Located: a.hangingService(step.Callee, charged), grade: demonstrated}
+		return a.blockedService(charged, step.Callee)
 	}
 
 	s := a.blockedCall(charged, step)
-	s.grade = demonstrated
+	if s.grade != cleared {
+		s.grade = demonstrated
+	}
 
 	return s
 }
@@ -68,14 +74,19 @@ func (a *analysis) lacksCallsTo(callee string) bool {
 		return isCall && a.usageOf(c).before.calls >= a.usage.before.calls
 	})
 
+	return isUsual && a.Fault.Owner != "" && a.harmedRequestsOmit(callee)
+}
+
+// harmedRequestsOmit reports whether most harmed requests of the owner have no call to a callee.
+func (a *analysis) harmedRequestsOmit(callee string) bool {
 	harmed, lacking := a.calls.Harmed(), 0
 
 	for _, r := range harmed {
-		if !slices.ContainsFunc(r.Trace.Spans, func(s evidence.Span) bool { return s.Peer == callee }) {
+		if !r.Calls(callee) {
 			lacking++
 		}
 	}
-	return isUsual && a.Fault.Owner != "" && 2*lacking > len(harmed)
+	return 2*lacking > len(harmed)
 }
 
 // unfinishedCallees returns the dependencies without spans whose usual calls from the owner are missing.
@@ -123,24 +134,70 @@ func (a *analysis) blockedCall(charged symptom.Observation, step call.Step) susp
 	otherClients := a.otherClientsWork(step.Callee, step.Caller)
 	hasPool := a.kindOf(step.Callee) == evidence.Database && !a.hasBadState(step.Callee)
 
+	idle, busy := a.serverLoad(step.Callee)
+	if hasPool && idle != "" {
+		return a.waitingClient(charged, step, idle)
+	}
+
+	// Blocked queries fill a pool too.
+	hasPool = hasPool && busy == ""
+
 	// Other clients also work while a table is locked that only this one uses.
 	if hasPool && (otherClients != "" && a.blocksSeveralStatements() || a.showsFullPool(step.Caller, charged.ErrorText)) {
 		return a.waitingClient(charged, step, otherClients)
 	}
 
+	// A request that has returned its own error has no call in progress, so it waited before that call.
+	if a.kindOf(step.Callee) != evidence.Database && (otherClients != "" || a.calls.HaveReturned()) {
+		return suspect{}
+	}
+
 	s := a.dependency(step.Callee, charged, timedOutCalls, fmt.Sprintf("Requests hang in %s, and their usual calls to %s do not end.", client, name))
 	s.Check = "Check whether {entity} answers. " + client + " may also be blocked before it makes the call."
+	s.State = busy
 
 	switch {
 	case a.hasBadState(step.Callee) || a.stoppedSending(step.Callee):
 		s.Observations[len(s.Observations)-1].Kind = symptom.Unanswered
-	case hasPool && a.hasOneHarmedClient() && (a.blocksSeveralStatements() || calls.HaveCeased()):
+	case hasPool && a.hasOneHarmedClient() && (a.blocksSeveralStatements() || calls.HaveCeased() || a.calls.HaveReturned()):
 		// A frozen database and an exhausted pool look alike from one client.
 		s.Share = lastReachedShare
 		s.Rival = step.Caller
 		s.Check = "Check whether {entity} answers another client. If it does, the connection pool of " + client + " is exhausted."
 	}
 	return s
+}
+
+// serverLoad returns a sentence if a database has no statement in progress while calls wait for it, or another if it has
+// unusually many. The calls wait in their client in the first case, and in the server in the second.
+func (a *analysis) serverLoad(database string) (idle, busy string) {
+	// maxIdle counts the query of the exporter and one more. minBlocked is half of a common pool.
+	const maxIdle, minBlocked = 2, 5
+
+	if a.kindOf(database) != evidence.Database {
+		return "", ""
+	}
+
+	c, isMeasured := a.Snapshot.Concurrency(database, a.Window.Baseline, a.main.Window.Fault)
+	if !isMeasured {
+		return "", ""
+	}
+
+	statement := fmt.Sprintf("The statements in progress in %s (%s) peaked at %.0f during the fault.", entity.ServiceName(database), c.Series.Name, c.During)
+
+	// By Little's law, this many calls wait at a time. Those that do not end add up.
+	waiting := a.main.Harmed
+	if a.main.Kind != harm.Missing {
+		waiting = a.usage.during.seconds / a.main.Window.Fault.Duration().Seconds()
+	}
+
+	switch {
+	case c.During <= maxIdle && waiting >= minBlocked:
+		return statement, ""
+	case c.During >= max(2*c.Before, c.Before+minBlocked):
+		return "", statement
+	}
+	return "", ""
 }
 
 // blocksSeveralStatements reports whether the harmed operations wait in different calls.

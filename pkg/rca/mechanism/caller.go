@@ -1,6 +1,7 @@
 package mechanism
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -67,7 +68,7 @@ func (a *analysis) caller(charged symptom.Observation, kind symptom.Kind, contro
 	o.Entity = a.client()
 	o.Instances = nil
 
-	if slices.Contains([]symptom.Kind{symptom.PoolWait, shortTimeout, blockedCalls, failedStatement}, kind) {
+	if slices.Contains([]symptom.Kind{symptom.PoolWait, symptom.ErrorOrigin, blockedCalls, failedStatement}, kind) {
 		o.Peer = a.charge.Owner
 	}
 
@@ -146,18 +147,23 @@ func (a *analysis) suspectPool(charged symptom.Observation) suspect {
 		return suspect{}
 	}
 
+	idle, _ := a.serverLoad(c.Owner)
 	otherClients := a.otherClientsWork(c.Owner, c.Client)
 
 	var s suspect
 
 	switch {
 	case c.Part == evidence.PartPool:
-		s = a.caller(charged, symptom.PoolWait, otherClients)
+		s = a.caller(charged, symptom.PoolWait, cmp.Or(otherClients, idle))
 		s.grade = demonstrated
 		s.isSlow = true
+	case idle != "" && a.hasOneHarmedClient() && !a.showsFullPool(c.Client, charged.ErrorText):
+		// A network that drops the calls also leaves the server idle.
+		s = a.caller(charged, symptom.PoolWait, idle)
+		s.Rival = c.Owner
 	case a.showsFullPool(c.Client, charged.ErrorText) && a.hasOneHarmedClient() && a.calls.ByOperation() == nil:
 		// The spans of the calls include the wait.
-		s = a.caller(charged, symptom.PoolWait, otherClients)
+		s = a.caller(charged, symptom.PoolWait, cmp.Or(otherClients, idle))
 	}
 
 	s.Check = "Check whether other clients can use " + entity.ServiceName(c.Owner) + ", and whether it has blocked queries."
@@ -169,6 +175,10 @@ func (a *analysis) suspectPool(charged symptom.Observation) suspect {
 // holdsConnections reports whether the calls of a client to a callee keep their connections for much longer than before.
 func (a *analysis) holdsConnections(callee, client string) bool {
 	if stalled, _ := a.compareEdge(client, callee).Stalled(); stalled != nil {
+		return true
+	}
+
+	if _, busy := a.serverLoad(callee); busy != "" {
 		return true
 	}
 
@@ -186,12 +196,12 @@ func (a *analysis) holdsConnections(callee, client string) bool {
 
 // compareEdge compares the durations of the sampled calls from a client to a callee.
 func (a *analysis) compareEdge(client, callee string) *call.Comparison {
-	return call.Compare(a.Calls.To(callee), call.Criteria{Window: a.main.Window, Harm: call.Delays, Keep: func(r *call.Row) bool { return r.Caller.Entity == client }})
+	return call.Compare(a.Calls.To(callee), call.Criteria{Window: a.main.Window, Harm: call.Delays, Keep: call.From(client)})
 }
 
 // compareEdgeFailures compares the endings of the sampled calls from a client to a callee.
 func (a *analysis) compareEdgeFailures(client, callee string) *call.Comparison {
-	return call.Compare(a.Calls.To(callee), call.Criteria{Window: a.main.Window, Harm: call.Failures, Keep: func(r *call.Row) bool { return r.Caller.Entity == client }})
+	return call.Compare(a.Calls.To(callee), call.Criteria{Window: a.main.Window, Harm: call.Failures, Keep: call.From(client)})
 }
 
 // showsFullPool reports whether a metric or a log of a client, or the error of its calls, shows a wait for connections.
@@ -204,19 +214,46 @@ func (a *analysis) showsFullPool(client, errorText string) bool {
 	return a.isErrorOf(poolTimeout, errorText)
 }
 
-// suspectTimeout returns a client that gives up although the owner is as fast as before.
+// suspectTimeout returns a service on the path to the owner that gives up although its callee is as fast as before. The
+// ledger charges such a request to the owner that took the most time, which may be far behind that callee.
 func (a *analysis) suspectTimeout(charged symptom.Observation) suspect {
 	const minCalls = 5
 
-	calls := a.calls.TimedOutAtUsualSpeed()
-	if calls < minCalls || a.isDelay() || a.calls.Example().Caller.Entity != a.client() {
+	if !a.isFailure() || a.isDelay() {
 		return suspect{}
 	}
 
-	name := entity.ServiceName(a.main.Owner)
-	charged.Statement = fmt.Sprintf("%s gives up before %s answers.", entity.ServiceName(a.client()), name)
+	path := a.path(a.main.Owner)
 
-	return a.caller(charged, shortTimeout, fmt.Sprintf("%s handled %d sampled calls that timed out in its usual time.", name, calls))
+	for i, client := range path[1:] {
+		callee := path[i]
+
+		calls := a.calls.From(client)
+		if i > 0 {
+			calls = a.compareEdgeFailures(client, callee)
+		}
+
+		timedOut := calls.TimedOutAtUsualSpeed()
+		if timedOut < minCalls || 2*timedOut <= len(a.calls.Harmed()) {
+			continue
+		}
+
+		name := entity.ServiceName(callee)
+
+		o := charged
+		o.Kind = shortTimeout
+		o.Entity = client
+		o.Peer = callee
+		o.Instances = nil
+		o.ErrorText = calls.Example().Error
+		o.Statement = fmt.Sprintf("%s gives up before %s answers.", entity.ServiceName(client), name)
+
+		return suspect{grade: demonstrated, Located: faulttype.Located{
+			Entity: client, Kind: evidence.Service, Share: 1, Observations: append(a.evidenceOf(client), o), Charge: a.describeShareOfCalls(),
+			Controls: []string{fmt.Sprintf("%s handled %d sampled calls that timed out in its usual time.", name, timedOut)},
+		}}
+	}
+	return suspect{}
 }
 
 // suspectInstances returns some instances of the client, if the owner serves its other instances as usual. Those of
@@ -300,8 +337,8 @@ func (a *analysis) suspectChange(charged symptom.Observation) suspect {
 	s := a.caller(charged, symptom.ErrorOrigin, "")
 	s.Check = "Check whether other clients can use " + entity.ServiceName(owner) + ", and the requests, address and credentials of {entity}."
 
-	switch {
-	case a.charge.Client != "" && a.changeAtOnset(client) != nil, a.failsRequestsOfNewClient():
+	switch change := a.changeAtOnset(client); {
+	case a.charge.Client != "" && change != nil && !a.harmsOtherVersion(change), a.failsRequestsOfNewClient():
 		s.RivalCheck = "The failures began when " + entity.ServiceName(client) + " was changed. Check its requests, address and credentials."
 	case a.isOwnFailure() && a.wasChangingAtOnset(client) && a.changeAtOnset(owner) == nil:
 		s.grade = possible
@@ -355,10 +392,17 @@ func (a *analysis) failsRequestsOfNewClient() bool {
 		}
 	}
 
-	for _, r := range a.calls.Harmed() {
-		if r.Caller.Entity == client && r.Caller.Version != "" && edit.Version != "" && r.Caller.Version != edit.Version {
-			return false
+	return !a.harmsOtherVersion(edit)
+}
+
+// harmsOtherVersion reports whether calls also fail from another version of the client than the one that a change deployed.
+func (a *analysis) harmsOtherVersion(c *evidence.Change) bool {
+	harmed, others := a.calls.From(c.Entity).Harmed(), 0.0
+
+	for _, r := range harmed {
+		if r.Caller.Version != "" && c.Version != "" && r.Caller.Version != c.Version {
+			others++
 		}
 	}
-	return true
+	return others > almostNone*float64(len(harmed))
 }

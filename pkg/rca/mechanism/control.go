@@ -100,6 +100,7 @@ func (a *analysis) byCallee(client, harmed string) *call.Split {
 // sampled traces, the ledger has all calls of a rare client.
 func (a *analysis) divideLedger(harmed string, column func(*evidence.Charge) string) *call.Split {
 	tallies := map[string]call.Tally{}
+	edges := map[string]*evidence.Charge{}
 
 	for i := range a.Snapshot.Entries {
 		e := &a.Snapshot.Entries[i]
@@ -109,14 +110,30 @@ func (a *analysis) divideLedger(harmed string, column func(*evidence.Charge) str
 
 			if value := column(c); value != "" && c.Part != evidence.PartQueue {
 				tallies[value] = tallies[value].Plus(a.tallyOf(e, c))
+				edges[value] = c
 			}
 		}
+	}
+
+	// The ledger charges a request for only one of its failed calls.
+	for value, c := range edges {
+		t := tallies[value]
+		t.Harmed = max(t.Harmed, t.Calls*a.sampledFailures(c))
+		tallies[value] = t
 	}
 
 	known := max(tallies[harmed].Harmed, a.main.Harmed)
 	tallies[harmed] = call.Tally{Calls: max(tallies[harmed].Calls, known), Harmed: known}
 
 	return call.Divide(tallies)
+}
+
+// sampledFailures returns the share of the sampled calls from the client of a charge to its owner that fail.
+func (a *analysis) sampledFailures(c *evidence.Charge) float64 {
+	w := symptom.Window{Fault: a.latestPeriod(), Baseline: a.main.Window.Baseline}
+	calls := call.Compare(a.Calls.To(c.Owner), call.Criteria{Window: w, Harm: call.Failures, Keep: call.From(c.Client)})
+
+	return calls.Count(call.Caller)[c.Client].Share()
 }
 
 // tallyOf counts the calls of a charge during the fault. They are harmed if they fail, are slow on average, or are missing.
@@ -151,7 +168,7 @@ func (a *analysis) latestPeriod() evidence.Range {
 	var last evidence.Time
 
 	for i, t := range e.Times {
-		if !a.main.Window.Fault.Contains(t) || c.Failed[i]+c.Degraded[i] == 0 || a.main.Kind == harm.Slow {
+		if !a.isFailure() || !a.main.Window.Fault.Contains(t) || c.Failed[i]+c.Degraded[i] == 0 {
 			continue
 		}
 
@@ -277,11 +294,35 @@ func (a *analysis) harmedInstances(id string) (instances []string, control strin
 	}
 
 	for _, o := range a.Observations {
-		if o.Entity == id && o.Strength >= present && len(o.Instances) > 0 && slices.Contains(kinds, o.Kind) {
+		if o.Entity == id && o.Strength >= present && len(o.Instances) > 0 && slices.Contains(kinds, o.Kind) && a.hadOtherInstance(id, o.Instances) {
 			return o.Instances, ""
 		}
 	}
 	return nil, ""
+}
+
+// hadOtherInstance reports whether another instance of a service ran beside some. Their successor is no control.
+func (a *analysis) hadOtherInstance(id string, instances []string) bool {
+	var own, others []evidence.Range
+
+	for _, e := range a.Snapshot.Entities {
+		for _, i := range e.Instances {
+			switch {
+			case e.ID != id:
+			case slices.Contains(instances, i.ID):
+				own = append(own, i.Seen)
+			default:
+				others = append(others, i.Seen)
+			}
+		}
+	}
+
+	for _, seen := range own {
+		if slices.ContainsFunc(others, seen.Overlaps) {
+			return true
+		}
+	}
+	return len(own) == 0
 }
 
 // harmedCluster returns the cluster to which the harm is confined, and the control that shows it. It returns "" if there

@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
-	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -59,7 +59,7 @@ func (a *analysis) suspectDependency(charged symptom.Observation) (best suspect)
 		return a.untracedCause(a.Fault.Owners(), charged)
 	}
 
-	candidates := []suspect{a.suspectUnreachable(charged), a.suspectRejecting(charged), a.suspectAvoided(charged)}
+	candidates := []suspect{a.suspectUnreachable(charged), a.suspectRejecting(charged), a.suspectAvoided(charged), a.suspectStore(charged)}
 	if charged.Kind == symptom.SelfTime {
 		candidates = append(candidates, a.untracedCause([]string{a.main.Owner}, charged))
 	}
@@ -108,50 +108,15 @@ func (a *analysis) suspectRejecting(charged symptom.Observation) suspect {
 	return s
 }
 
-// suspectAvoided returns a dependency that the failed requests no longer call, and whose remaining calls fail. A circuit
-// breaker in the owner then fails the requests in its place.
-func (a *analysis) suspectAvoided(charged symptom.Observation) suspect {
-	// minCalls is the fewest consecutive failures that open a common circuit breaker.
-	const minCalls = 5
-
-	if !a.isOwnFailure() || a.isDelay() || a.changeAtOnset(a.main.Owner) != nil {
-		return suspect{}
-	}
-
-	for _, c := range harm.AllCharges(a.main.Entry) {
-		if c.Client != a.main.Owner || c.Part == evidence.PartQueue || !a.lacksCallsTo(c.Owner) {
-			continue
-		}
-
-		calls := a.compareEdgeFailures(a.main.Owner, c.Owner)
-		if all := calls.Tally(); all.Harmed < minCalls || 2*all.Harmed <= all.Calls {
-			continue
-		}
-
-		kind := symptom.ErrorOrigin
-		if c.OwnerKind == evidence.Service && calls.Mostly(call.Refused, call.TimedOut) {
-			kind = symptom.Unanswered
-		}
-
-		name, client := entity.ServiceName(c.Owner), entity.ServiceName(a.main.Owner)
-		statement := fmt.Sprintf("%.0f of %.0f sampled calls from %s to %s failed, and most failed requests no longer make that call.",
-			calls.Tally().Harmed, calls.Tally().Calls, client, name)
-
-		charged.ErrorText = calls.Example().Error
-		charged.Frame = calls.Example().Frame
-
-		s := a.dependency(c.Owner, charged, kind, statement)
-		s.grade = demonstrated
-		s.Check = "Check whether a circuit breaker of " + client + " is open for {entity}."
-
-		return s
-	}
-	return suspect{}
-}
-
 // suspectUnreachable returns the server to which the owner cannot connect, by its own account.
 func (a *analysis) suspectUnreachable(charged symptom.Observation) suspect {
 	text := a.connectionError(charged)
+
+	// The spans of the calls lack the address that their error has.
+	if isUnnamed := entity.Identified(a.main.Owner) != a.main.Owner; isUnnamed && symptom.AddressIn(charged.ErrorText) != "" {
+		text = charged.ErrorText
+	}
+
 	if text == "" {
 		return suspect{}
 	}
@@ -159,23 +124,103 @@ func (a *analysis) suspectUnreachable(charged symptom.Observation) suspect {
 }
 
 // unreachableDependency returns the server that a connection error of the owner concerns. That is the one that the error
-// names, an untraced system which has been in a bad state since the harm began, or else an unidentified one.
+// names, an untraced system which has been in a bad state since the harm began, the address in the error, or else an
+// unidentified one.
 func (a *analysis) unreachableDependency(charged symptom.Observation, text string) suspect {
-	charged.ErrorText = text
-	statement := entity.ServiceName(a.main.Owner) + " fails because it cannot connect to a dependency."
+	client := entity.Identified(a.main.Owner)
 
-	s := a.untracedCause([]string{a.main.Owner}, charged)
+	charged.ErrorText = text
+	statement := entity.ServiceName(client) + " fails because it cannot connect to a dependency."
+
+	s := a.untracedCause([]string{client}, charged)
 
 	if named := a.dependencyIn(text); named != "" {
 		s = a.dependency(named, charged, symptom.ErrorOrigin, statement)
-		s.Check = "Check whether {entity} is running, and the address that " + entity.ServiceName(a.main.Owner) + " uses."
+		s.Check = "Check whether {entity} is running, and the address that " + entity.ServiceName(client) + " uses."
 	} else if s.grade == cleared || s.Kind == evidence.Host {
-		s = a.dependency(entity.Unidentified(a.main.Owner, ""), charged, symptom.ErrorOrigin, statement)
+		s = a.dependency(cmp.Or(symptom.AddressIn(text), entity.Unidentified(client, "")), charged, symptom.ErrorOrigin, statement)
 		s.Check = "Send the metrics of the server that the error names, to show whether it is down or its address is wrong."
 	}
 
 	s.grade = demonstrated
 	return s
+}
+
+// failsInUntracedCall reports whether the failures of the owner may be those of a database. It has no spans for any, and
+// its errors give no other reason.
+func (a *analysis) failsInUntracedCall() bool {
+	if !a.isOwnFailure() || a.avoided != "" || a.changeAtOnset(a.main.Owner) != nil {
+		return false
+	}
+
+	for _, e := range a.Snapshot.Edges {
+		if e.Caller == a.main.Owner && a.kindOf(e.Callee) == evidence.Database {
+			return false
+		}
+	}
+
+	example := a.example()
+	return example != nil && (symptom.Specificity(example.Error) < symptom.ReasonText || symptom.IsUnprocessed(example.Error))
+}
+
+// suspectStore returns a store that went down when the owner began to fail, although no failed call connects the two. The
+// owner has no spans for its queries, or it exited before it exported them.
+func (a *analysis) suspectStore(charged symptom.Observation) suspect {
+	hasExited := a.isUnanswered() && !a.isDelay() && !a.wasEditedAtOnset(a.main.Owner)
+	isUntraced := a.failsInUntracedCall()
+
+	for _, e := range a.Snapshot.Entities {
+		isCalled := slices.Contains(a.Snapshot.Edges, evidence.Edge{Caller: a.main.Owner, Callee: e.ID})
+		if e.Kind != evidence.Database || !isUntraced && (!hasExited || !isCalled) {
+			continue
+		}
+
+		text, isDown := a.wentDownAtOnset(e.ID)
+		if !isDown {
+			continue
+		}
+
+		name, client := entity.ServiceName(e.ID), entity.ServiceName(a.main.Owner)
+		charged.ErrorText = text
+
+		s := a.dependency(e.ID, charged, symptom.ErrorOrigin, fmt.Sprintf("%s became unreachable when %s began to fail.", name, client))
+		s.grade = demonstrated
+		s.Rival = a.main.Owner
+		s.Check = "Only timing connects {entity} with the harm. Read the last logs of " + client + " to confirm it."
+
+		return s
+	}
+	return suspect{}
+}
+
+// wentDownAtOnset reports whether a store has refused its exporter or its clients since about the start of the fault. It
+// returns the error of those clients, if any.
+func (a *analysis) wentDownAtOnset(store string) (errorText string, isDown bool) {
+	// The harm may outlast the outage by a window.
+	recovery := a.Fault.Range.End.Add(-baseline.Resolution)
+
+	var refused []call.Row
+
+	for _, r := range a.Calls.To(store) {
+		switch {
+		case r.Start > a.Fault.Range.End, !incident.MayShareNamespace(r.Caller.Entity, a.main.Owner):
+		case symptom.IsFailedConnection(r.Error):
+			refused = append(refused, r)
+		case r.Ending == call.Answered && r.Kind != call.Connect && r.Start <= recovery:
+			refused = nil
+		}
+	}
+
+	if len(refused) > 0 {
+		return refused[0].Error, refused[0].Start.Sub(a.Fault.Range.Start).Abs() <= baseline.Smoothing
+	}
+
+	for _, o := range a.Observations {
+		if o.Entity == store && o.Kind == symptom.Unreachable && incident.MayShareNamespace(store, a.main.Owner) {
+			return "", o.Onset.Sub(a.Fault.Range.Start).Abs() <= baseline.Smoothing
+		}
+	}
+	return "", false
 }
 
 // connectionError returns the message of a service that fails or has stopped because it cannot connect
@@ -228,9 +273,10 @@ func (a *analysis) lastConnectionError(id string, tolerance time.Duration) strin
 	return ""
 }
 
-// beganAtOnset reports whether the first record of a template is within a tolerance of the start of the fault.
+// beganAtOnset reports whether the first record of a template is at most a tolerance after the start of the fault. With
+// little traffic, it can precede the first harmed request by a minute.
 func (a *analysis) beganAtOnset(t *evidence.Template, tolerance time.Duration) bool {
-	onset := evidence.Range{Start: a.Fault.Range.Start.Add(-tolerance), End: a.Fault.Range.Start.Add(tolerance)}
+	onset := evidence.Range{Start: a.Fault.Range.Start.Add(-baseline.WarmUp), End: a.Fault.Range.Start.Add(tolerance)}
 
 	return slices.ContainsFunc(a.Snapshot.Series, func(s evidence.Series) bool {
 		return s.Entity == t.Entity && s.Name == t.ID && len(s.Times) > 0 && onset.Contains(s.Times[0])

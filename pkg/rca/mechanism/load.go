@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/cohort"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
@@ -28,7 +29,10 @@ func (a *analysis) suspectRepeater(charged symptom.Observation) suspect {
 
 // withAddedLoad returns a slow suspect as the victim of added requests, if they multiply its usual work.
 func (a *analysis) withAddedLoad(s suspect, charged symptom.Observation) suspect {
-	if !s.isSlow || a.hasBadState(s.Entity) {
+	// An overloaded server works at its capacity. Before one that answers nothing, only retries add up.
+	answersNothing := a.isFailure() && len(a.calls.Harmed()) > 0 && a.calls.AnsweredShare() == 0
+
+	if !s.isSlow || answersNothing || a.hasBadState(s.Entity) {
 		return s
 	}
 
@@ -179,7 +183,18 @@ func (a *analysis) retriesOverloadOwner() bool {
 	u := a.usageOfEdge()
 	isAmplified := u.before.calls > 0 && u.during.callsPerRequest() >= ordinaryAmplification*u.before.callsPerRequest()
 	isSlow := a.isDelay() || a.has(a.main.Owner, symptom.Latency, symptom.SelfTime)
-	return a.charge.OwnerKind == evidence.Service && isAmplified && isSlow && a.has(a.client(), symptom.Retries)
+
+	return a.charge.OwnerKind == evidence.Service && isAmplified && isSlow && a.has(a.client(), symptom.Retries) && !a.wasSlowWithoutRetries()
+}
+
+// wasSlowWithoutRetries reports whether the owner was already as slow for the calls before the first retry as for later
+// ones. The added load then does not cause its delay.
+func (a *analysis) wasSlowWithoutRetries() bool {
+	w := a.main.Window
+	w.Fault.Start = w.Fault.Start.Add(-baseline.WarmUp)
+
+	before, after := call.Compare(a.Calls.To(a.main.Owner), call.Criteria{Window: w, Harm: call.Delays}).AroundFirstRetry()
+	return before > 0 && after.Seconds() < baseline.LatencyFactor*before.Seconds()
 }
 
 // usageOfEdge counts the calls from the client to the owner, whether the owner sent spans for them or not.

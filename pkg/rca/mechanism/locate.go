@@ -44,6 +44,7 @@ func (a *analysis) locate(charged symptom.Observation) suspect {
 		a.suspectHost(charged),
 		a.suspectCaller(charged),
 		a.suspectDependency(charged),
+		a.suspectRoute(charged),
 	}
 
 	var first, second suspect

@@ -6,9 +6,11 @@
 package mechanism
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/call"
@@ -70,8 +72,10 @@ type Result struct {
 
 	// host is the host to which the harm of the cause is confined, if any.
 	host string
-	// possibleOwners is empty unless the spans of the owner are late, or may be.
+	// possibleOwners is empty unless the owner may be charged in place of an entity behind it.
 	possibleOwners []string
+	// outages identifies what is unavailable to all operations, however many owners are charged for it.
+	outages []string
 }
 
 // analysis holds the state of one call to Find.
@@ -86,14 +90,21 @@ type analysis struct {
 	calls *call.Comparison
 	// respondsWithoutSpans is the result of findResponses.
 	respondsWithoutSpans bool
+	// avoided is the result of findAvoided.
+	avoided string
+	// share returns the result of findShare, which it computes once.
+	share func() float64
 }
 
 func analyze(in Input, main owner.Share) *analysis {
 	a := &analysis{Input: in, main: main, charge: main.LargestCharge(), calls: &call.Comparison{}}
+	a.share = sync.OnceValue(a.findShare)
+
 	if main.Kind != harm.Missing {
 		a.usage = a.usageOf(a.charge)
 		a.calls = a.compareCalls()
 		a.respondsWithoutSpans = a.findResponses()
+		a.avoided = a.findAvoided()
 	}
 	return a
 }
@@ -104,6 +115,9 @@ func Find(in Input) Result {
 	if a.main.Stopped != "" {
 		return a.stoppedService()
 	}
+	if a.main.Hanging {
+		return a.hangingRequests()
+	}
 	if a.main.Kind == harm.Missing {
 		return a.missingTraffic()
 	}
@@ -112,13 +126,14 @@ func Find(in Input) Result {
 	found := a.withAddedLoad(a.locate(r.Charged), r.Charged)
 
 	r.Cause = found.Located
+	r.outages = a.outagesOf(found)
 	r.Hotspot = found.hotspot
 
 	if isInCalls := found.Entity == a.main.Owner || found.Entity == a.client(); isInCalls && r.Hotspot == nil {
 		r.Hotspot = a.hotspot()
 	}
 
-	r.host = a.hostOf(r.Cause.Entity)
+	r.host = cmp.Or(r.Cause.Node, a.hostOf(r.Cause.Entity))
 	r.possibleOwners = a.possibleOwners(r.Cause.Entity)
 	r.Path = a.path(r.Cause.Entity)
 	return r
@@ -139,6 +154,11 @@ func mainShare(f *owner.Fault) owner.Share {
 	}
 
 	for _, s := range f.Shares {
+		// Requests that have ended show more than those that hang.
+		if worst.Hanging && s.Owner == worst.Owner && s.Kind != harm.Missing {
+			return s
+		}
+
 		isSameRequests := s.Owner == worst.Owner && s.Entry == worst.Entry && 2*s.Harmed >= worst.Harmed
 		if worst.Kind == harm.Slow && s.Kind == harm.Degraded && isSameRequests {
 			return s
@@ -149,9 +169,13 @@ func mainShare(f *owner.Fault) owner.Share {
 
 func hasBaseline(s owner.Share) bool { return s.Entry.Sum(s.Entry.Requests, s.Window.Baseline...) > 0 }
 
-// share returns the part of the main kind of harm that the owner accounts for. The rest is the own work
-// of other services. Queues in front of those and the calls of the owner follow from its fault.
-func (a *analysis) share() float64 {
+// findShare returns the part of the main kind of harm that the owner accounts for. The rest is the own work of other
+// services. Queues in front of those, their circuit breakers and the calls of the owner follow from its fault.
+func (a *analysis) findShare() float64 {
+	if a.main.Kind == harm.Missing {
+		return 1
+	}
+
 	var total, others float64
 	for _, s := range a.Fault.Shares {
 		if s.Kind != a.main.Kind {
@@ -161,7 +185,8 @@ func (a *analysis) share() float64 {
 		for _, c := range s.Charges {
 			excess := max(0, s.Excess(c))
 			total += excess
-			if c.Owner != a.main.Owner && c.Part == evidence.PartSelf {
+
+			if excess > 0 && c.Owner != a.main.Owner && c.Part == evidence.PartSelf && !analyze(a.Input, s).followsFrom(a.main.Owner) {
 				others += excess
 			}
 		}
@@ -170,6 +195,14 @@ func (a *analysis) share() float64 {
 		return 0
 	}
 	return 1 - others/total
+}
+
+// followsFrom reports whether the owner is charged in place of another entity, which it calls.
+func (a *analysis) followsFrom(id string) bool {
+	if rejected := a.rejectedCall(); rejected != nil {
+		return slices.Contains(a.main.Entry.Reached(rejected.Peer), id)
+	}
+	return slices.Contains(a.possibleOwners(a.main.Owner), id) || a.failsInUntracedCall() && a.kindOf(id) == evidence.Database
 }
 
 func (a *analysis) where() string {
@@ -229,8 +262,8 @@ func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
 		isFromSpans := o.Series == nil || o.Series.Source == evidence.Spans
 		isInLedger := slices.Contains(ledgerKinds, o.Kind) || o.Kind == symptom.PoolWait && isFromSpans
 
-		// An owner that responds or is charged for its own work is running, whatever gaps its telemetry has.
-		isRunning := id == a.charge.Owner && (a.charge.Part == evidence.PartSelf || a.respondsWithoutSpans)
+		// A service that calls, responds or is charged for its own work is running, whatever gaps its telemetry has.
+		isRunning := id == a.charge.Client || id == a.charge.Owner && (a.charge.Part == evidence.PartSelf || a.respondsWithoutSpans)
 
 		// A consumer that takes no messages has no spans, whether it is running or not.
 		isIdle := a.main.Kind == harm.Unfinished && a.charge.Part == evidence.PartQueue && isFromSpans
@@ -239,7 +272,7 @@ func (a *analysis) evidenceOf(id string) (own []symptom.Observation) {
 			continue
 		}
 
-		if o.Kind == symptom.Silence && id == a.main.Owner && a.answersNoCalls() {
+		if o.Kind == symptom.Silence && id == a.main.Owner && (a.main.Stopped != "" || a.answersNoCalls() || !a.hadOtherInstance(id, o.Instances)) {
 			o.Instances = nil
 		}
 

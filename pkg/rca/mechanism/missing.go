@@ -39,6 +39,14 @@ func (a *analysis) stoppedService() Result {
 	name := entity.ServiceName(a.main.Owner)
 	o := a.observation(symptom.Unanswered, a.main.Owner, fmt.Sprintf("No request to %s has ended since %s stopped.", a.main.Entry.Name(), name))
 
+	share := name + " stopped sending spans and metrics when the requests that need it stopped."
+
+	// A crash loop is found in all requests of a service.
+	if a.main.Entry.Operation == "" {
+		share = name + " has started repeatedly since its requests stopped."
+		o.Statement = share + " " + a.main.String()
+	}
+
 	cause := faulttype.Located{
 		Entity: a.main.Owner, Kind: evidence.Service, Share: 1, Observations: append(a.evidenceOf(a.main.Owner), o),
 		Check: "Requests that do not end have no spans. Send the telemetry of their clients, or give the calls to {entity} a timeout.",
@@ -52,9 +60,33 @@ func (a *analysis) stoppedService() Result {
 
 	return Result{
 		Where:   "In " + name + ".",
-		Share:   name + " stopped sending spans and metrics when the requests that need it stopped.",
+		Share:   share,
 		Charged: o,
 		Path:    a.path(cause.Entity),
 		Cause:   cause,
+	}
+}
+
+// hangingRequests explains requests that begin in a running service and do not end.
+func (a *analysis) hangingRequests() Result {
+	name := entity.ServiceName(a.main.Owner)
+	o := a.observation(symptom.CallLatency, a.main.Owner, a.main.String())
+	found := suspect{Located: a.hangingService(a.main.Owner, o)}
+
+	if step, isFound := a.Calls.Blocked(a.main.Entry, a.main.Owner, a.main.Window); isFound {
+		if s := a.blockedStep(o, step); s.grade != cleared {
+			found = s
+		}
+	}
+
+	return Result{
+		Where:   "In " + name + " or its dependencies.",
+		Share:   name + " still begins requests, but does not end them.",
+		Charged: o,
+		Path:    a.path(found.Entity),
+		Cause:   found.Located,
+		Hotspot: found.hotspot,
+
+		possibleOwners: a.behindOwner(),
 	}
 }

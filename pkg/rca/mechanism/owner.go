@@ -39,6 +39,15 @@ func (a *analysis) owner(charged symptom.Observation) faulttype.Located {
 		cause.State = "The scrapes of " + entity.ServiceName(c.Owner) + " fail."
 	}
 
+	// The instances of another cluster also have other dependencies.
+	if cause.Cluster != "" && a.failsInUntracedCall() {
+		cause.Rival = entity.Unidentified(c.Owner, "")
+	}
+
+	if _, busy := a.serverLoad(c.Owner); busy != "" && a.isDelay() {
+		cause.State = busy
+	}
+
 	if refusal := a.otherClientRefused(); refusal != "" {
 		cause.State = refusal
 	}
@@ -64,9 +73,9 @@ func (a *analysis) controlsOfOwner() (cluster string, controls []string) {
 	cluster, otherClusters := a.harmedCluster()
 	_, otherInstances := a.harmedInstances(a.charge.Owner)
 
-	// With a single client that times out, these would also work if its pool were exhausted.
+	// With a single client, these would also work if its pool were exhausted.
 	var otherCallees string
-	if a.charge.Client != "" && (a.calls.Mostly(call.Refused) || !a.hasOneHarmedClient()) {
+	if a.charge.Client != "" && (!a.mayWaitInClient() || !a.hasOneHarmedClient()) {
 		otherCallees = a.otherCalleesWork(a.charge.Client, a.charge.Owner)
 	}
 
@@ -113,7 +122,7 @@ func (a *analysis) symptomsOfCalls(charged symptom.Observation) (symptoms []symp
 	}
 
 	// A dependency that answers some calls has not stopped. Nor need a database have, because a lock can block all of them.
-	mayBeRunning := c.OwnerKind == evidence.Database || a.calls.Tally().Share() < 1-almostNone
+	mayBeRunning := c.OwnerKind == evidence.Database || a.calls.AnsweredShare() > almostNone
 	timesOut := a.calls.Mostly(call.TimedOut) && mayBeRunning
 	failsSlowly := a.calls.Mostly(call.Failed) && !symptom.IsUnprocessed(charged.ErrorText)
 
@@ -143,7 +152,10 @@ func (a *analysis) symptomsOfCalls(charged symptom.Observation) (symptoms []symp
 // succeedsLate reports whether the calls to a dependency succeed after their request has timed out. They are then slow,
 // and have not failed.
 func (a *analysis) succeedsLate(charged symptom.Observation) bool {
-	return a.isDelay() && a.charge.OwnerKind != evidence.Service && a.example() != nil && charged.ErrorText == ""
+	if !a.isDelay() || a.charge.OwnerKind == evidence.Service || a.example() == nil {
+		return false
+	}
+	return charged.ErrorText == "" || a.calls.Mostly(call.Answered)
 }
 
 // answersWithError reports whether a dependency without spans fails calls with an error that neither shows
@@ -170,4 +182,9 @@ func (a *analysis) delayedDependency() string {
 		}
 	}
 	return ""
+}
+
+// mayWaitInClient reports whether the harmed calls may not have left their client, as when they wait for its pool.
+func (a *analysis) mayWaitInClient() bool {
+	return !a.calls.Mostly(call.Refused) && (a.isDelay() || !a.calls.Mostly(call.Failed))
 }

@@ -1,8 +1,10 @@
 package mechanism
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/call"
@@ -18,6 +20,40 @@ import (
 func (r Result) SharesCause(other Result) bool {
 	isSameEntity := r.Cause.Entity != "" && r.Cause.Entity == other.Cause.Entity
 	return isSameEntity || r.host != "" && r.host == other.host
+}
+
+// SharesOutage reports whether two faults are the same outage, which rare operations show later than frequent ones.
+func (r Result) SharesOutage(other Result) bool {
+	return slices.ContainsFunc(r.outages, func(key string) bool { return slices.Contains(other.outages, key) })
+}
+
+// outagesOf returns keys for a cause that harms every operation that needs it: a resolver that does not answer, a server
+// that refuses connections, or a timeout that is too short.
+func (a *analysis) outagesOf(s suspect) (keys []string) {
+	scope := entity.ParseService(a.main.Entry.Entity)
+
+	for _, o := range s.Observations {
+		switch {
+		case o.Score != ledgerScore || o.Entity != s.Entity:
+		case o.Kind == dnsErrors:
+			keys = append(keys, "resolver in "+scope.Environment)
+		case o.Kind == shortTimeout:
+			keys = append(keys, "timeout of "+s.Entity)
+		case o.Kind != blockedCalls && symptom.IsFailedConnection(o.ErrorText) && s.Kind != evidence.Service:
+			keys = append(keys, "server "+s.Entity)
+
+			// Each queue of a broker is an entity.
+			if system, _, _ := strings.Cut(s.Entity, "@"); s.Kind == evidence.Queue {
+				scope.Name = system
+			} else {
+				scope.Name = s.Entity
+			}
+
+			scope.Name = cmp.Or(symptom.AddressIn(o.ErrorText), scope.Name)
+			keys = append(keys, "server "+scope.ID())
+		}
+	}
+	return keys
 }
 
 // hostOf returns the host of all harmed instances of a service that is unharmed on other hosts, or "".
@@ -76,7 +112,7 @@ func (a *analysis) confinedToOneHost() (services []string) {
 // slowHost returns the host on which the requests of several services are slow, while those on other hosts are normal.
 // It also returns those services and the control.
 func (a *analysis) slowHost() (host string, services []string, control string) {
-	if !a.isDelay() || len(a.Fault.Owners()) < 2 || a.charge.OwnerKind != evidence.Service {
+	if !a.isDelay() || a.charge.OwnerKind != evidence.Service {
 		return "", nil, ""
 	}
 

@@ -2,6 +2,7 @@ package mechanism
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -120,7 +121,7 @@ func (a *analysis) suspectTelemetry(charged symptom.Observation) suspect {
 	case a.Fault.Owner == "":
 	case a.respondsWithoutSpans:
 		return suspect{Located: a.ownerWithoutSpans(charged), grade: demonstrated}
-	case a.hangsAtProxy():
+	case a.mayHangBehindOwner(charged):
 		return suspect{Located: a.hangingService(a.main.Owner, charged), grade: demonstrated}
 	}
 	return suspect{}
@@ -167,49 +168,14 @@ func (a *analysis) ownerWithoutSpans(charged symptom.Observation) faulttype.Loca
 	return faulttype.Located{Entity: id, Kind: evidence.Service, Share: lastReachedShare, Title: title, Observations: []symptom.Observation{charged}, Check: check}
 }
 
-// mayHangInOwner reports whether callers give up waiting for the owner, and nothing shows that it has stopped.
-func (a *analysis) mayHangInOwner() bool {
-	if !a.isUnanswered() || a.failsAtOnce() || a.showsStop() {
-		return false
-	}
-
-	// The first failures of an outage include the slow calls that were in progress.
-	e, c, later := a.main.Entry, a.charge, a.main.Window.Fault
-	later.Start = later.Start.Add(later.Duration() / 2)
-
-	calls := e.Sum(c.Calls, later) + e.Sum(c.FailedCalls, later)
-	seconds := e.Sum(c.Seconds, later) + e.Sum(c.FailedSeconds, later)
-
-	return seconds > minTimeoutSeconds*calls
-}
-
-// hangsAtProxy reports whether the only evidence against the owner is that clients give up while a proxy waits for it.
-func (a *analysis) hangsAtProxy() bool {
-	if a.main.Kind != harm.Unanswered || !a.mayHangInOwner() {
-		return false
-	}
-	return !baseline.NewSenders(a.Snapshot).FailsScrapes(a.main.Owner, a.Fault.Range)
-}
-
-// hangingService returns the cause of requests that have not ended in a service. A frozen process and a blocked call look
-// alike until then.
-func (a *analysis) hangingService(id string, charged symptom.Observation) faulttype.Located {
-	charged.Kind = symptom.CallLatency
-	charged.Entity = id
-
-	return faulttype.Located{
-		Entity: id, Kind: evidence.Service, Share: lastReachedShare, Observations: []symptom.Observation{charged},
-		Title: "Requests hang in {entity} or its dependencies",
-		Check: "A request has no span until it ends. Check whether {entity} is frozen, or waits for a lock, a pool or a dependency.",
-	}
-}
-
 // showsOwnFault reports whether the owner has a bad state, a shortage or a change.
 func (a *analysis) showsOwnFault() bool { return a.hasBadState(a.main.Owner) || a.isWorking() }
 
 // possibleOwners returns the entities that the missing spans of the owner may lead to, given the cause.
 func (a *analysis) possibleOwners(cause string) []string {
 	switch {
+	case a.avoided != "":
+		return a.behindAvoided()
 	case a.mayHangInOwner():
 		return a.behindOwner()
 	case !a.respondsWithoutSpans && !a.spansMayArrive():
@@ -222,13 +188,22 @@ func (a *analysis) possibleOwners(cause string) []string {
 
 // behindOwner returns the owner and all that it waits for in the requests of the main entry. Those without a route may
 // belong to any route of their proxy.
-func (a *analysis) behindOwner() []string {
+func (a *analysis) behindOwner() (reached []string) {
 	own := a.main.Entry
-	reached := own.Reached(a.main.Owner)
 
 	for i := range a.Snapshot.Entries {
-		if e := &a.Snapshot.Entries[i]; e.Entity == own.Entity && spanclass.IsRouteOf(own.Operation, e.Operation) {
-			reached = append(reached, e.Reached(a.main.Owner)...)
+		e := &a.Snapshot.Entries[i]
+		if e != own && (e.Entity != own.Entity || !spanclass.IsRouteOf(own.Operation, e.Operation)) {
+			continue
+		}
+
+		reached = append(reached, e.Reached(a.main.Owner)...)
+
+		// The worker of an awaited job has a charge without a client.
+		for _, edge := range a.Snapshot.Edges {
+			if edge.Async && e.OwnWork(edge.Callee) != nil && slices.Contains(reached, edge.Caller) {
+				reached = append(reached, e.Reached(edge.Callee)...)
+			}
 		}
 	}
 	return reached
@@ -349,4 +324,39 @@ func (a *analysis) answersNoCalls() bool {
 		}
 	}
 	return answered <= almostNone*a.usage.during.calls
+}
+
+// runtimeMetric matches the metrics of language runtimes, which only the process itself can report.
+var runtimeMetric = regexp.MustCompile(`^(go|jvm|dotnet|nodejs|v8js|cpython|process[._]runtime)[._]`)
+
+// suspectRoute returns the way to a running owner, if all calls to it are refused. Its process then has not stopped.
+func (a *analysis) suspectRoute(charged symptom.Observation) suspect {
+	if !a.answersNoCalls() || !a.calls.Mostly(call.Refused) || a.showsOwnFault() || a.changeAtOnset(a.client()) != nil {
+		return suspect{}
+	}
+
+	// A process exports once more when it stops, and its successor starts before it listens.
+	during := evidence.Range{Start: a.Fault.Range.Start.Add(harm.ExportDelay), End: a.Fault.Range.End.Add(-harm.ExportDelay)}
+	if a.Fault.Ongoing {
+		during.End = a.Fault.Range.End.Add(-baseline.Resolution)
+	}
+
+	isReport := func(s evidence.Series) bool {
+		isOwn := s.Entity == a.main.Owner && s.Source == evidence.Metrics && runtimeMetric.MatchString(s.Name)
+		return isOwn && len(during.Select(s.Times)) > 0 && s.Times[0] < a.Fault.Range.Start
+	}
+
+	if during.Duration() <= 0 || !slices.ContainsFunc(a.Snapshot.Series, isReport) {
+		return suspect{}
+	}
+
+	client := entity.ServiceName(a.client())
+	charged.Kind = symptom.CallErrors
+
+	return suspect{grade: demonstrated, Located: faulttype.Located{
+		Entity: a.main.Owner, Kind: evidence.Service, Share: lastReachedShare, Observations: []symptom.Observation{charged}, Rival: a.client(),
+		Title: "{entity} is running, but the calls from " + client + " do not reach it",
+		State: entity.ServiceName(a.main.Owner) + " still reports the metrics of its runtime.",
+		Check: "Compare the address that " + client + " uses with the port on which {entity} listens. Check any Service or proxy between them.",
+	}}
 }

@@ -13,12 +13,22 @@ var (
 	deniedText       = regexp.MustCompile(`(?i)access denied|authentication failed|permission denied for|InvalidAccessKey|SignatureDoesNotMatch|NOAUTH|WRONGPASS`)
 	schemaText       = regexp.MustCompile(`(?i)unknown (column|table)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
 	resolverText     = regexp.MustCompile(`(?i)EAI_AGAIN|temporary failure in name resolution|server misbehaving|lookup \S+ on \S+: .*(timeout|refused)`)
+	addressText      = regexp.MustCompile(`(\b\d{1,3}(\.\d{1,3}){3}|\[[0-9a-fA-F:]+\]):\d{2,5}\b`)
 	lockText         = regexp.MustCompile(`(?i)\block`)
 	statusText       = regexp.MustCompile(`(?i)^(HTTP \d+|gRPC status \w+|no response|(internal|server|unknown|error|[: ])+|.*\[object Object\]|\d+)$`)
 )
 
 // IsFailedConnection reports whether an error is that of a client whose server accepts no connection.
 func IsFailedConnection(text string) bool { return refusedText.MatchString(text) }
+
+// AddressIn returns the IP address and port to which an error failed to connect, or "". Go puts the local address first.
+func AddressIn(text string) string {
+	all := addressText.FindAllString(text, -1)
+	if len(all) == 0 || !IsFailedConnection(text) {
+		return ""
+	}
+	return all[len(all)-1]
+}
 
 // IsUnreachable reports whether an error shows that a call did not reach a running server.
 func IsUnreachable(text string) bool {

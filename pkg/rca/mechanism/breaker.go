@@ -1,0 +1,129 @@
+package mechanism
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/call"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// minBreakerFailures is the fewest consecutive failures that open a common circuit breaker.
+const minBreakerFailures = 5
+
+// findAvoided returns a callee that the failed requests of the owner no longer call, and whose remaining calls fail. A
+// circuit breaker in the owner then fails the requests in its place. It returns "" if there is none.
+func (a *analysis) findAvoided() string {
+	if !a.isOwnFailure() || a.isDelay() || a.changeAtOnset(a.main.Owner) != nil {
+		return ""
+	}
+
+	for _, c := range harm.AllCharges(a.main.Entry) {
+		if c.Client != a.main.Owner || c.Part == evidence.PartQueue {
+			continue
+		}
+
+		usualCalls := a.usageOf(c).before.calls * a.main.Requests
+		if 2*usualCalls < a.main.Harmed || !a.harmedRequestsOmit(c.Owner) {
+			continue
+		}
+
+		// A breaker also opens for a callee that fails only some of its calls.
+		example := a.calls.Example()
+		isNamed := entity.MentionIn(c.Owner, example.Error) >= entity.ByHost
+
+		if all := a.compareAvoided(c.Owner).Tally(); all.Harmed >= minBreakerFailures && (isNamed || 2*all.Harmed > all.Calls) {
+			return c.Owner
+		}
+	}
+	return ""
+}
+
+// compareAvoided compares the calls from the owner to a callee, including those that opened its breaker.
+func (a *analysis) compareAvoided(callee string) *call.Comparison {
+	w := a.main.Window
+	w.Fault.Start = w.Fault.Start.Add(-baseline.WarmUp)
+
+	return call.Compare(a.Calls.To(callee), call.Criteria{Window: w, Harm: call.AllFailures, Keep: call.From(a.main.Owner)})
+}
+
+// suspectAvoided returns the cause of the failures that have opened a circuit breaker of the owner.
+func (a *analysis) suspectAvoided(charged symptom.Observation) suspect {
+	if a.avoided == "" {
+		return suspect{}
+	}
+
+	calls := a.compareAvoided(a.avoided)
+	name, client := entity.ServiceName(a.avoided), entity.ServiceName(a.main.Owner)
+
+	var s suspect
+
+	if origin := a.analyzeAvoided(); origin != nil {
+		s = origin.locate(origin.observeCharge())
+		s.Charge = ""
+	} else {
+		charged.ErrorText = calls.Example().Error
+		charged.Frame = calls.Example().Frame
+
+		s = a.dependency(a.avoided, charged, symptom.CallErrors, fmt.Sprintf(
+			"%.0f of %.0f sampled calls from %s to %s failed, and most failed requests no longer make that call.",
+			calls.Tally().Harmed, calls.Tally().Calls, client, name))
+		s.Title = "Requests fail in {entity} or its dependencies"
+	}
+
+	s.grade = demonstrated
+	s.Check = fmt.Sprintf("Most failed requests of %s no longer call %s. Check whether its circuit breaker is open.", client, name)
+
+	return s
+}
+
+// analyzeAvoided returns the analysis of the owner, at or behind the avoided callee, that has failed the most requests. Too
+// few may have reached it for an alert of its own. It returns nil if there is none.
+func (a *analysis) analyzeAvoided() *analysis {
+	var origin owner.Share
+
+	for _, s := range a.Fault.Shares {
+		if s.Kind != a.main.Kind {
+			continue
+		}
+
+		s.Window.Fault.Start = s.Window.Fault.Start.Add(-baseline.Propagation)
+		s.Requests = s.Entry.Sum(s.Entry.Requests, s.Window.Fault)
+
+		for _, charges := range harm.ByOwner(s.Entry) {
+			s.Owner = charges[0].Owner
+			s.Charges = charges
+			s.Harmed = s.Excess(charges...)
+
+			// A cycle of calls must not lead back to the breaker.
+			isBehind := slices.Contains(s.Entry.Reached(a.avoided), s.Owner) && !slices.Contains(s.Entry.Reached(s.Owner), a.main.Owner)
+			if isBehind && s.Harmed > origin.Harmed {
+				origin = s
+			}
+		}
+	}
+
+	if origin.Owner == "" {
+		return nil
+	}
+
+	in := a.Input
+	in.Fault = &owner.Fault{Owner: origin.Owner, Shares: []owner.Share{origin}, Range: a.Fault.Range, Ongoing: a.Fault.Ongoing}
+
+	return analyze(in, origin)
+}
+
+// behindAvoided returns the avoided callee and all that it waits for. The requests of any entry can open a breaker.
+func (a *analysis) behindAvoided() (reached []string) {
+	for i := range a.Snapshot.Entries {
+		if e := &a.Snapshot.Entries[i]; slices.Contains(e.Reached(a.main.Owner), a.avoided) {
+			reached = append(reached, e.Reached(a.avoided)...)
+		}
+	}
+	return reached
+}
