@@ -23,7 +23,7 @@ func isLostTelemetry(s *evidence.Snapshot, prepared []series.Prepared, f owner.F
 		}
 
 		r := share.Window.Fault
-		if !silence.DropsSpans(s, share.Owner, r) && !silence.IsLostWithHost(s, prepared, share.Owner, r) {
+		if !silence.DropsSpans(s, share.Owner, r) && !silence.IsLost(s, prepared, share.Owner, r) {
 			return false
 		}
 	}

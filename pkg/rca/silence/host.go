@@ -8,36 +8,40 @@ import (
 	"github.com/triflow/triflow/pkg/rca/series"
 )
 
-// IsLostWithHost reports whether the spans of an entity are missing throughout r only because the telemetry of its
-// hosts is lost, as when their Collector agent cannot export. Their absence is then no evidence of unfinished work.
+// IsLost reports whether the spans of an entity are missing throughout r although it works. Their absence is then no
+// evidence of unfinished work.
 //
-// That is so if each of its hosts runs another service whose spans stopped at the same time, and whose callers
-// still get answers. Failed calls to the entity, or failed scrapes of it, show that it is down nevertheless.
-// prepared is the result of series.Prepare for s.
-func IsLostWithHost(s *evidence.Snapshot, prepared []series.Prepared, entity string, r evidence.Range) bool {
-	return hostLoss{snapshot: s, prepared: prepared, senders: baseline.NewSenders(s)}.covers(entity, r)
+// That is so if metrics show that it handles its messages, or if the telemetry of its hosts is lost: each runs another
+// service whose spans stopped at the same time, and whose callers still get answers. Failed calls to the entity, or
+// failed scrapes of it, show that it is down nevertheless. prepared is the result of series.Prepare for s.
+func IsLost(s *evidence.Snapshot, prepared []series.Prepared, entity string, r evidence.Range) bool {
+	return spanLoss{snapshot: s, prepared: prepared, senders: baseline.NewSenders(s)}.covers(entity, r)
 }
 
-// hostLoss implements IsLostWithHost.
-type hostLoss struct {
+// spanLoss implements IsLost.
+type spanLoss struct {
 	snapshot *evidence.Snapshot
 	prepared []series.Prepared
 	senders  *baseline.Senders
 }
 
-func (h hostLoss) covers(id string, r evidence.Range) bool {
-	own, ok := h.spanGap(id, r)
+func (l spanLoss) covers(id string, r evidence.Range) bool {
+	own, ok := l.spanGap(id, r)
 	if !ok {
 		return false
 	}
 
-	if h.senders.FailsScrapes(id, own) || demandOf(h.snapshot, h.prepared, id, own) == failedDemand {
+	if l.senders.FailsScrapes(id, own) || demandOf(l.snapshot, l.prepared, id, own) == failedDemand {
 		return false
 	}
 
-	hosts := h.hostsOf(id, own.Start)
+	if l.keepsConsuming(id, own) {
+		return true
+	}
+
+	hosts := l.hostsOf(id, own.Start)
 	for _, host := range hosts {
-		if !h.hasWorkingNeighbor(id, host, own) {
+		if !l.hasWorkingNeighbor(id, host, own) {
 			return false
 		}
 	}
@@ -46,8 +50,8 @@ func (h hostLoss) covers(id string, r evidence.Range) bool {
 
 // spanGap returns the period without spans of an entity that covers r, up to the end of r. Each end may be off by
 // the usual distance of those spans, and by a window for the work that was in progress.
-func (h hostLoss) spanGap(id string, r evidence.Range) (evidence.Range, bool) {
-	activity := h.senders.Activity(baseline.Sender{Entity: id}, evidence.Spans)
+func (l spanLoss) spanGap(id string, r evidence.Range) (evidence.Range, bool) {
+	activity := l.senders.Activity(baseline.Sender{Entity: id}, evidence.Spans)
 	tolerance := activity.Step + baseline.Resolution
 
 	g := activity.Longest(r, r.Start.Sub(0))
@@ -56,8 +60,8 @@ func (h hostLoss) spanGap(id string, r evidence.Range) (evidence.Range, bool) {
 }
 
 // hostsOf returns the hosts of the instances of an entity that were running until t. An unknown host is "".
-func (h hostLoss) hostsOf(id string, t evidence.Time) (hosts []string) {
-	for _, e := range h.snapshot.Entities {
+func (l spanLoss) hostsOf(id string, t evidence.Time) (hosts []string) {
+	for _, e := range l.snapshot.Entities {
 		if e.ID != id {
 			continue
 		}
@@ -73,22 +77,22 @@ func (h hostLoss) hostsOf(id string, t evidence.Time) (hosts []string) {
 
 // hasWorkingNeighbor reports whether another service on a host shares the silence of an entity, but answers calls.
 // All instances of that service must be silent, because those on other hosts would also answer if the host failed.
-func (h hostLoss) hasWorkingNeighbor(id, host string, silent evidence.Range) bool {
+func (l spanLoss) hasWorkingNeighbor(id, host string, silent evidence.Range) bool {
 	if host == "" {
 		return false
 	}
 
-	for _, e := range h.snapshot.Entities {
-		if e.ID == id || !slices.Contains(h.hostsOf(e.ID, silent.Start), host) {
+	for _, e := range l.snapshot.Entities {
+		if e.ID == id || !slices.Contains(l.hostsOf(e.ID, silent.Start), host) {
 			continue
 		}
 
-		g, isSilent := h.spanGap(e.ID, silent)
-		if !isSilent || !h.stoppedTogether(id, silent.Start, e.ID, g.Start) {
+		g, isSilent := l.spanGap(e.ID, silent)
+		if !isSilent || !l.stoppedTogether(id, silent.Start, e.ID, g.Start) {
 			continue
 		}
 
-		if demandOf(h.snapshot, h.prepared, e.ID, g) == metDemand {
+		if demandOf(l.snapshot, l.prepared, e.ID, g) == metDemand {
 			return true
 		}
 	}
@@ -96,10 +100,10 @@ func (h hostLoss) hasWorkingNeighbor(id, host string, silent evidence.Range) boo
 }
 
 // stoppedTogether reports whether the earlier of the last spans of two entities was not due again before the later.
-func (h hostLoss) stoppedTogether(a string, lastOfA evidence.Time, b string, lastOfB evidence.Time) bool {
+func (l spanLoss) stoppedTogether(a string, lastOfA evidence.Time, b string, lastOfB evidence.Time) bool {
 	earlier := a
 	if lastOfB < lastOfA {
 		earlier = b
 	}
-	return lastOfA.Sub(lastOfB).Abs() <= h.senders.Activity(baseline.Sender{Entity: earlier}, evidence.Spans).Step
+	return lastOfA.Sub(lastOfB).Abs() <= l.senders.Activity(baseline.Sender{Entity: earlier}, evidence.Spans).Step
 }

@@ -79,8 +79,8 @@ func TestConsumerIsLostWithItsHost(t *testing.T) {
 			prepared := series.Prepare(s)
 			fault := evidence.Range{Start: at(stop), End: at(end)}
 
-			assert.Equal(t, test.isLost, silence.IsLostWithHost(s, prepared, "mailer", fault))
-			assert.False(t, silence.IsLostWithHost(s, prepared, "mailer", evidence.Range{Start: at(stop - 60), End: at(end)}),
+			assert.Equal(t, test.isLost, silence.IsLost(s, prepared, "mailer", fault))
+			assert.False(t, silence.IsLost(s, prepared, "mailer", evidence.Range{Start: at(stop - 60), End: at(end)}),
 				"harm that began before the silence")
 
 			var isDown, isSymptom bool

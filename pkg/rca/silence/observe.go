@@ -58,7 +58,7 @@ func Observe(s *evidence.Snapshot, prepared []series.Prepared, w symptom.Window)
 		// Spans and logs end with the calls, whereas metrics do not.
 		demand := demandOf(s, prepared, id, g.Range)
 		isIdle := demand == noDemand && !o.hasStoppedMetrics(id, g.Range)
-		isLost := demand == metDemand || hostLoss{snapshot: s, prepared: prepared, senders: o.senders}.covers(id, g.Range)
+		isLost := demand == metDemand || spanLoss{snapshot: s, prepared: prepared, senders: o.senders}.covers(id, g.Range)
 		if !isLost && !isIdle {
 			observations = append(observations, o.observation(id, nil, g))
 		}

@@ -159,7 +159,7 @@ func (f *finder) failsScrapes(s silence) bool {
 
 func (f *finder) explain(s silence) Reason {
 	isStopped := f.Stopped(s.entity, s.Range)
-	if !isStopped && (hostLoss{snapshot: f.Snapshot, prepared: f.Prepared, senders: f.senders}).covers(s.entity, s.Range) {
+	if !isStopped && (spanLoss{snapshot: f.Snapshot, prepared: f.Prepared, senders: f.senders}).covers(s.entity, s.Range) {
 		return Lost
 	}
 
