@@ -48,6 +48,7 @@ func Explain(s *evidence.Snapshot, f *owner.Fault, d result.Diagnosis) result.Di
 
 	d.Causes = slices.Clone(d.Causes)
 	if found != nil {
+		found = requests.refine(found)
 		tellCohort(&d.Causes[0], found, worst)
 	} else {
 		d.Causes[0].NoCohortReason = requests.noCohortReason()
@@ -66,13 +67,13 @@ func tellCohort(c *result.Cause, p *partition, h harm.Harm) {
 	}
 
 	step := result.Step{
-		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s=%s.", p.key, p.label()), Entity: p.entity,
+		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s.", p.condition()), Entity: p.entity,
 		Evidence: symptom.Observation{Kind: cohortSymptom, Entity: p.entity, Strength: 1, Statement: c.Cohort.Statement},
 	}
 	c.Why = slices.Insert(slices.Clone(c.Why), min(earlierSteps, len(c.Why)), step)
 
-	check := fmt.Sprintf("Find out what is specific to the requests with %s=%s.", p.key, p.label())
-	if slices.Contains(semconv.AvailabilityZone.Keys(), p.key) {
+	check := fmt.Sprintf("Find out what is specific to the requests with %s.", p.condition())
+	if p.further == nil && slices.Contains(semconv.AvailabilityZone.Keys(), p.key) {
 		check = fmt.Sprintf("Check the status of the zone %s, and move traffic to other zones.", p.label())
 	}
 
@@ -105,10 +106,19 @@ func (s *sample) noCohortReason() string {
 // label returns the values of p as one text.
 func (p *partition) label() string { return strings.Join(p.values(), " or ") }
 
+// condition returns the keys and values that select the cohort.
+func (p *partition) condition() string {
+	condition := p.key + "=" + p.label()
+	if p.further != nil {
+		condition += " and " + p.further.condition()
+	}
+	return condition
+}
+
 // describe states the counts of p in one sentence.
 func (p *partition) describe(h harm.Harm) string {
-	statement := fmt.Sprintf("%.0f of %.0f requests to %s with %s=%s %s, compared with %.0f of %.0f other requests",
-		p.cohort.harmed, p.cohort.requests, h.Entry.Name(), p.key, p.label(), outcomes[h.Kind], p.rest.harmed, p.rest.requests)
+	statement := fmt.Sprintf("%.0f of %.0f requests to %s with %s %s, compared with %.0f of %.0f other requests",
+		p.cohort.harmed, p.cohort.requests, h.Entry.Name(), p.condition(), outcomes[h.Kind], p.rest.harmed, p.rest.requests)
 
 	// The ledger also counts requests whose traces are not stored yet.
 	switch all := p.cohort.plus(p.rest); {

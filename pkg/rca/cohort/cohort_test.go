@@ -60,8 +60,8 @@ func TestPlantedCohortsAreFound(t *testing.T) {
 			}
 		}
 
-		if got := cohortOf(sc.diagnose()); got != "" {
-			require.Equal(t, "plan=planted", got, "trial %d", n)
+		if d := sc.diagnose(); cohortOf(d) != "" {
+			require.Equal(t, "Those with plan=planted.", d.Causes[0].Why[3].Answer, "trial %d", n)
 
 			found++
 		}
@@ -269,5 +269,21 @@ func TestFlagVariantThatBeganWithTheHarmIsImplicated(t *testing.T) {
 			assert.Equal(t, evidence.Change{Time: onset, Kind: evidence.Flag, Entity: "orders", Description: "tax began to evaluate to true"}, d.Changes[0].Change)
 			assert.True(t, d.Changes[0].Implicated)
 		})
+	}
+}
+
+func TestCohortOfTwoAttributesIsFound(t *testing.T) {
+	for n := range 6 {
+		sc := trial(n)
+		sc.fill = func(c *call) {
+			country, method := c.IntN(4), c.IntN(2)
+
+			c.addIrrelevant()
+			c.set("country", country)
+			c.set("payment.method", method)
+			c.harmIf(country == 0 && method == 0, sc.kind)
+		}
+
+		assert.Equal(t, "Those with country=0 and payment.method=0.", sc.diagnose().Causes[0].Why[3].Answer, "trial %d", n)
 	}
 }

@@ -51,6 +51,8 @@ type partition struct {
 	attribute
 	// alternatives has further values of the dimension that belong to the cohort.
 	alternatives []string
+	// further, if set, is a second condition. The counts are then those of the requests that meet both.
+	further      *partition
 	cohort, rest count
 	// controls is the part of rest that has another value of the dimension, or has its span without it.
 	controls count
@@ -146,6 +148,19 @@ func (s *sample) findCohort() *partition {
 		}
 	}
 	return best
+}
+
+// refine returns the part of a cohort to which a second attribute confines the harm, or else p. The other requests of
+// p are the controls.
+func (s *sample) refine(p *partition) *partition {
+	within := sample{harm: s.harm, before: divide(s.before, p.attribute, p.alternatives...).members, during: p.members}
+
+	further := within.findCohort()
+	if further == nil || further.dimension == p.dimension || further.cohort.harmed < minCoverage*countOf(s.during).harmed {
+		return p
+	}
+
+	return &partition{attribute: p.attribute, alternatives: p.alternatives, further: further, cohort: further.cohort, rest: p.rest.plus(further.rest)}
 }
 
 // cohortOf returns the partition by some values of a dimension if they are a cohort, or nil.

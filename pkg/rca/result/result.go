@@ -205,7 +205,7 @@ func (c *Cause) Verdict() Verdict {
 
 // Cohort is the set of requests in which a service has one of a few attribute values.
 type Cohort struct {
-	// Value joins the Values with "or".
+	// Value joins the Values with "or". A second attribute that narrows the cohort is only in Statement and the counts.
 	Entity, Key, Value string
 	Values             []string
 	// The counts are estimated from sampled traces. The other requests are those of the same entry.
