@@ -1,6 +1,7 @@
 package cohort
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ const (
 	flagSymptom symptom.Kind = "new_config"
 	// maxWhySteps is the length of a 5-Why chain.
 	maxWhySteps = 5
+	// minExpected sampled requests are all absent by chance with a probability of less than 1%.
+	minExpected = 5
 )
 
 // flagChange is a variant of a feature flag that began with the harm.
@@ -27,17 +30,22 @@ type flagChange struct {
 	time evidence.Time
 	// isCohort is true if the harm is confined to the variant. Otherwise only timing connects the two.
 	isCohort bool
+	// objection, if set, is the reason why the change is not implicated.
+	objection string
 }
 
-// findFlag returns the flag change that explains the harm, or nil. A cohort, which may be nil, rules out all
+// findFlag returns the flag change that fits the harm best, or nil. A cohort, which may be nil, rules out all
 // other variants.
-func (s *sample) findFlag(cohort *partition) *flagChange {
+func (s *sample) findFlag(cohort *partition) (found *flagChange) {
 	onset := s.harm.Window.Fault.Start
-	if cohort != nil {
-		if !s.isNewVariant(cohort) {
-			return nil
+
+	for p := cohort; p != nil; p = p.further {
+		if s.isNewVariant(divide(s.during, p.attribute)) {
+			return &flagChange{attribute: p.attribute, time: onset, isCohort: true}
 		}
-		return &flagChange{attribute: cohort.attribute, time: onset, isCohort: true}
+	}
+	if cohort != nil {
+		return nil
 	}
 
 	// A variant that all requests get has no controls during the harm.
@@ -47,12 +55,41 @@ func (s *sample) findFlag(cohort *partition) *flagChange {
 		if !hasHarm || p.cohort.rate() < minRiskRatio*p.controls.rate() || isSensitive(a.value) {
 			continue
 		}
+		if !s.isNewVariant(p) || !s.occursBy(a, onset.Add(baseline.Propagation)) {
+			continue
+		}
 
-		if s.isNewVariant(p) && s.occursBy(a, onset.Add(baseline.Propagation)) {
-			return &flagChange{attribute: a, time: onset}
+		found = &flagChange{attribute: a, time: onset, objection: s.objectionTo(p)}
+		if found.objection == "" {
+			break
 		}
 	}
-	return nil
+	return found
+}
+
+// objectionTo returns the reason why a new variant that all harmed requests have may not be their cause, or "".
+func (s *sample) objectionTo(during *partition) string {
+	before := divide(s.before, during.attribute)
+
+	// The first requests with the variant are its controls.
+	var working count
+	for _, r := range slices.Concat(before.members, during.members) {
+		if r.isHarmed {
+			break
+		}
+
+		working.add(&r)
+	}
+
+	if float64(working.sampled)*during.cohort.rate() >= minExpected {
+		return fmt.Sprintf("%d sampled requests with this variant were normal before the harm began.", working.sampled)
+	}
+
+	unharmed := during.cohort.sampled - during.cohort.sampledHarmed
+	if before.controls.sampled+during.controls.sampled+unharmed == 0 {
+		return "Only harmed requests evaluate this flag, so the evaluation may be a result of the harm."
+	}
+	return ""
 }
 
 // newVariants returns the first variants of harmed requests that the early baseline lacks.
@@ -87,17 +124,33 @@ func (s *sample) earlyBaseline() []request {
 	return s.before
 }
 
-// isNewVariant reports whether p selects a variant of a flag that had only other variants until shortly
-// before the harm. p divides the requests during the harm.
+// isNewVariant reports whether p selects a variant of a flag that requests did not get until shortly before the harm.
+// p divides the requests during the harm.
 func (s *sample) isNewVariant(p *partition) bool {
-	// minExpected sampled requests are all absent by chance with a probability of less than 1%.
-	const minExpected = 5
-
 	early := divide(s.earlyBaseline(), p.attribute)
-	if !p.isFlag() || early.cohort.sampled > 0 || early.controls.sampled < minSampled {
+	if !p.isFlag() || early.cohort.sampled > 0 {
 		return false
 	}
-	return p.share()*early.controls.effectiveSize() >= minExpected
+
+	// The requests that precede a new flag reach its service without evaluating it.
+	without := early.controls
+	if without.sampled == 0 {
+		without = countWithoutFlag(early.others, p.dimension)
+	}
+	return without.sampled >= minSampled && p.share()*without.effectiveSize() >= minExpected
+}
+
+// countWithoutFlag counts the requests that reach the service of a flag and do not evaluate it.
+func countWithoutFlag(requests []request, flag dimension) (c count) {
+	for i := range requests {
+		r := &requests[i]
+		_, evaluates := r.values()[flag]
+
+		if !evaluates && slices.ContainsFunc(r.spans, func(s *evidence.Span) bool { return s.Entity == flag.entity }) {
+			c.add(r)
+		}
+	}
+	return c
 }
 
 // occursBy reports whether a request during the harm has an attribute and ends by the given time.
@@ -105,15 +158,15 @@ func (s *sample) occursBy(a attribute, t evidence.Time) bool {
 	return slices.ContainsFunc(s.during, func(r request) bool { return r.end <= t && r.valueOf(a.dimension) == a.value })
 }
 
-// withFlag returns d with an implicated flag change.
+// withFlag returns d with a flag change.
 func withFlag(d result.Diagnosis, f *flagChange) result.Diagnosis {
 	name, service := strings.TrimPrefix(f.key, evidence.FlagPrefix), entity.ServiceName(f.entity)
 	hasOtherChange := slices.ContainsFunc(d.Changes, func(c result.Change) bool { return c.Implicated })
 
 	change := result.Change{
 		Change:     evidence.Change{Time: f.time, Kind: evidence.Flag, Entity: f.entity, Description: fmt.Sprintf("%s began to evaluate to %s", name, f.value)},
-		Implicated: true,
-		Assessment: "The harm began with this variant. No other evidence connects them.",
+		Implicated: f.objection == "",
+		Assessment: cmp.Or(f.objection, "The harm began with this variant. No other evidence connects them."),
 	}
 	if f.isCohort {
 		change.Assessment = "The harm began with this variant, and is confined to its requests."
@@ -127,6 +180,14 @@ func withFlag(d result.Diagnosis, f *flagChange) result.Diagnosis {
 	d.Changes = slices.Insert(slices.Clone(d.Changes), later, change)
 	d.Causes = slices.Clone(d.Causes)
 	c := &d.Causes[0]
+
+	if !change.Implicated {
+		review := fmt.Sprintf("Review the change of the feature flag %s, which is close in time.", name)
+		c.NextSteps = append(slices.Clone(c.NextSteps), knowledge.Step{View: knowledge.ComparisonView, Text: review})
+
+		return d
+	}
+
 	revert := knowledge.Step{View: knowledge.ComparisonView, Text: fmt.Sprintf("Revert the change of the feature flag %s.", name)}
 
 	if hasOtherChange {
