@@ -87,6 +87,32 @@ func TestCauseFollowsTheFailingVersion(t *testing.T) {
 	}
 }
 
+func TestCauseFollowsAReportedVersionWithoutInstances(t *testing.T) {
+	for name, test := range map[string]struct {
+		previous, fix string
+		end           int
+		want          string
+	}{
+		"faulty fix":           {previous: "1", fix: "3", end: ongoing, want: "3"},
+		"slow rollout of fix":  {previous: "1", fix: "3", end: 600, want: "2"},
+		"ineffective rollback": {previous: "1", fix: "1", end: ongoing, want: "2"},
+		"possible rollback":    {fix: "1", end: ongoing, want: "2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(840)
+			s.chain(constant(5), healthy("web"), healthy("api").failing(0.6, 100, test.end))
+			s.Changes = []evidence.Change{
+				{Time: at(100), Kind: evidence.Deploy, Entity: "api", Version: "2", Previous: test.previous},
+				{Time: at(160), Kind: evidence.Deploy, Entity: "api", Version: test.fix},
+			}
+
+			incidents := s.analyze()
+			require.Len(t, incidents, 1)
+			require.Equal(t, test.want, incidents[0].Diagnosis.Causes[0].Version)
+		})
+	}
+}
+
 func TestWorkingFixIsNotBlamedInALongerWindow(t *testing.T) {
 	s := newSystem(240)
 	s.chain(constant(5), healthy("web"), healthy("api").failing(0.6, 100, 180))

@@ -25,7 +25,7 @@ type rollout struct {
 }
 
 func (g *Graph) newRollout(n *Node, c evidence.Change) *rollout {
-	r := &rollout{result.Change{Change: c}, series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: map[string]bool{}}}
+	r := &rollout{Change: result.Change{Change: c}, Cohorts: series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: map[string]bool{}}}
 	// The instances of a reported version that telemetry does not show are those that started with it.
 	started := evidence.Range{Start: c.Time.Add(-changeDelay), End: c.Time.Add(baseline.MaxRollout)}
 	unlabeled := len(n.instancesOf(c.Version)) == 0 && c.Instance == ""
@@ -73,6 +73,7 @@ func (g *Graph) assessRollout(n *Node, r, first *rollout) {
 
 	version := cmp.Or(r.Version, "unknown")
 	d := g.compareVersions(n, r)
+
 	switch {
 	case d.Outcome == baseline.Worse:
 		r.Implicated = true
@@ -161,7 +162,8 @@ func (g *Graph) compareCohorts(n *Node, c series.Cohorts) (best series.Differenc
 func (g *Graph) continuesAfter(n *Node, r *rollout, healthy string) bool {
 	// A dependency cannot cause a local symptom, so that is preferred.
 	measured := slices.DeleteFunc(n.Present(), func(f *Finding) bool { return f.Series == nil || f.Entity != n.ID })
-	if len(measured) == 0 || len(r.Suspects) == 0 {
+	mayBeRollback := len(r.Suspects) == 0 && (healthy == "" || r.Version == "")
+	if len(measured) == 0 || mayBeRollback {
 		return false
 	}
 
@@ -173,6 +175,11 @@ func (g *Graph) continuesAfter(n *Node, r *rollout, healthy string) bool {
 		} else if c.Kind == evidence.Deploy && c.Entity == n.ID && c.Time > r.Time {
 			after.End = min(after.End, c.Time)
 		}
+	}
+
+	// Without instances, only its deadline shows that a rollout has ended.
+	if len(r.Suspects) == 0 {
+		after.Start = max(after.Start, r.Time.Add(baseline.MaxRollout))
 	}
 
 	for _, i := range n.Instances {
