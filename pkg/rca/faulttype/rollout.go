@@ -75,6 +75,8 @@ func (g *Graph) assessRollout(n *Node, r, first *rollout) {
 	d := g.compareVersions(n, r)
 
 	switch {
+	case g.hasWarmedUp(n, r):
+		r.Assessment = fmt.Sprintf("%s was slow only while version %s warmed up. The same instances then had their usual latency.", n.Name(), version)
 	case d.Outcome == baseline.Worse:
 		r.Implicated = true
 		r.Assessment = fmt.Sprintf("The instances of %s with version %s were worse than the older ones at the same time. %s", n.Name(), version, d.Statement)

@@ -73,3 +73,37 @@ func contrast(calls *call.Comparison, column call.Column) baseline.Contrast {
 	}
 	return c
 }
+
+// hasWarmedUp reports whether n was only slow, and its new instances became normal within their warm-up without
+// another change.
+func (g *Graph) hasWarmedUp(n *Node, r *rollout) bool {
+	fault := g.Window.Fault
+	isOnlySlow := n.Has(SlowKinds...) && !n.Has(FailureKinds...)
+	after := evidence.Range{Start: fault.End.Add(baseline.Resolution), End: fault.End.Add(baseline.Recurrence)}
+
+	var starts []evidence.Change
+
+	for _, c := range g.Snapshot.Changes {
+		mayBeFix := c.Entity == n.ID && c.Kind != evidence.Event && c.Time > r.Time && c.Time <= after.Start
+
+		if r.includes(c) {
+			starts = append(starts, c)
+		} else if mayBeFix {
+			return false
+		}
+	}
+
+	if !isOnlySlow || !baseline.IsWarmUp(fault, starts, []string{n.ID}, baseline.WarmUp) {
+		return false
+	}
+
+	tally := func(period evidence.Range) call.Tally {
+		criteria := call.Criteria{Window: symptom.Window{Fault: period, Baseline: g.Window.Baseline}, Harm: call.FailuresAndDelays}
+		return call.Compare(g.calls.To(n.ID), criteria).Count(versionColumn(n.ID, r.Cohorts))[newInstances]
+	}
+
+	warm := tally(after)
+	split := call.Divide(map[string]call.Tally{"cold": tally(fault), "warm": warm})
+
+	return split != nil && split.Controls == warm
+}
