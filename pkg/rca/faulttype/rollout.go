@@ -74,9 +74,13 @@ func (g *Graph) assessRollout(n *Node, r, first *rollout) {
 	version := cmp.Or(r.Version, "unknown")
 	d := g.compareVersions(n, r)
 
-	switch {
+	switch host := g.contendedHost(n, r); {
 	case g.hasWarmedUp(n, r):
 		r.Assessment = fmt.Sprintf("%s was slow only while version %s warmed up. The same instances then had their usual latency.", n.Name(), version)
+	case host != "":
+		r.Assessment = fmt.Sprintf("Version %s of %s runs on %s, which is short of CPU. Another service there is slow too.", version, n.Name(), host)
+		n.host = host
+		g.AddFinding(n, Derived(n, OneNode, "%s", r.Assessment))
 	case d.Outcome == baseline.Worse:
 		r.Implicated = true
 		r.Assessment = fmt.Sprintf("The instances of %s with version %s were worse than the older ones at the same time. %s", n.Name(), version, d.Statement)

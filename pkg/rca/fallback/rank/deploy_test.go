@@ -75,3 +75,20 @@ func TestCauseOfDeployIsTheSameDuringAndAfterTheRollout(t *testing.T) {
 	require.Equal(t, "pay/bad_deploy", label(s.rank()))
 	require.Equal(t, []string{"pay-0"}, s.rank().Causes[0].Instances)
 }
+
+func TestContentionOnAHostIsNotAttributedToADeploy(t *testing.T) {
+	for name, test := range map[string]struct{ busy, slow, want string }{
+		"contention":               {busy: "node-0", slow: "web api pay search", want: "pay/bad_node"},
+		"only callers are slow":    {busy: "node-0", slow: "web api pay", want: "pay/bad_deploy"},
+		"the version uses the CPU": {busy: "node-0 pay", slow: "web api pay search", want: "pay/bad_deploy"},
+	} {
+		s := shop().with(symptom.Latency, "pay", "pay-0").change(evidence.Deploy, "pay", time.Second, 1)
+		s.with(symptom.Latency, test.slow).with(symptom.CPU, test.busy)
+		s.snapshot.Entities = append(s.snapshot.Entities,
+			evidence.Entity{ID: "node-0", Kind: evidence.Host},
+			evidence.Entity{ID: "search", Instances: []evidence.Instance{{ID: "search-0", Host: "node-0", Seen: testWindow.Fault}}},
+		)
+
+		require.Equal(t, test.want, label(s.rank()), name)
+	}
+}
