@@ -43,6 +43,7 @@ func (g *Graph) assessChanges() {
 			if !latest[n].includes(c) {
 				latest[n] = g.newRollout(n, c)
 				g.assessRollout(n, latest[n], first[n])
+				g.rollouts = append(g.rollouts, latest[n])
 			}
 
 			assessed.Assessment, assessed.Implicated = latest[n].Assessment, latest[n].Implicated

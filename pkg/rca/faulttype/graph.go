@@ -25,6 +25,8 @@ type Graph struct {
 	calls   *call.Table
 	byID    map[string]*Node
 	changes []result.Change
+	// rollouts is sorted by time.
+	rollouts []*rollout
 	// isLocated is true if the cause is given. The symptoms of other entities are then omitted.
 	isLocated bool
 }

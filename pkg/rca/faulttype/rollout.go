@@ -22,6 +22,8 @@ type rollout struct {
 	// Change is the first change. Telemetry shows one for each instance.
 	result.Change
 	series.Cohorts
+	// outcome is the result of comparing the cohorts.
+	outcome baseline.Outcome
 }
 
 func (g *Graph) newRollout(n *Node, c evidence.Change) *rollout {
@@ -73,6 +75,7 @@ func (g *Graph) assessRollout(n *Node, r, first *rollout) {
 
 	version := cmp.Or(r.Version, "unknown")
 	d := g.compareVersions(n, r)
+	r.outcome = d.Outcome
 
 	switch host := g.contendedHost(n, r); {
 	case g.hasWarmedUp(n, r):
