@@ -247,6 +247,21 @@ func TestLargeMemoryGrowthExplainsCPUUsage(t *testing.T) {
 	}
 }
 
+func TestMemoryThatGrowsAfterAShortageOfCPUIsItsEffect(t *testing.T) {
+	// The memory grows for two minutes from the given point. The CPU is busy from point 60.
+	for from, want := range map[int]string{61: "cpu", 48: "memory"} {
+		s := gaugeSystem(map[string]float64{"stock cpu": 95, "stock latency": 50, "api latency": 150}, 300)
+		memory := s.Series[slices.IndexFunc(s.Series, func(g evidence.Series) bool { return g.Entity == "stock" && g.Name == "mem" })]
+
+		for i := from; i < len(memory.Values); i++ {
+			memory.Values[i] += 10 * float64(min(i-from, 24))
+		}
+
+		cause := Analyze(s, Model{})[0].Diagnosis.Causes[0]
+		require.Equal(t, "stock/"+want, cause.Entity+"/"+string(cause.Kind))
+	}
+}
+
 func TestNamesAreNoEvidence(t *testing.T) {
 	confidence := func(name string) float64 {
 		s := gaugeSystem(map[string]float64{"stock latency": 200, "api latency": 600, "web latency": 900}, 300)
