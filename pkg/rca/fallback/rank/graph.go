@@ -166,8 +166,25 @@ func (n *node) inducedCallees() []*node {
 			// A callee that other callers also find slow has a fault of its own.
 			return slices.DeleteFunc(slices.Clone(n.callees), func(callee *node) bool { return callee.affectsCallerOtherThan(n) })
 		}
+
+		return n.stalledDatabases()
 	}
 	return nil
+}
+
+// stalledDatabases returns the databases that may only appear slow because n lacks CPU. Without spans, the time of a
+// query cannot be compared with that of the client's own work.
+func (n *node) stalledDatabases() (stalled []*node) {
+	if n.Mechanism().Kind != knowledge.CPU || n.Find(symptom.SelfTime) != nil {
+		return nil
+	}
+
+	for _, callee := range n.callees {
+		if callee.Kind == evidence.Database && !callee.affectsCallerOtherThan(n) {
+			stalled = append(stalled, callee)
+		}
+	}
+	return stalled
 }
 
 // affectsCallerOtherThan reports whether another caller of n sees errors or a comparable delay.

@@ -240,7 +240,7 @@ func (s *Series) describesSender() bool {
 }
 
 // peerOf returns the entity that a client or proxy metric addresses, or "". The address in a client
-// metric must belong to a known entity, because it may be an alias of any service.
+// metric must belong to a known entity or a database, because it may be an alias of any service.
 func (d *directory) peerOf(s *Series) string {
 	m := s.Meaning
 	scope := s.resource
@@ -276,7 +276,16 @@ func (d *directory) peerOf(s *Series) string {
 	if address == "" || isOwnAddress {
 		return ""
 	}
-	return d.callee(s.callTarget())
+
+	called := s.callTarget()
+	peer := d.callee(called)
+
+	// The spans of a traced client may have another name for the same database.
+	_, isTraced := d.nodes[s.Entity]
+	if peer == "" && !isTraced && s.attr(semconv.DBSystem.Keys()...) != "" {
+		return d.add(called.address, evidence.Database)
+	}
+	return peer
 }
 
 // callTarget returns the address in the labels of a metric, as spans name it.
