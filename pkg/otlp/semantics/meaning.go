@@ -93,6 +93,8 @@ type Properties struct {
 	// Indirect is true if the series also changes for reasons unrelated to its class, as the size of
 	// the page cache or the number of open connections does.
 	Indirect bool `yaml:"indirect"`
+	// Locks is true if the series counts the locks of a database that block queries, or the waits for them.
+	Locks bool `yaml:"locks"`
 	// Sum is true if only the sum over the label sets is meaningful, as for the regions of a heap.
 	Sum   bool  `yaml:"sum"`
 	Scope Scope `yaml:"scope"`

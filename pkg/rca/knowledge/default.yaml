@@ -32,6 +32,7 @@ symptoms:
   # Symptoms that are derived from other symptoms and from changes.
   - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
   - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
+  - {name: held_locks, description: locks that block queries, weight: 1, title: 'Queries to {entity} wait for locks'}
   - name: failed_calls
     description: calls that are answered with an error
     title: '{entity} answers calls with an error'
@@ -281,7 +282,7 @@ faults:
   - kind: slow_dependency
     title: '{entity} responds slowly'
     entities: [database, queue, external]
-    required: [[lock_errors, held_connections, timed_out_calls, call_latency, latency, critical_path]]
+    required: [[lock_errors, held_locks, held_connections, timed_out_calls, call_latency, latency, critical_path]]
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:

@@ -39,6 +39,7 @@ metrics:
     harmful: up
     min_change: 0.5
     indirect: true
+    locks: true
     ignore: {mode: '(?i)(accessshare|rowshare|rowexclusive|shareupdateexclusive|share|sharerowexclusive|exclusive|siread)lock'}
     exporter: postgresql
     subject: *server
@@ -90,12 +91,14 @@ metrics:
   - {source: *mysql, names: [mysql_global_status_connection_errors_total], class: errors, min_change: 0.1, exporter: mysql}
   - {source: *mysql, names: [mysql_global_status_threads_connected], class: pool, indirect: true, min_change: 10, exporter: mysql}
   - {source: *mysql, names: [mysql_global_status_threads_running], class: pool, indirect: true, in_progress: true, min_change: 10, exporter: mysql}
+  - {source: *mysql, names: [mysql_global_status_slow_queries], class: unknown, harmful: up, counter: true, indirect: true, min_change: 0.1, exporter: mysql}
   - source: *mysql
-    names: [mysql_global_status_slow_queries, mysql_global_status_innodb_row_lock_waits]
+    names: [mysql_global_status_innodb_row_lock_waits]
     class: unknown
     harmful: up
     counter: true
     indirect: true
+    locks: true
     min_change: 0.1
     exporter: mysql
   - source: *mysql

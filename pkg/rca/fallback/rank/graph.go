@@ -74,7 +74,7 @@ func (a *analysis) connect() {
 // propagation returns the degree, 0 to 1, to which the symptoms of a callee account for those of its
 // caller.
 func propagation(callee, caller *node) float64 {
-	if callee.Has(symptom.Silence) || callee.BadState() != nil || callee.HasWorseVersion() {
+	if callee.Has(symptom.Silence, heldLocks) || callee.BadState() != nil || callee.HasWorseVersion() {
 		return 1
 	}
 	if !callee.measured() {

@@ -110,6 +110,8 @@ func featureOf(s *knowledge.Symptom) result.Feature {
 		return Changes
 	case faulttype.Precedence:
 		return Precedence
+	case heldLocks:
+		return BadState
 	}
 
 	switch {

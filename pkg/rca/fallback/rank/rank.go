@@ -112,6 +112,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	}
 
 	addLoggedEdges(a.Graph, observations)
+	addLocks(a.Graph)
 
 	for _, n := range a.Nodes {
 		a.byID[n.ID] = &node{Node: n}
