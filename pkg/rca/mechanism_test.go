@@ -175,6 +175,9 @@ func TestConnectionErrorIsTheFaultOfAnUntracedServerUnlessItsAddressIsNew(t *tes
 	s.Entities = append(s.Entities, evidence.Entity{ID: "redis@cache", Kind: evidence.Database})
 	addStep(s, evidence.Series{Entity: "redis@cache", Source: evidence.Metrics, Name: "redis_up"}, 1, 0)
 	assert.Equal(t, []string{"redis@cache unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
+
+	s.Changes = []evidence.Change{deployOf("pay", 119)}
+	assert.Equal(t, []string{"redis@cache unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})), "a deploy does not explain the state")
 }
 
 func TestRunningServiceWhoseCallsAreRefusedIsNotDown(t *testing.T) {

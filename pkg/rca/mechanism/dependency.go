@@ -233,7 +233,11 @@ func (a *analysis) connectionError(charged symptom.Observation) string {
 		return a.lastConnectionError(c.Owner, baseline.Propagation)
 	}
 
-	if !a.isFailure() || c.OwnerKind != evidence.Service || a.changeAtOnset(c.Owner) != nil {
+	if !a.isFailure() || c.OwnerKind != evidence.Service {
+		return ""
+	}
+
+	if a.changeAtOnset(c.Owner) != nil && !a.hasOutageWitness(charged) {
 		return ""
 	}
 
