@@ -68,6 +68,7 @@ const (
 	HTTPStatusCode
 	UserAgent
 	GraphQLOperationType
+	GraphQLOperationName
 
 	RPCSystem
 	RPCMethod
@@ -175,6 +176,7 @@ var spellings = [...][]string{
 	HTTPStatusCode:       {"http.response.status_code", "http.status_code"},
 	UserAgent:            {"user_agent.original", "http.user_agent", "user_agent"},
 	GraphQLOperationType: {"graphql.operation.type"},
+	GraphQLOperationName: {"graphql.operation.name"},
 
 	// RPC. A gRPC status is a name or a number. The spelling response_code is from grpc-opentracing.
 	RPCSystem:     {"rpc.system.name", "rpc.system"},

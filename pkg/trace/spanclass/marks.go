@@ -39,6 +39,8 @@ type Node struct {
 	PeerKind      PeerKind
 	// Peer is the result of Peer.AppendName.
 	Peer string
+	// GraphQL is the result of AppendGraphQL.
+	GraphQL string
 
 	// The remaining fields are results.
 	Marks Marks
@@ -58,12 +60,16 @@ type Node struct {
 	repeatsExpectedError bool
 	// waitsForCall is set for a request that spent most of its time in an ordinary call.
 	waitsForCall bool
+	// inExecution is set for a span with a GraphQL operation, and those of the same request below it.
+	inExecution bool
 	// lastCall is the call or message of a request that starts last, or tree.None.
 	lastCall int32
 	// lastWait is the call, connection wait or backend of a request that ends last within it, or tree.None.
 	lastWait int32
-	// backend is the first server span that a request calls, tree.None or severalBackends.
+	// backend is the first server span that a request calls, tree.None or several.
 	backend int32
+	// execution is the span with the GraphQL operation of a request, tree.None or several.
+	execution int32
 }
 
 // History answers questions about a span that its trace cannot answer.
@@ -114,6 +120,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		n.lastCall = tree.None
 		n.lastWait = tree.None
 		n.backend = tree.None
+		n.execution = tree.None
 		if parent := t.Parent[i]; parent != tree.None && !t.LocalRoot(i) {
 			n.request = nodes[parent].request
 		}
@@ -155,6 +162,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 
 		recordCall(t, nodes, i)
 		recordBackend(t, nodes, i)
+		recordExecution(t, nodes, i)
 	}
 
 	for at, i := range slices.Backward(topDown) {

@@ -7,29 +7,43 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// severalBackends is the backend of a request that calls different operations, and is thus not forwarded.
-const severalBackends = tree.None - 1
+// several is the backend or the execution of a request that has different ones, so that none can name it.
+const several = tree.None - 1
 
-// NamingSpan returns the span whose name is the operation of span i in the request ledger. That is i itself,
-// unless it is the first span of a trace, has no route, and was forwarded to a backend that has one. nodes
-// must have been marked.
-func NamingSpan(t *tree.Tree, nodes []Node, i int32) int32 {
+// EntryOperation returns the two parts of the name that span i has in the request ledger; see EntryName. The route
+// is its own name, unless it is the first span of a trace, has no route, and was forwarded to a backend that has one.
+// graphQL is the only named operation that such a request executes, or "". nodes must have been marked.
+func EntryOperation(t *tree.Tree, nodes []Node, i int32) (route, graphQL string) {
+	route = nodes[i].Name
 	if t.Parent[i] != tree.None || t.Spans[i].Kind != tree.Server {
-		return i
+		return route, ""
 	}
 
 	// There may be several proxies.
-	for proxy := i; nodes[proxy].backend >= 0; proxy = nodes[proxy].backend {
-		method, isProxy := proxyMethod(nodes[proxy].Name)
-		if !isProxy {
+	request := &nodes[i]
+	for request.execution == tree.None && request.backend >= 0 {
+		backend := &nodes[request.backend]
+
+		if IsRouteOf(request.Name, backend.Name) {
+			route = backend.Name
+		} else if !passesOn(request.Name, backend.Name) {
 			break
 		}
 
-		if backend := nodes[proxy].backend; hasRoute(nodes[backend].Name, method) {
-			return backend
-		}
+		request = backend
 	}
-	return i
+
+	// Some servers name their span after the operation.
+	if request.execution < 0 || strings.HasSuffix(route, nodes[request.execution].GraphQL) {
+		return route, ""
+	}
+
+	return route, nodes[request.execution].GraphQL
+}
+
+// passesOn reports whether the span names of a proxy and its backend have the same route, or none.
+func passesOn(proxy, backend string) bool {
+	return proxy == backend || LacksRoute(proxy) && LacksRoute(backend)
 }
 
 // LacksRoute reports whether the name of a server span says nothing about its route, as in "GET".
@@ -76,7 +90,7 @@ func recordBackend(t *tree.Tree, nodes []Node, i int32) {
 	switch caller := &nodes[nodes[parent].request]; {
 	case caller.backend == tree.None:
 		caller.backend = i
-	case caller.backend != severalBackends && nodes[caller.backend].Name != nodes[i].Name:
-		caller.backend = severalBackends
+	case caller.backend != several && nodes[caller.backend].Name != nodes[i].Name:
+		caller.backend = several
 	}
 }

@@ -2,7 +2,7 @@
 // conventions. The span kind and status alone are not sufficient: a pool wait is a client span but
 // not a call, a 404 response has an error status, and an aborted call may have none.
 //
-// All functions are safe for concurrent use and do not allocate.
+// All functions are safe for concurrent use and allocate only the strings that they return.
 package spanclass
 
 import (

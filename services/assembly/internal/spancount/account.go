@@ -163,24 +163,37 @@ type accountTable struct {
 // namedEntry is an entry with the name and the key of its operation.
 type namedEntry struct {
 	*span
-	name  string
-	key   uint64
-	stage stage
+	route, graphQL string
+	key            uint64
+	stage          stage
 }
 
-// name gives an entry the name of an operation, which is its own or that of its backend. A proxy keeps its own
-// name if it has too many others.
-func (t *accountTable) name(entry *span, op *operation) namedEntry {
-	own := namedEntry{span: entry, name: entry.op.Name, key: entry.op.childFact}
-	if op == entry.op {
-		return own
+// name gives an entry the results of spanclass.EntryOperation. A proxy keeps its own name if it has too many routes.
+// Clients choose the GraphQL operations, so these have a separate limit, beyond which an entry has only its route.
+func (t *accountTable) name(entry *span, route, graphQL string) namedEntry {
+	op := entry.op
+	named := namedEntry{span: entry, route: op.Name, key: op.childFact}
+
+	if route != op.Name {
+		key := childFact(op.ServiceKey, route, op.Kind)
+		if !t.limiter.admit(hash(op.ServiceKey, "routes"), key, entry.end, t.limits.Operations) {
+			return named
+		}
+
+		named.route = route
+		named.key = key
 	}
 
-	key := childFact(entry.op.ServiceKey, op.Name, entry.op.Kind)
-	if !t.limiter.admit(hash(entry.op.ServiceKey, "routes"), key, entry.end, t.limits.Operations) {
-		return own
+	if graphQL == "" {
+		return named
 	}
-	return namedEntry{span: entry, name: op.Name, key: key}
+
+	if key := hash(named.key, graphQL); t.limiter.admit(hash(op.ServiceKey, "graphql"), key, entry.end, t.limits.Operations) {
+		named.graphQL = graphQL
+		named.key = key
+	}
+
+	return named
 }
 
 // get returns the account of an entry for a subject, which is empty for the entry itself.
@@ -200,7 +213,9 @@ func (t *accountTable) get(entry *namedEntry, marks spanclass.Marks, s subject, 
 		return a
 	}
 
-	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: entry.name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o, Stage: entry.stage}
+	name := spanclass.EntryName(entry.route, entry.graphQL)
+
+	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o, Stage: entry.stage}
 	switch {
 	case s.owner == nil:
 	case !t.admit(entry.span, key, s.part):

@@ -71,8 +71,8 @@ type Extractor struct {
 	byFields cache[operationFields, operation]
 	bad      cache[uint64, badRequests] // by service
 
-	key       []byte
-	resources []resource
+	key, graphQL []byte
+	resources    []resource
 	// lastWeight is the weight of the tracestate lastState.
 	lastState  []byte
 	lastWeight float64
@@ -161,9 +161,9 @@ func (x *Extractor) weight(tracestate []byte) float64 {
 // traits holds the properties of a span that select its operation within a resource.
 type traits struct {
 	spanclass.Class
-	name       []byte
-	process    uint32
-	emptyBatch bool
+	name, graphQL []byte
+	process       uint32
+	emptyBatch    bool
 }
 
 // operation returns the operation of span i. It does not allocate if that was used in the same period.
@@ -174,6 +174,9 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 		count, _ := r.View.SpanAttr(in, "messaging.batch.message_count")
 		t.emptyBatch = count.Text() == "0"
 	}
+
+	x.graphQL = spanclass.AppendGraphQL(x.graphQL[:0], r.View, in, in.Kind)
+	t.graphQL = x.graphQL
 
 	t.process = x.resources[in.Resource].process
 	if r.Resources[in.Resource].Instance == "" && mayHaveLocalAddress(in) {
@@ -186,6 +189,7 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 	key = append(key, in.Kind, in.Status, byte(t.Role), byte(t.Operation), byte(t.Outcome), byte(t.Peer.Kind), byte(min(in.End, 1)+min(s.end, 1)))
 	key = codec.AppendBool(codec.AppendBool(append(key, byte(t.Purpose), byte(t.Handling)), t.Canceled), t.emptyBatch)
 	key = codec.AppendBool(key, t.LacksProtocol)
+	key = codec.AppendBytes(key, t.graphQL)
 	if p := &t.Peer; p.Kind != spanclass.NoPeer {
 		p.System, p.Location = truncate.Prefix(p.System, maxLabelBytes), truncate.Prefix(p.Location, maxLabelBytes)
 		key = codec.AppendBytes(codec.AppendBytes(le.AppendUint16(codec.AppendBool(key, p.IsHost), p.Port), p.System), p.Location)

@@ -107,7 +107,7 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 		g.results, g.states = append(g.results, result{}), append(g.states, spanState{outer: tree.None, server: tree.None})
 		g.nodes = append(g.nodes, spanclass.Node{
 			Name: op.Name, Message: s.message, Purpose: op.Purpose, Outcome: op.Outcome, Handling: op.Handling,
-			Canceled: op.Canceled, LacksProtocol: op.LacksProtocol, PeerKind: op.PeerKind, Peer: op.Peer,
+			Canceled: op.Canceled, LacksProtocol: op.LacksProtocol, PeerKind: op.PeerKind, Peer: op.Peer, GraphQL: op.GraphQL,
 		})
 		g.treeSpans = append(g.treeSpans, tree.Span{
 			ID: s.id, Parent: s.parent, Start: s.start, End: s.end, Kind: tree.Kind(op.Kind),

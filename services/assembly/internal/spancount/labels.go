@@ -40,6 +40,11 @@ func (x *Extractor) describe(r *Request, in *otlp.Span, end uint64, t *traits) o
 		f.Unusable = ReasonFuture
 	}
 	x.limit(&f, end)
+
+	if name := string(t.graphQL); name != "" && x.limiter.admit(hash(f.ServiceKey, "graphql"), hash(0, name), end, x.limits.Operations) {
+		f.GraphQL = name
+	}
+
 	f.Resource.Service = entity.ParseService(f.Service)
 	if f.Service == res.ServiceID && x.limiter.admit(hash(f.ServiceKey, "resources"), keys.all, end, maxResources) {
 		f.Resource = res.Truncated()

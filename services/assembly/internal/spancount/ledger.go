@@ -207,7 +207,8 @@ func (g *graphBuilder) isEntry(i int32) bool {
 
 func (g *graphBuilder) postEntry(entry int32, version stage) {
 	l := &g.ledger
-	l.entry = l.accounts.name(&g.spans[entry], g.spans[spanclass.NamingSpan(g.tree, g.nodes, entry)].op)
+	route, graphQL := spanclass.EntryOperation(g.tree, g.nodes, entry)
+	l.entry = l.accounts.name(&g.spans[entry], route, graphQL)
 	l.entry.stage = version
 	l.first = len(l.postings)
 

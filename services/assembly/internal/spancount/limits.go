@@ -12,7 +12,7 @@ import (
 // spanseries.Overflow, so totals remain correct.
 type Limits struct {
 	Services int
-	// Operations is per service, and applies separately to requests and to other spans.
+	// Operations is per service, and applies separately to requests, to other spans and to GraphQL operations.
 	Operations int
 	// Series and Edges are shared by the services of a tenant. Even when they are exhausted, a service
 	// can use an equal share: the limit divided by Services.

@@ -133,6 +133,8 @@ type operationFields struct {
 	Canceled               bool
 	Handling               spanclass.Handling
 	LacksProtocol          bool `json:",omitempty"`
+	// GraphQL is the result of spanclass.AppendGraphQL, or empty if the service has too many.
+	GraphQL string `json:",omitempty"`
 	// EmptyBatch marks a receive operation that returned no messages.
 	EmptyBatch bool
 	// Overflow is set if a label was replaced.

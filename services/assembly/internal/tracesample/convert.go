@@ -63,12 +63,16 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *
 	for _, i := range topDown {
 		classes[i] = tv.Class(i)
 		nodes[i] = spanclass.NewNode(tv.Operation(i), &classes[i])
+
+		request, span := tv.Span(i)
+		nodes[i].GraphQL = string(spanclass.AppendGraphQL(nil, request, span, uint8(t.Spans[i].Kind)))
 	}
 	spanclass.Mark(t, topDown, nodes, &history{facts: facts, view: tv, classes: classes})
 
 	for _, i := range topDown {
 		span := convertSpan(tv, i, &classes[i], &nodes[i])
-		span.Name = truncate.Valid(nodes[spanclass.NamingSpan(t, nodes, i)].Name, maxTextBytes)
+		route, graphQL := spanclass.EntryOperation(t, nodes, i)
+		span.Name = spanclass.EntryName(truncate.Valid(route, maxTextBytes), graphQL)
 
 		if t.Timed(i) {
 			span.Offset = int64(t.Spans[i].Start) - out.GetStart()*int64(time.Millisecond)

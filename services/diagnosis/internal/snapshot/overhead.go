@@ -56,7 +56,7 @@ func (o *overhead) addSpan(s *evidence.Span) {
 
 	// A metric names an RPC by its method, with or without the service.
 	if s.Marks&spanclass.LongRunning != 0 {
-		name := lastWord(s.Name)
+		name := lastWord(spanclass.EntryRoute(s.Name))
 		o.longRunning[serviceOperation{s.Entity, name, isClient}] = true
 		o.longRunning[serviceOperation{s.Entity, name[strings.LastIndexByte(name, '/')+1:], isClient}] = true
 	}
