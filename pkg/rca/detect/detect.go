@@ -123,6 +123,8 @@ type step struct {
 	byMetric map[string][]*observation
 	// byServer is filled on demand by operationsOf.
 	byServer map[string][]profile.Operation
+	// sharedRoutes has the routes with named GraphQL operations.
+	sharedRoutes map[profile.Operation]*sharedRoute
 }
 
 // Step advances s by one window, and returns the resulting events. It is deterministic, and ignores a window that
@@ -137,6 +139,7 @@ func (s *State) Step(w Window) []Event {
 
 	st := step{State: s, Window: w}
 	st.advanceClock()
+	st.indexSharedRoutes()
 	st.observe()
 	st.startTests()
 	st.updateAlerts(st.updateTests())
@@ -291,13 +294,13 @@ func (st *step) learn() {
 			continue
 		}
 
-		o.profile.Hold(o.Entry.Entry, o.Index, windowsIn(o.Step))
+		o.own.Hold(o.Entry.Entry, o.Index, windowsIn(o.Step))
 
 		switch {
 		case o.isHarmed:
-			o.profile.Discard()
+			o.own.Discard()
 		case !o.isSuspect, o.hasNeverSucceeded():
-			o.profile.Learn()
+			o.own.Learn()
 			o.service.Seconds = max(o.service.Seconds, o.profile.Latency.Median)
 		}
 	}

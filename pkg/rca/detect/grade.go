@@ -114,7 +114,7 @@ func (st *step) isChronic(s Subject) bool {
 		return false
 	}
 
-	p := st.Profiles[s.Operation]
+	p := st.referenceOf(s.Operation)
 	return p != nil && isChronic(p) && len(st.routesOf(s)) == 0
 }
 

@@ -41,8 +41,9 @@ const (
 type observation struct {
 	Entry
 	operation profile.Operation
-	profile   *profile.Profile
-	service   *Service
+	// profile is the result of step.referenceOf. own learns the window.
+	profile, own *profile.Profile
+	service      *Service
 	// isJudged is false while the service is too new.
 	isJudged bool
 
@@ -130,10 +131,11 @@ func (st *step) observe() {
 
 func (st *step) addObservation(e Entry) *observation {
 	o := &observation{Entry: e, operation: profile.OperationOf(e.Entry), service: st.serviceOf(e)}
-	o.profile = st.profileOf(o.operation)
+	o.own = st.profileOf(o.operation)
+	o.profile = st.referenceOf(o.operation)
 	o.isJudged = st.End.Sub(o.service.Since) >= max(baseline.MinHistory, coldStart+e.Step)
 
-	if o.profile.Usual.Timed >= minTimed && e.Timed[e.Index] > 0 {
+	if o.hasDurations() {
 		o.judgeDurations()
 	}
 
@@ -180,6 +182,11 @@ func (st *step) indexOwners(o *observation) {
 			service.Serves = true
 		}
 	}
+}
+
+// hasDurations reports whether the window and the profile have enough timed requests to be compared.
+func (o *observation) hasDurations() bool {
+	return o.profile.Usual.Timed >= minTimed && o.Timed[o.Index] > 0
 }
 
 // judgeDurations counts the slow requests of o. A mildly slow one is among the slower quarter, and takes half as
@@ -302,6 +309,8 @@ func (st *step) judge(s Subject) (v verdict) {
 		}
 
 		v.add(st.judgeRouted(s), 1)
+		v.add(st.judgeNamed(s), 1)
+
 		return v
 	}
 

@@ -16,7 +16,7 @@ const maxSummaries = 100
 func (st *step) newMember(a *Alert, op profile.Operation, since evidence.Time) Member {
 	m := Member{Operation: op, Since: since}
 
-	switch p := st.Profiles[op]; {
+	switch p := st.referenceOf(op); {
 	case len(st.routesOf(a.subject().of(op, Gross))) > 0:
 		m.Before = profile.Profile{Seen: st.End} // its earlier requests were harmed too
 	case p != nil && len(a.Members) < maxSummaries:

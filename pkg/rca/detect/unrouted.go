@@ -164,7 +164,9 @@ func (st *step) rejectsOnlyAddedRequests(s Subject, t *Test) bool {
 
 	// The earlier requests of an unrouted operation have failed, or have lost the span of their backend.
 	isUnrouted := len(st.routesOf(Subject{Owner: s.Owner, Kind: harm.Failed, Operation: t.Operation})) > 0
-	if p.Usual.Requests >= minFailures && !isUnrouted {
+	isShared := st.sharedRoutes[t.Operation] != nil
+
+	if p.Usual.Requests >= minFailures && !isUnrouted && !isShared {
 		return false
 	}
 

@@ -204,18 +204,8 @@ func (p *Profile) clearHeld() {
 // Learn makes the held requests usual.
 func (p *Profile) Learn() {
 	usual, held := &p.Usual, &p.Held
-	usual.Requests += held.Requests
-	usual.Timed += held.Timed
-	usual.Levels.add(held.Levels)
+	usual.add(held)
 	p.Rate.add(p.Seen, held.Requests)
-
-	for i, count := range held.Durations.Counts {
-		usual.Durations.add(held.Durations.First+int32(i), count)
-	}
-
-	for i, c := range held.Charges {
-		usual.addCharge(c, i)
-	}
 
 	p.Unmarked += held.Requests
 	if p.Unmarked >= markRequests {
@@ -313,6 +303,20 @@ func (s *Sums) find(owner, client string, part evidence.Part, hint int) int {
 		}
 	}
 	return -1
+}
+
+func (s *Sums) add(o *Sums) {
+	s.Requests += o.Requests
+	s.Timed += o.Timed
+	s.Levels.add(o.Levels)
+
+	for i, count := range o.Durations.Counts {
+		s.Durations.add(o.Durations.First+int32(i), count)
+	}
+
+	for i, c := range o.Charges {
+		s.addCharge(c, i)
+	}
 }
 
 func (s *Sums) addCharge(add Charge, hint int) {

@@ -49,3 +49,28 @@ func (p *Profile) Summary() Profile {
 		Rate:    p.Rate,
 	}
 }
+
+// Including returns a copy of p whose usual requests include those of other profiles. It has no rate, and must not learn.
+func (p *Profile) Including(others []*Profile) *Profile {
+	all := *p
+	all.Usual = Sums{}
+	all.Rate = Rate{}
+
+	// The differences between the operations are no drift.
+	var drift float64
+
+	for _, part := range append([]*Profile{p}, others...) {
+		all.Usual.add(&part.Usual)
+		drift += part.Latency.Drift * part.Usual.Timed
+
+		// Each weight is an upper estimate.
+		if all.Weight == 0 || part.Weight > 0 && part.Weight < all.Weight {
+			all.Weight = part.Weight
+		}
+	}
+
+	all.Latency = all.Usual.Durations.summary()
+	all.Latency.Drift = drift / max(1, all.Usual.Timed)
+
+	return &all
+}
