@@ -44,6 +44,12 @@ func statement(s *tracev1.Span, text string) *tracev1.Span {
 	return tagged(dbCall(s, "db"), "db.query.text", text)
 }
 
+// batch links a span to its parent.
+func batch(s *tracev1.Span) *tracev1.Span {
+	s.Links = []*tracev1.Span_Link{{TraceId: s.GetTraceId(), SpanId: s.GetParentSpanId()}}
+	return s
+}
+
 // connect returns a span that opens a connection.
 func connect(span, parent uint64, address string, start int) *tracev1.Span {
 	return tagged(NewSpan(1, span, parent, "tcp.connect", tracev1.Span_SPAN_KIND_INTERNAL, start, start+10), "server.address", address)
@@ -83,6 +89,18 @@ func chargeCases() []chargeCase {
 			dbCall(NewSpan(1, 2, 1, "pg-pool.connect", KindClient, 0, 90), "db"),
 			dbCall(NewSpan(1, 3, 1, "SELECT", KindClient, 90, 100), "db"))},
 		seconds: []string{"cart postgresql@db dependency 0.01", "cart postgresql@db pool 0.09"},
+	}, {
+		name: "loads wait for a batch of their own service",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("shop",
+			NewSpan(1, 1, 0, "POST", KindServer, 0, 100), NewSpan(1, 2, 1, "load", KindClient, 0, 90),
+			NewSpan(1, 3, 1, "load many", KindClient, 0, 100), NewSpan(1, 4, 3, "load", KindClient, 0, 95),
+			batch(NewSpan(1, 5, 2, "batch", KindInternal, 10, 90)), dbCall(NewSpan(1, 6, 5, "SELECT", KindClient, 20, 80), "db"))},
+		seconds: []string{"shop postgresql@db dependency 0.06", "shop shop self 0.04"},
+	}, {
+		name: "unidentified call with an internal phase",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("shop",
+			NewSpan(1, 1, 0, "POST", KindServer, 0, 100), NewSpan(1, 2, 1, "pay", KindClient, 0, 90), NewSpan(1, 3, 2, "attempt", KindInternal, 0, 90))},
+		seconds: []string{"shop shop dependency 0.09", "shop shop self 0.01"},
 	}, {
 		name: "failure is charged to its origin",
 		spans: []*tracev1.ResourceSpans{

@@ -36,6 +36,7 @@ type Node struct {
 	Handling      Handling
 	Canceled      bool
 	LacksProtocol bool
+	IsBatch       bool
 	PeerKind      PeerKind
 	// Peer is the result of Peer.AppendName.
 	Peer string
@@ -87,7 +88,7 @@ type History interface {
 // NewNode returns the node of a span.
 func NewNode(name string, c *Class) Node {
 	return Node{
-		Name: name, Message: c.Message, Purpose: c.Purpose, Outcome: c.Outcome, Handling: c.Handling,
+		Name: name, Message: c.Message, Purpose: c.Purpose, Outcome: c.Outcome, Handling: c.Handling, IsBatch: c.IsBatch,
 		Canceled: c.Canceled, LacksProtocol: c.LacksProtocol, PeerKind: c.Peer.Kind, Peer: string(c.Peer.AppendName(nil)),
 	}
 }
@@ -106,11 +107,14 @@ func (n *Node) Repaired() bool { return n.repaired }
 // error of an internal span into its result. A job without an error status succeeds if a later attempt does.
 //
 // In t, a server span that usually outlasts its call gets the kind Consumer, and that call the kind Producer.
+// A call that only waits for a batch of its own service gets the kind Internal.
 //
 // topDown lists all spans in breadth-first order. Mark takes linear time.
 func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 	const maxDistance = 64 // in topDown, between the attempts of an operation
 	intendedWait := longestIntendedWait(t, nodes)
+
+	hasBatch := false
 
 	// The next step also reads the requests of later spans.
 	for _, i := range topDown {
@@ -128,6 +132,12 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		if n.LacksProtocol {
 			inferJob(t, nodes, i, history)
 		}
+
+		hasBatch = hasBatch || n.IsBatch
+	}
+
+	if hasBatch {
+		inferLoads(t, topDown, nodes)
 	}
 
 	for at, i := range topDown {

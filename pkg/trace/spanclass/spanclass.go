@@ -69,6 +69,8 @@ type Class struct {
 	// LacksProtocol marks a server span or a call that describes neither a request nor a peer. Its kind is then the only
 	// sign that the caller waits for a response.
 	LacksProtocol bool
+	// IsBatch marks an internal span that does the work of the spans to which it links.
+	IsBatch bool
 	// Message is a hash of the ID of the message or job that a consumer span processes, or of the statement that a
 	// call sends to a database. It is 0 if the span has neither.
 	Message uint32
@@ -80,7 +82,7 @@ type Class struct {
 func (c *Class) Failed() bool { return c.Outcome >= Error }
 
 // Classify returns the class of s, of which it uses Raw, Name, Parent, Kind, Status, Start, End and
-// whether Events is 0. It reads the attributes once, and not at all for ordinary internal spans.
+// whether Events and Links are 0. It reads the attributes once, and not at all for ordinary internal spans.
 func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	switch {
 	case s.Status == otlp.StatusOK:
@@ -98,6 +100,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	case s.Kind == otlp.KindProducer, s.Kind == otlp.KindClient && !isCallPhase(name, c.Outcome):
 		c.Role = Call
 	default:
+		c.IsBatch = s.Links > 0 && isBatch(t, s)
 		if c.Outcome == Error {
 			c.Canceled = new(attributes).isCanceled(t, s, Error)
 			c.Handling = errorHandling(t, s)

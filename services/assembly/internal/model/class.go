@@ -11,7 +11,7 @@ func (tv *TraceView) Class(i int32) spanclass.Class {
 	e := &tv.Entries[i]
 	return spanclass.Classify(tv.Request(i), &otlp.Span{
 		Raw: e.Raw, Name: e.Name, Parent: e.Parent, Kind: e.Kind, Status: e.Status, Start: e.Start, End: e.End,
-		Events: 1, // an entry does not know whether its span has events
+		Events: 1, Links: 1, // an entry does not know whether its span has any
 	})
 }
 

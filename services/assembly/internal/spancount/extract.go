@@ -189,6 +189,7 @@ func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
 	key = append(key, in.Kind, in.Status, byte(t.Role), byte(t.Operation), byte(t.Outcome), byte(t.Peer.Kind), byte(min(in.End, 1)+min(s.end, 1)))
 	key = codec.AppendBool(codec.AppendBool(append(key, byte(t.Purpose), byte(t.Handling)), t.Canceled), t.emptyBatch)
 	key = codec.AppendBool(key, t.LacksProtocol)
+	key = codec.AppendBool(key, t.IsBatch)
 	key = codec.AppendBytes(key, t.graphQL)
 	if p := &t.Peer; p.Kind != spanclass.NoPeer {
 		p.System, p.Location = truncate.Prefix(p.System, maxLabelBytes), truncate.Prefix(p.Location, maxLabelBytes)

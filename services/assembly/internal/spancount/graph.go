@@ -60,6 +60,7 @@ func (g *graphBuilder) build(key uint64, spans []span) []result {
 	g.reset(key, spans)
 	spanclass.Mark(g.tree, g.topDown, g.nodes, g)
 	g.applyInferredKinds()
+	g.findOuterSpans()
 
 	for _, i := range g.topDown {
 		switch op := g.spans[i].op; {
@@ -106,7 +107,7 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 		g.hasProducer = g.hasProducer || op.produces()
 		g.results, g.states = append(g.results, result{}), append(g.states, spanState{outer: tree.None, server: tree.None})
 		g.nodes = append(g.nodes, spanclass.Node{
-			Name: op.Name, Message: s.message, Purpose: op.Purpose, Outcome: op.Outcome, Handling: op.Handling,
+			Name: op.Name, Message: s.message, Purpose: op.Purpose, Outcome: op.Outcome, Handling: op.Handling, IsBatch: op.IsBatch,
 			Canceled: op.Canceled, LacksProtocol: op.LacksProtocol, PeerKind: op.PeerKind, Peer: op.Peer, GraphQL: op.GraphQL,
 		})
 		g.treeSpans = append(g.treeSpans, tree.Span{
@@ -119,18 +120,19 @@ func (g *graphBuilder) reset(key uint64, spans []span) {
 	g.tree = g.builder.Build(g.treeSpans)
 	g.topDown = append(g.topDown[:0], g.tree.Tops...)
 	for next := 0; next < len(g.topDown); next++ {
-		parent := g.topDown[next]
-		outer := parent
-		if spans[parent].op.Role == spanclass.Internal {
-			outer = g.states[parent].outer
-		}
+		g.topDown = append(g.topDown, g.tree.Children(g.topDown[next])...)
+	}
+}
 
-		for _, child := range g.tree.Children(parent) {
-			if spans[child].op.ServiceKey == spans[parent].op.ServiceKey {
-				g.states[child].outer = outer
-			}
-
-			g.topDown = append(g.topDown, child)
+// findOuterSpans sets spanState.outer, which depends on the inferred kinds.
+func (g *graphBuilder) findOuterSpans() {
+	for _, i := range g.topDown {
+		switch parent := g.tree.Parent[i]; {
+		case parent == tree.None, g.spans[i].op.ServiceKey != g.spans[parent].op.ServiceKey:
+		case g.spans[parent].op.Role == spanclass.Internal:
+			g.states[i].outer = g.states[parent].outer
+		default:
+			g.states[i].outer = parent
 		}
 	}
 }

@@ -105,13 +105,19 @@ func (g *graphBuilder) applyInferredKinds() {
 			isCopy = true
 		}
 
-		if op.asynchronous == nil {
+		if op.inferred == nil || op.inferred.Kind != uint8(kind) {
 			fields := op.operationFields
 			fields.Kind = uint8(kind)
-			op.asynchronous = newOperation(fields)
+
+			if kind == tree.Internal {
+				fields.Role = spanclass.Internal
+				fields.LacksProtocol = false
+			}
+
+			op.inferred = newOperation(fields)
 		}
 
-		g.spans[i].op = op.asynchronous
+		g.spans[i].op = op.inferred
 		g.hasProducer = g.hasProducer || kind == tree.Producer
 	}
 }

@@ -19,7 +19,7 @@ func (x *Extractor) describe(r *Request, in *otlp.Span, end uint64, t *traits) o
 		Instance: truncate.Valid(res.Instance, maxLabelBytes), Version: truncate.Valid(res.Version, maxLabelBytes),
 		Process: t.process, Identity: combine(keys.service, uint64(t.process)<<8|uint64(in.Kind)),
 		Role: t.Role, Messaging: t.Operation, Outcome: t.Outcome, Purpose: t.Purpose, Canceled: t.Canceled,
-		Handling: t.Handling, LacksProtocol: t.LacksProtocol, EmptyBatch: t.emptyBatch,
+		Handling: t.Handling, LacksProtocol: t.LacksProtocol, IsBatch: t.IsBatch, EmptyBatch: t.emptyBatch,
 		PeerKind: t.Peer.Kind, Peer: string(t.Peer.AppendName(nil)), PeerID: res.ResolvePeer(t.Peer).ID(),
 	}
 	if int(in.Kind) < len(spanKinds) {

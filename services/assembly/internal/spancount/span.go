@@ -133,6 +133,7 @@ type operationFields struct {
 	Canceled               bool
 	Handling               spanclass.Handling
 	LacksProtocol          bool `json:",omitempty"`
+	IsBatch                bool `json:",omitempty"`
 	// GraphQL is the result of spanclass.AppendGraphQL, or empty if the service has too many.
 	GraphQL string `json:",omitempty"`
 	// EmptyBatch marks a receive operation that returned no messages.
@@ -161,8 +162,8 @@ type operation struct {
 	// learned is the last child that was learned, and hadParent the last period with a parent, plus one.
 	learned   learnedChild
 	hadParent uint64
-	// asynchronous is the same operation with the kind producer or consumer. It is created on first use.
-	asynchronous *operation
+	// inferred is the same operation with the kind that was last inferred for one of its spans, or nil.
+	inferred *operation
 }
 
 func newOperation(f operationFields) *operation {
