@@ -15,7 +15,7 @@ func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 
 	parent := &nodes[t.Parent[i]]
 	n.handled = n.handled || parent.handled
-	if n.Outcome == OK {
+	if n.Outcome == OK || n.isFailedResolver() {
 		return
 	}
 
@@ -30,11 +30,17 @@ func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 		}
 
 		isSibling := t.Parent[j] == t.Parent[i]
-		if nodes[j].Name == n.Name && (isSibling || isCousin(t, j, i)) {
+		isNextStep := !parent.isFailedResolver() && isCousin(t, j, i)
+
+		if nodes[j].Name == n.Name && (isSibling || isNextStep) {
 			n.repaired = true
 			n.handled = true
 		}
 	}
+}
+
+func (n *Node) isFailedResolver() bool {
+	return n.Handling == InField || n.Handling == DeliberateInField
 }
 
 // hasFallback reports whether the client sent the statement of failed call i to the same database in another way.
@@ -83,15 +89,21 @@ func propagateError(t *tree.Tree, nodes []Node, i int32) {
 	// A parent with an error usually repeats the error of its child.
 	parent := &nodes[t.Parent[i]]
 	isInternal := n != request && t.Spans[i].Kind <= tree.Internal && !t.Spans[i].Connect
-	isExpected := !n.Failed() || n.Handling == Handled || n.repeatsExpectedError
+	isRejection := n.Handling.isDeliberate() && !n.repeatsFailedCall
+	isExpected := !n.Failed() || n.Handling == Handled || isRejection || n.repeatsExpectedError
 	parent.repeatsExpectedError = parent.repeatsExpectedError || isExpected
+
+	isFailedLastCall := t.Spans[i].Kind.Sends() && isFault(t, nodes, i) && isLastChild(t, i)
+	if isFailedLastCall || n.repeatsFailedCall {
+		parent.repeatsFailedCall = true
+	}
 
 	if !isInternal || isExpected || n.handled {
 		return
 	}
 
 	// Other code has caught the error if the request reports success.
-	if n.Handling != InResult {
+	if n.Handling != InResult && !n.isFailedResolver() {
 		return
 	}
 
@@ -101,6 +113,15 @@ func propagateError(t *tree.Tree, nodes []Node, i int32) {
 		request.Outcome = Error
 		request.Cause = i
 	}
+}
+
+// isLastChild reports whether the parent of span i did nothing after it. Siblings are sorted by their starts, which may
+// be rounded to the same time.
+func isLastChild(t *tree.Tree, i int32) bool {
+	siblings := t.Children(t.Parent[i])
+	last := siblings[len(siblings)-1]
+
+	return t.Spans[i].End >= t.Spans[last].End
 }
 
 // reviseRejection fails request i if it was rejected after its last call had failed, and call i if its

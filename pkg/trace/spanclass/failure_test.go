@@ -116,6 +116,7 @@ func TestFailedCallWithFallbackIsExcluded(t *testing.T) {
 
 func TestErrorInResultFailsRequestUnlessHandled(t *testing.T) {
 	const resolver, tool = "graphql.field.name=invoice ", "gen_ai.tool.name=search"
+	const ownWording = resolver + "exception=GraphQLError message=No~price"
 	const get = "http.request.method=GET server.address=api http.response.status_code="
 
 	request := testSpan{0, "POST /", serverKind, 0, 100, unset, ""}
@@ -132,6 +133,22 @@ func TestErrorInResultFailsRequestUnlessHandled(t *testing.T) {
 		}, 2},
 		"resolver with a failed call": {[]testSpan{
 			request, {1, "invoice", internalKind, 5, 90, statusError, resolver}, {2, "GET", clientKind, 9, 80, statusError, get + "500"},
+		}, 2},
+		"resolver succeeds for the next item": {[]testSpan{
+			request, {1, "price", internalKind, 5, 20, statusError, resolver}, {1, "price", internalKind, 25, 90, unset, resolver},
+		}, 2},
+		"own wording after a failed call": {[]testSpan{
+			request,
+			{1, "price", internalKind, 5, 20, statusError, ownWording},
+			{1, "price", internalKind, 25, 90, unset, resolver},
+			{2, "GET", clientKind, 9, 19, statusError, get + "500"},
+			{3, "GET", clientKind, 29, 80, unset, get + "200"},
+		}, 2},
+		"own wording of a helper after a failed call": {[]testSpan{
+			request,
+			{1, "price", internalKind, 5, 20, statusError, ownWording},
+			{2, "fetch", internalKind, 6, 20, statusError, "exception=GraphQLError"},
+			{3, "GET", clientKind, 9, 19, statusError, get + "500"},
 		}, 2},
 		"component in Suspense": {[]testSpan{
 			request, {1, "render route (app) /", internalKind, 5, 20, statusError, ""}, {1, "start response", internalKind, 25, 30, unset, ""},
@@ -174,6 +191,19 @@ func TestErrorInResultFailsRequestUnlessHandled(t *testing.T) {
 		}, 0},
 		"resolver with a rejected call": {[]testSpan{
 			request, {1, "avatar", internalKind, 5, 90, statusError, resolver}, {2, "GET", clientKind, 9, 80, statusError, get + "404"},
+		}, 0},
+		"own wording": {[]testSpan{request, {1, "price", internalKind, 5, 20, statusError, ownWording}}, 0},
+		"own wording after a fallback": {[]testSpan{
+			request,
+			{1, "price", internalKind, 5, 90, statusError, ownWording},
+			{2, "GET", clientKind, 9, 19, statusError, get + "500"},
+			{2, "SELECT", clientKind, 29, 80, unset, ""},
+		}, 0},
+		"retry within a resolver": {[]testSpan{
+			request,
+			{1, "price", internalKind, 5, 90, unset, resolver},
+			{2, "GET", clientKind, 9, 19, statusError, get + "500"},
+			{2, "GET", clientKind, 29, 80, unset, get + "200"},
 		}, 0},
 		"invalid query": {[]testSpan{
 			request, {1, "query", internalKind, 5, 90, statusError, resolver}, {2, "graphql.validate", internalKind, 9, 80, statusError, ""},

@@ -30,7 +30,19 @@ const (
 	Expected
 	// Denied means that the callee refused the credentials of a call. Unlike a miss, the work is not done.
 	Denied
+	// InField is like InResult for the resolver of a field. Each field is resolved once, so a later span with the
+	// same name belongs to another item of a list, and is no retry.
+	InField
+	// Deliberate means that the application rejected the request in its own words. The error is expected unless it
+	// follows a failed call. It is then like MaybeHandled, and DeliberateInField is like InField.
+	Deliberate
+	DeliberateInField
 )
+
+func (h Handling) isDeliberate() bool { return h == Deliberate || h == DeliberateInField }
+
+// mayBeExpected reports whether the error of a span is expected, unless other spans show a fault.
+func (h Handling) mayBeExpected() bool { return h == Handled || h.isDeliberate() }
 
 // maxCleanup bounds the time between the exception that ends a job and the end of its span. It allows
 // for one call to the broker.
@@ -54,27 +66,30 @@ func errorHandling(t *otlp.Traces, s *otlp.Span) Handling {
 		isDeliberate = isDeliberate || isDeliberateError(t, event, kind)
 	}
 
-	handling := MaybeHandled
-	if hasResultPrefix(name) {
-		handling = InResult
-	}
+	handling := frameworkHandling(name)
 
 	for key, value := range t.SpanAttrs(s) {
 		if attribute, _ := semconv.Lookup(key); attribute == semconv.ErrorType {
 			text, _ := value.StringBytes()
 			texts = append(texts, text)
 		}
-		if hasResultPrefix(key) {
-			handling = InResult
-		}
+
+		handling = max(handling, frameworkHandling(key))
 	}
 
 	isRejection := isDeliberate && !slices.ContainsFunc(texts, isServerFault)
-	isExpected := isRejection || slices.ContainsFunc(texts, isExpectedError)
-	if isExpected && !slices.ContainsFunc(texts, missingDependency.Match) {
+	isExpected := slices.ContainsFunc(texts, isExpectedError)
+
+	switch {
+	case !isExpected && !isRejection, slices.ContainsFunc(texts, missingDependency.Match):
+		return handling
+	case isExpected:
 		return Handled
+	case handling == InField:
+		return DeliberateInField
 	}
-	return handling
+
+	return Deliberate
 }
 
 // isDeliberateError reports whether an event records an exception with which a resolver rejects a
@@ -115,8 +130,20 @@ func isExpectedError(text []byte) bool {
 	return containsAny(text, known.ExpectedPhrases...) || containsAny(text, known.CancelPhrases...) || violatesConstraint(nil, text)
 }
 
-func hasResultPrefix(text []byte) bool {
-	for _, prefix := range known.ResultPrefixes {
+// frameworkHandling returns the handling that a span name or an attribute key implies. A higher value is more specific.
+func frameworkHandling(text []byte) Handling {
+	switch {
+	case hasAnyPrefixFold(text, known.FieldPrefixes):
+		return InField
+	case hasAnyPrefixFold(text, known.ResultPrefixes):
+		return InResult
+	}
+
+	return MaybeHandled
+}
+
+func hasAnyPrefixFold(text []byte, prefixes []string) bool {
+	for _, prefix := range prefixes {
 		if hasPrefixFold(text, prefix) {
 			return true
 		}

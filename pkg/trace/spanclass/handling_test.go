@@ -42,13 +42,13 @@ func (e resolverError) check(t *testing.T) {
 
 func TestMissingDependencyIsNotMissingData(t *testing.T) {
 	for _, e := range []resolverError{
-		{kind: "MODULE_NOT_FOUND", message: "Cannot find module './tax'", want: InResult},
-		{kind: "ERR_MODULE_NOT_FOUND", want: InResult},
-		{kind: "ModuleNotFoundError", message: "No module named 'tax'", want: InResult},
-		{kind: "java.lang.ClassNotFoundException", message: "shop.Tax", want: InResult},
-		{kind: "Error", message: "getaddrinfo ENOTFOUND billing", want: InResult},
-		{kind: "JdbcSQLSyntaxErrorException", message: `Table "INVOICES" not found`, want: InResult},
-		{kind: "NotFound", message: "Not found: Table shop:billing.invoices", want: InResult},
+		{kind: "MODULE_NOT_FOUND", message: "Cannot find module './tax'", want: InField},
+		{kind: "ERR_MODULE_NOT_FOUND", want: InField},
+		{kind: "ModuleNotFoundError", message: "No module named 'tax'", want: InField},
+		{kind: "java.lang.ClassNotFoundException", message: "shop.Tax", want: InField},
+		{kind: "Error", message: "getaddrinfo ENOTFOUND billing", want: InField},
+		{kind: "JdbcSQLSyntaxErrorException", message: `Table "INVOICES" not found`, want: InField},
+		{kind: "NotFound", message: "Not found: Table shop:billing.invoices", want: InField},
 
 		{kind: "InvoiceNotFoundError", message: "invoice 7 not found", want: Handled},
 		{kind: "ResourceNotFound", want: Handled},
@@ -61,16 +61,16 @@ func TestMissingDependencyIsNotMissingData(t *testing.T) {
 
 func TestGraphQLErrorIsCallersMistakeUnlessItReportsFault(t *testing.T) {
 	for _, e := range []resolverError{
-		{kind: "GraphQLError", message: "You must be logged in", stack: "GraphQLError: You must be logged in", want: Handled},
-		{kind: "graphql.error.graphql_error.GraphQLError", message: "Invalid argument value", want: Handled},
-		{kind: "GraphQL::ExecutionError", message: "The coupon has expired", want: Handled},
+		{kind: "GraphQLError", message: "You must be logged in", stack: "GraphQLError: You must be logged in", want: DeliberateInField},
+		{kind: "graphql.error.graphql_error.GraphQLError", message: "Invalid argument value", want: DeliberateInField},
+		{kind: "GraphQL::ExecutionError", message: "The coupon has expired", want: DeliberateInField},
 
-		{kind: "GraphQLError", message: "Internal server error", want: InResult},
-		{kind: "GraphQLError", message: "billing timed out", want: InResult},
-		{kind: "GraphQLError", message: "getaddrinfo ENOTFOUND billing", want: InResult},
-		{kind: "GraphQLError", message: "Int cannot represent non-integer value: 1.5", want: InResult},
-		{kind: "GraphQLError", message: "x is undefined", stack: "TypeError: x is undefined", want: InResult},
-		{kind: "TypeError", message: "x is undefined", want: InResult},
+		{kind: "GraphQLError", message: "Internal server error", want: InField},
+		{kind: "GraphQLError", message: "billing timed out", want: InField},
+		{kind: "GraphQLError", message: "getaddrinfo ENOTFOUND billing", want: InField},
+		{kind: "GraphQLError", message: "Int cannot represent non-integer value: 1.5", want: InField},
+		{kind: "GraphQLError", message: "x is undefined", stack: "TypeError: x is undefined", want: InField},
+		{kind: "TypeError", message: "x is undefined", want: InField},
 	} {
 		e.check(t)
 	}

@@ -23,7 +23,7 @@ type tables struct {
 	ExportPaths, ExportServices                       []string
 	HTTPMethods, ProxySpanNames                       []string
 	ExportPorts                                       []int
-	ResultPrefixes                                    []string
+	ResultPrefixes, FieldPrefixes                     []string
 	BrowserLikeProbes, ConstraintPhrases              []string
 	CancelPhrases, TimeoutPhrases                     []string
 	GRPCCodes                                         []string

@@ -87,6 +87,8 @@ serverFaultPhrases: [
 # Prefixes of the span names and attribute keys of GraphQL resolvers, the tools of agents, and Next.js.
 # These frameworks put an error into the result and continue.
 resultPrefixes: [graphql, gql., execute_tool, gen_ai.tool., ai.toolcall, tool.name, render route, next.span_type]
+# The same for only the resolvers.
+fieldPrefixes: [graphql.resolve, graphql.field., graphql.path, gql.resolver.]
 
 # Span events of BullMQ and OpenFeature that decide whether an earlier exception ended a job.
 jobFailureEvents: [job failed]

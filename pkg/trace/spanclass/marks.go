@@ -59,6 +59,8 @@ type Node struct {
 	repaired, handled bool
 	// repeatsExpectedError is set if a child has an expected error.
 	repeatsExpectedError bool
+	// repeatsFailedCall is set if the last child is a failed call, or a child has the error of one.
+	repeatsFailedCall bool
 	// waitsForCall is set for a request that spent most of its time in an ordinary call.
 	waitsForCall bool
 	// inExecution is set for a span with a GraphQL operation, and those of the same request below it.

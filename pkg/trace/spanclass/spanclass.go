@@ -148,7 +148,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 
 	switch {
 	case s.Kind != otlp.KindClient:
-	case c.Outcome == Error && a.httpStatus == 0 && errorHandling(t, s) == Handled:
+	case c.Outcome == Error && a.httpStatus == 0 && errorHandling(t, s).mayBeExpected():
 		c.Handling = Expected
 	case c.Outcome == CallerError && a.isDenied():
 		c.Handling = Denied

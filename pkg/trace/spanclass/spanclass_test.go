@@ -15,7 +15,7 @@ import (
 
 // scan returns a request with one span. attrs has the form "key=text key=1 key='1'". A tilde
 // stands for a space. The keys "message" and "ms" set the status message and the duration, and
-// "exception" adds such an event.
+// "exception" adds such an event with its type.
 func scan(t testing.TB, name string, kind, status uint8, attrs string) (*otlp.Traces, *otlp.Span) {
 	s := &tracev1.Span{Name: name, Kind: tracev1.Span_SpanKind(kind), Status: &tracev1.Status{Code: tracev1.Status_StatusCode(status)}}
 	for attr := range strings.FieldsSeq(attrs) {
@@ -25,7 +25,8 @@ func scan(t testing.TB, name string, kind, status uint8, attrs string) (*otlp.Tr
 		case "message":
 			s.Status.Message = text
 		case "exception":
-			s.Events = []*tracev1.Span_Event{{Name: key, Attributes: []*commonv1.KeyValue{{Key: "exception.type", Value: &commonv1.AnyValue{}}}}}
+			kind := &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: text}}
+			s.Events = []*tracev1.Span_Event{{Name: key, Attributes: []*commonv1.KeyValue{{Key: "exception.type", Value: kind}}}}
 		case "ms":
 			s.EndTimeUnixNano = uint64(parseNumber([]byte(text))) * 1e6
 		}
