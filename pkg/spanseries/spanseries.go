@@ -116,7 +116,7 @@ const (
 	OutcomeFailed = "failed"
 	// OutcomeRejected is charged once for each entry that was refused as the caller's mistake.
 	OutcomeRejected = "rejected"
-	// OutcomeDegraded is charged once for each entry that reports success although a call failed, and no
+	// OutcomeDegraded is charged once for each entry that reports success although a call or step failed, and no
 	// retry repaired it.
 	OutcomeDegraded = "degraded"
 	// OutcomeUnfinished is charged to each usual consumer of a message of the entry, and to the usual

@@ -116,6 +116,18 @@ func chargeCases() []chargeCase {
 		seconds:  []string{"front postgresql@db dependency 0.01"},
 		outcomes: []string{"front degraded postgresql@db dependency 1"},
 	}, {
+		name: "successful request ends with an internal error",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("front",
+			NewSpan(1, 1, 0, "POST", KindServer, 0, 10), WithError(NewSpan(1, 2, 1, "handler", KindInternal, 1, 9), "x is undefined"))},
+		seconds:  []string{"front front self 0.01"},
+		outcomes: []string{"front degraded front self 1"},
+	}, {
+		name: "internal error with a fallback, and an expected one",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("front",
+			NewSpan(1, 1, 0, "POST", KindServer, 0, 10),
+			WithError(NewSpan(1, 2, 1, "read cache", KindInternal, 1, 2), "corrupt"), WithError(NewSpan(1, 3, 1, "find", KindInternal, 3, 9), "not found"))},
+		seconds: []string{"front front self 0.01"},
+	}, {
 		name: "query with a fallback is not the origin of a failure",
 		spans: []*tracev1.ResourceSpans{ServiceSpans("front",
 			WithError(NewSpan(1, 1, 0, "GET", KindServer, 0, 10), ""),

@@ -30,7 +30,7 @@ const (
 // outcomes has the kinds of harm that a trace shows, each with the predicate of a harmed request.
 var outcomes = map[harm.Kind]string{
 	harm.Failed:   "failed",
-	harm.Degraded: "had a failed call",
+	harm.Degraded: "had a failed call or step",
 	harm.Rejected: "were rejected",
 	harm.Slow:     "were slow",
 }

@@ -23,7 +23,7 @@ type Kind string
 // The kinds of harm.
 const (
 	Failed Kind = "failed"
-	// Degraded requests report success although one of their calls failed.
+	// Degraded requests report success although one of their calls, or their last step, failed.
 	Degraded Kind = "degraded"
 	// Unanswered requests passed a proxy and got no answer from its usual backend, but have no error. Their
 	// clients gave up, or the proxy reports them as successful.
@@ -278,7 +278,7 @@ func (h Harm) outcome() string {
 	case h.Kind == Degraded && h.Metric != nil:
 		return "failed, although those of its callers succeeded"
 	case h.Kind == Degraded:
-		return "reported success although a call failed"
+		return "reported success although a call or step failed"
 	case h.Kind == Rejected:
 		return "were rejected"
 	case h.Kind == Unfinished:

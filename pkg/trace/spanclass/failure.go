@@ -9,11 +9,13 @@ import (
 func findRecovery(t *tree.Tree, nodes []Node, i int32, candidates []int32) {
 	n := &nodes[i]
 	n.handled = n.Handling == Handled
+	n.isLastStep = n.request == i
 	if n.request == i {
 		return
 	}
 
 	parent := &nodes[t.Parent[i]]
+	n.isLastStep = parent.isLastStep && isLastChild(t, i)
 	n.handled = n.handled || parent.handled
 	if n.Outcome == OK || n.isFailedResolver() {
 		return
@@ -102,16 +104,23 @@ func propagateError(t *tree.Tree, nodes []Node, i int32) {
 		return
 	}
 
-	// Other code has caught the error if the request reports success.
-	if n.Handling != InResult && !n.isFailedResolver() {
+	reportsSuccess := request.Outcome == OK && !request.Canceled && request.Marks&(Excluded|Abandoned) == 0
+	isRequest := t.LocalRoot(n.request) && !t.Spans[n.request].Kind.Sends()
+	if !reportsSuccess || !isRequest || !t.EndsWithin(i, n.request) {
 		return
 	}
 
-	reportsSuccess := request.Outcome == OK && !request.Canceled && request.Marks&(Excluded|Abandoned) == 0
-	isRequest := t.LocalRoot(n.request) && !t.Spans[n.request].Kind.Sends()
-	if reportsSuccess && isRequest && t.EndsWithin(i, n.request) {
+	if n.Handling == InResult || n.isFailedResolver() {
 		request.Outcome = Error
 		request.Cause = i
+
+		return
+	}
+
+	// Other code has caught the error. It has a fallback if it continues with another step or call.
+	makesLaterCall := request.lastCall != tree.None && follows(t, request.lastCall, i)
+	if n.isLastStep && !makesLaterCall && n.Handling != Expected {
+		request.EndsWithError = true
 	}
 }
 

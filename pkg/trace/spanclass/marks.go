@@ -50,6 +50,9 @@ type Node struct {
 	Retry bool
 	// OwnExport is set for an export of the SDK and the spans of the same request below it.
 	OwnExport bool
+	// EndsWithError is set for a request that reports success although its last step has an unexpected error. Its
+	// spans do not show whether the response has that error, or the step was optional.
+	EndsWithError bool
 	// Cause is the internal span whose error failed a request that reports success, or tree.None.
 	Cause int32
 
@@ -61,6 +64,8 @@ type Node struct {
 	repeatsExpectedError bool
 	// repeatsFailedCall is set if the last child is a failed call, or a child has the error of one.
 	repeatsFailedCall bool
+	// isLastStep is set for a request, and for the last child of each such span.
+	isLastStep bool
 	// waitsForCall is set for a request that spent most of its time in an ordinary call.
 	waitsForCall bool
 	// inExecution is set for a span with a GraphQL operation, and those of the same request below it.

@@ -232,6 +232,8 @@ func (g *graphBuilder) postEntry(entry int32, version stage) {
 		l.addOnce(g.originOf(share.Origin), causedRejection)
 	case share.Outcome == charge.Degraded && marks&spanclass.Excluded == 0:
 		l.addOnce(g.originOf(share.Origin), causedDegradation)
+	case share.Outcome == charge.OK && marks&spanclass.Excluded == 0:
+		g.postInternalError(entry)
 	}
 	if marks&(spanclass.Excluded|spanclass.LongRunning) != 0 {
 		return
@@ -252,6 +254,18 @@ func (g *graphBuilder) postEntry(entry int32, version stage) {
 		owner := g.subjectOf(i)
 		l.add(l.accounts.get(&l.entry, 0, owner, result), nanos, g.callsOf(i))
 		g.postUnfinished(i, owner)
+	}
+}
+
+// postInternalError degrades a successful entry if it waited for a request that ends with an error.
+func (g *graphBuilder) postInternalError(entry int32) {
+	l := &g.ledger
+
+	for i := entry; i != tree.None; i = l.next[i] {
+		if g.nodes[i].EndsWithError && l.shares[i].Nanos > 0 {
+			l.addOnce(subject{owner: &g.spans[i].op.service, part: partSelf}, causedDegradation)
+			return
+		}
 	}
 }
 
