@@ -30,9 +30,8 @@ func (t *Table) Blocked(entry *evidence.Entry, service string, w symptom.Window)
 	for _, r := range slices.Backward(t.To(entry.Entity)) {
 		name, end := r.Span().Name, r.Start.Add(r.Duration)
 
-		// A request that hangs behind a proxy has no route, so it may belong to any.
 		switch {
-		case name != entry.Operation && !spanclass.IsRouteOf(entry.Operation, name):
+		case !spanclass.MayBeNamed(entry.Operation, name):
 		case r.Ending == Answered && w.InBaseline(end) && len(usual) < maxCompared:
 			usual = append(usual, r.Trace)
 		case name == entry.Operation && w.Fault.Contains(end) && r.Start >= w.Fault.Start && len(harmed) < maxCompared:

@@ -193,7 +193,7 @@ func (a *analysis) behindOwner() (reached []string) {
 
 	for i := range a.Snapshot.Entries {
 		e := &a.Snapshot.Entries[i]
-		if e != own && (e.Entity != own.Entity || !spanclass.IsRouteOf(own.Operation, e.Operation)) {
+		if e.Entity != own.Entity || !spanclass.MayBeNamed(own.Operation, e.Operation) {
 			continue
 		}
 

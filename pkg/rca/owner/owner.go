@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/profile"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // Share is the part of a harm that one owner is charged for.
@@ -104,7 +105,7 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 		}
 
 		h := harm.Harm{Entry: e, Kind: a.Kind, Normal: state.NormalBefore(a, e), Ongoing: isOpen}
-		h.Window = h.WindowOf(a.Range, abnormal)
+		h.Window = harm.Harm{Entry: earliestOfRoute(s, e), Kind: a.Kind}.WindowOf(a.Range, abnormal)
 
 		charges := slices.DeleteFunc(harm.AllCharges(e), func(c *evidence.Charge) bool { return c.Owner != a.Owner })
 		if h, ok := f.Measure(h, charges); ok {
@@ -114,6 +115,23 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 		}
 	}
 	return shares
+}
+
+// earliestOfRoute returns the entry that begins first, among a route and its named GraphQL operations. These are the
+// baseline of the route.
+func earliestOfRoute(s *evidence.Snapshot, route *evidence.Entry) *evidence.Entry {
+	earliest := route
+
+	for i := range s.Entries {
+		e := &s.Entries[i]
+		hasRoute := e.Entity == route.Entity && e.Kind == route.Kind && spanclass.EntryRoute(e.Operation) == route.Operation
+
+		if hasRoute && len(e.Times) > 0 && e.Times[0] < earliest.Times[0] {
+			earliest = e
+		}
+	}
+
+	return earliest
 }
 
 // Severity returns the highest severity of the alerts of f.

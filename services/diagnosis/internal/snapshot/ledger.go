@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 var spanKinds = map[string]uint8{
@@ -48,7 +49,43 @@ func buildEntries(ledger []*Series, entities *directory) []evidence.Entry {
 		slices.SortFunc(e.Charges, compareCharges)
 		entries = append(entries, e)
 	}
+
+	shareCharges(entries)
+
 	return entries
+}
+
+// shareCharges gives the entry of a route an empty charge for each that only its named GraphQL operations have. A request
+// that hangs has no name yet, and its missing calls show where it waits. entries must be sorted.
+func shareCharges(entries []evidence.Entry) {
+	compare := func(e evidence.Entry, key entryKey) int {
+		return compareEntries(entryKey{e.Entity, e.Operation, e.Kind}, key)
+	}
+
+	for i := range entries {
+		named := &entries[i]
+
+		key := entryKey{named.Entity, spanclass.EntryRoute(named.Operation), named.Kind}
+		if key.operation == named.Operation {
+			continue
+		}
+
+		at, hasRoute := slices.BinarySearchFunc(entries, key, compare)
+		if !hasRoute {
+			continue
+		}
+
+		route := &entries[at]
+
+		for _, c := range named.Charges {
+			if position, isKnown := slices.BinarySearchFunc(route.Charges, c, compareCharges); !isKnown {
+				empty := evidence.Charge{Owner: c.Owner, OwnerKind: c.OwnerKind, Part: c.Part, Client: c.Client}
+				route.Charges = slices.Insert(route.Charges, position, empty)
+			}
+		}
+
+		fillColumns(route)
+	}
 }
 
 // fillColumns sets the columns of e that have no series. Most are absent, so they share their zeros.
