@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -166,7 +167,7 @@ func TestConnectionErrorIsTheFaultOfAnUntracedServerUnlessItsAddressIsNew(t *tes
 	s := load(t, "pay-fails")
 	s.Traces = nil
 	addCheckout(s, 130, true, evidence.Span{Entity: "pay", Failed: true, Error: "dial tcp 10.0.0.7:6379: connect: connection refused"})
-	assert.Equal(t, []string{"10.0.0.7:6379 unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
+	assert.Equal(t, []string{entity.Unidentified("pay", "") + " unavailable_dependency"}, causesOf(rca.Analyze(s, rca.Model{})))
 
 	s.Changes = []evidence.Change{deployOf("pay", 119)}
 	assert.Equal(t, []string{"pay bad_deploy"}, causesOf(rca.Analyze(s, rca.Model{})))

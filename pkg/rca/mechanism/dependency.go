@@ -111,12 +111,6 @@ func (a *analysis) suspectRejecting(charged symptom.Observation) suspect {
 // suspectUnreachable returns the server to which the owner cannot connect, by its own account.
 func (a *analysis) suspectUnreachable(charged symptom.Observation) suspect {
 	text := a.connectionError(charged)
-
-	// The spans of the calls lack the address that their error has.
-	if isUnnamed := entity.Identified(a.main.Owner) != a.main.Owner; isUnnamed && symptom.AddressIn(charged.ErrorText) != "" {
-		text = charged.ErrorText
-	}
-
 	if text == "" {
 		return suspect{}
 	}
@@ -124,10 +118,9 @@ func (a *analysis) suspectUnreachable(charged symptom.Observation) suspect {
 }
 
 // unreachableDependency returns the server that a connection error of the owner concerns. That is the one that the error
-// names, an untraced system which has been in a bad state since the harm began, the address in the error, or else an
-// unidentified one.
+// names, an untraced system which has been in a bad state since the harm began, or else an unidentified one.
 func (a *analysis) unreachableDependency(charged symptom.Observation, text string) suspect {
-	client := entity.Identified(a.main.Owner)
+	client := a.main.Owner
 
 	charged.ErrorText = text
 	statement := entity.ServiceName(client) + " fails because it cannot connect to a dependency."
@@ -138,7 +131,7 @@ func (a *analysis) unreachableDependency(charged symptom.Observation, text strin
 		s = a.dependency(named, charged, symptom.ErrorOrigin, statement)
 		s.Check = "Check whether {entity} is running, and the address that " + entity.ServiceName(client) + " uses."
 	} else if s.grade == cleared || s.Kind == evidence.Host {
-		s = a.dependency(cmp.Or(symptom.AddressIn(text), entity.Unidentified(client, "")), charged, symptom.ErrorOrigin, statement)
+		s = a.dependency(entity.Unidentified(client, ""), charged, symptom.ErrorOrigin, statement)
 		s.Check = "Send the metrics of the server that the error names, to show whether it is down or its address is wrong."
 	}
 

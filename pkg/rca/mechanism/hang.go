@@ -61,9 +61,16 @@ func (a *analysis) mayHangBehindOwner(charged symptom.Observation) bool {
 	return a.isRunning() || a.hasCommonDependency()
 }
 
-// hangOnset returns the time at which the first harmed calls began. They count as harm only when their callers give up.
+// hangOnset returns the time at which the first harmed calls began. They count as harm only when they end.
 func (a *analysis) hangOnset() evidence.Time {
-	return a.main.Window.Fault.Start.Add(-time.Duration(a.usage.during.secondsPerCall() * float64(time.Second)))
+	onset := a.main.Window.Fault.Start
+	wait := time.Duration(a.usage.during.secondsPerCall() * float64(time.Second))
+
+	// Calls that end together have waited up to twice their mean time.
+	if wait > a.main.Window.Fault.Duration() && a.main.Kind == harm.Slow {
+		wait *= 2
+	}
+	return onset.Add(-wait)
 }
 
 // isRunning reports whether the owner has sent spans or logs since its requests began to hang. Its metrics may come from

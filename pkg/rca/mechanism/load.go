@@ -69,7 +69,8 @@ func (a *analysis) addedTraffic(id string) (largest surge, factor float64) {
 	// minDeviations excludes the fluctuations of random arrivals.
 	const minDeviations = 4
 
-	fault := a.main.Window.Fault
+	// Requests count when they end, so those that have waited together look like a surge.
+	fault := evidence.Range{Start: a.hangOnset(), End: a.main.Window.Fault.End}
 
 	var usualWork, addedWork, most float64
 

@@ -253,7 +253,7 @@ func (a *analysis) observation(kind symptom.Kind, id, statement string) symptom.
 var ledgerKinds = []symptom.Kind{
 	symptom.Errors, symptom.SelfTime, symptom.OwnErrors, symptom.CriticalPath, symptom.ErrorOrigin,
 	symptom.CallLatency, symptom.CallErrors, symptom.Transit, symptom.Unanswered, symptom.Retries,
-	symptom.CodePath, symptom.LostContext, symptom.TrafficDown,
+	symptom.CodePath, symptom.LostContext, symptom.TrafficDown, symptom.TrafficUp,
 }
 
 // evidenceOf returns what the metrics, logs and states of an entity show.

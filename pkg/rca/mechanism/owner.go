@@ -75,7 +75,7 @@ func (a *analysis) controlsOfOwner() (cluster string, controls []string) {
 
 	// With a single client, these would also work if its pool were exhausted.
 	var otherCallees string
-	if a.charge.Client != "" && (!a.mayWaitInClient() || !a.hasOneHarmedClient()) {
+	if a.charge.Client != "" && (a.leftClient() || !a.hasOneHarmedClient()) {
 		otherCallees = a.otherCalleesWork(a.charge.Client, a.charge.Owner)
 	}
 
@@ -184,7 +184,9 @@ func (a *analysis) delayedDependency() string {
 	return ""
 }
 
-// mayWaitInClient reports whether the harmed calls may not have left their client, as when they wait for its pool.
-func (a *analysis) mayWaitInClient() bool {
-	return !a.calls.Mostly(call.Refused) && (a.isDelay() || !a.calls.Mostly(call.Failed))
+// leftClient reports whether the harmed calls were refused, or answered with an error of a dependency. Others may only
+// wait for the pool of their client, and the error of a service without spans may be that of a proxy.
+func (a *analysis) leftClient() bool {
+	isAnswered := a.charge.OwnerKind != evidence.Service && !a.isDelay() && a.calls.Mostly(call.Failed)
+	return isAnswered || a.calls.Mostly(call.Refused)
 }
