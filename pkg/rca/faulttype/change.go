@@ -17,9 +17,9 @@ import (
 const (
 	// ChangeLookback is the age up to which a change is assessed by its timing and reported.
 	ChangeLookback = 30 * time.Minute
-	// changeDelay is the time that a change may need to take effect and to appear in telemetry, in
+	// ChangeDelay is the time that a change may need to take effect and to appear in telemetry, in
 	// addition to the sampling interval.
-	changeDelay = 15 * time.Second
+	ChangeDelay = 15 * time.Second
 	// rolloutSamples is the number of normal samples that clear a deploy whose instances are not known.
 	rolloutSamples = 6
 	// timingStrength is the probability that a change caused the fault of its entity if only the
@@ -30,7 +30,7 @@ const (
 // assessChanges assesses each recent change, and adds a finding for those that it implicates.
 func (g *Graph) assessChanges() {
 	// latest has the last rollout of each entity, and first the one with which its fault began.
-	latest, first := map[*Node]*rollout{}, map[*Node]*rollout{}
+	latest, first := map[*Node]*Rollout{}, map[*Node]*Rollout{}
 	for _, c := range g.Snapshot.Changes {
 		n, assessed := g.byID[c.Entity], result.Change{Change: c}
 		isRecent := g.Window.Fault.Start.Sub(c.Time) < ChangeLookback
@@ -40,10 +40,10 @@ func (g *Graph) assessChanges() {
 		case n == nil:
 			assessed.Assessment = entity.ServiceName(c.Entity) + " has no symptoms."
 		case c.Kind == evidence.Deploy:
-			if !latest[n].includes(c) {
+			if !latest[n].Includes(c) {
 				latest[n] = g.newRollout(n, c)
 				g.assessRollout(n, latest[n], first[n])
-				g.rollouts = append(g.rollouts, latest[n])
+				g.Rollouts = append(g.Rollouts, latest[n])
 			}
 
 			assessed.Assessment, assessed.Implicated = latest[n].Assessment, latest[n].Implicated
@@ -96,7 +96,7 @@ func (g *Graph) assessTiming(n *Node, c evidence.Change) (assessment string, coi
 
 	onset, resolution := g.onset(n)
 	delay := onset.Sub(c.Time).Round(time.Second)
-	allowed := changeDelay + resolution
+	allowed := ChangeDelay + resolution
 	if delay < -allowed {
 		return fmt.Sprintf("The symptoms of %s began %s before this change.", n.Name(), -delay), false
 	}
@@ -106,7 +106,7 @@ func (g *Graph) assessTiming(n *Node, c evidence.Change) (assessment string, coi
 	case evidence.Config, evidence.Flag:
 	case evidence.Deploy:
 		subject = "the deploy of version " + cmp.Or(c.Version, "unknown")
-		allowed += n.startupTime(c, max(changeDelay, rolloutSamples*resolution))
+		allowed += n.startupTime(c, max(ChangeDelay, rolloutSamples*resolution))
 	default:
 		if delay <= allowed && !n.Has(NewConfig) {
 			return "No change of code or configuration is known for this event.", false

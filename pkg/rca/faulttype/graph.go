@@ -21,12 +21,13 @@ type Graph struct {
 	Snapshot *evidence.Snapshot
 	Window   symptom.Window
 	// Nodes has all entities, sorted by ID.
-	Nodes   []*Node
+	Nodes []*Node
+	// Rollouts is set by Assess, and sorted by time.
+	Rollouts []*Rollout
+
 	calls   *call.Table
 	byID    map[string]*Node
 	changes []result.Change
-	// rollouts is sorted by time.
-	rollouts []*rollout
 	// isLocated is true if the cause is given. The symptoms of other entities are then omitted.
 	isLocated bool
 }

@@ -10,7 +10,7 @@ import (
 
 // contendedHost returns the host of the new instances of n if its shortage of CPU explains their delays, or "". They
 // do not use that CPU time themselves, and no old instance runs beside them.
-func (g *Graph) contendedHost(n *Node, r *rollout) string {
+func (g *Graph) contendedHost(n *Node, r *Rollout) string {
 	if !n.Has(SlowKinds...) || n.Has(FailureKinds...) || !n.Lacks(symptom.CPU) {
 		return ""
 	}

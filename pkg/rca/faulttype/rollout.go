@@ -17,19 +17,19 @@ import (
 // point may be an outlier.
 const minRemainingShare, minRemainingPoints = 0.2, 2
 
-// rollout is the deploy of one version. Its suspects are the new instances, and its peers the old ones.
-type rollout struct {
+// Rollout is the deploy of one version. Its suspects are the new instances, and its peers the old ones.
+type Rollout struct {
 	// Change is the first change. Telemetry shows one for each instance.
 	result.Change
 	series.Cohorts
-	// outcome is the result of comparing the cohorts.
-	outcome baseline.Outcome
+	// Outcome is the result of comparing the cohorts.
+	Outcome baseline.Outcome
 }
 
-func (g *Graph) newRollout(n *Node, c evidence.Change) *rollout {
-	r := &rollout{Change: result.Change{Change: c}, Cohorts: series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: map[string]bool{}}}
+func (g *Graph) newRollout(n *Node, c evidence.Change) *Rollout {
+	r := &Rollout{Change: result.Change{Change: c}, Cohorts: series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: map[string]bool{}}}
 	// The instances of a reported version that telemetry does not show are those that started with it.
-	started := evidence.Range{Start: c.Time.Add(-changeDelay), End: c.Time.Add(baseline.MaxRollout)}
+	started := evidence.Range{Start: c.Time.Add(-ChangeDelay), End: c.Time.Add(baseline.MaxRollout)}
 	unlabeled := len(n.instancesOf(c.Version)) == 0 && c.Instance == ""
 	for _, i := range n.Instances {
 		if c.Version != "" && i.Version == c.Version || unlabeled && started.Contains(i.Seen.Start) {
@@ -45,7 +45,7 @@ func (g *Graph) newRollout(n *Node, c evidence.Change) *rollout {
 
 		switch {
 		case o.Instance == "":
-		case r.includes(o):
+		case r.Includes(o):
 			r.Suspects[o.Instance] = o.Time // an instance can be upgraded in place
 			delete(r.Peers, o.Instance)
 		case isLaterDeploy && precedesFault:
@@ -55,8 +55,8 @@ func (g *Graph) newRollout(n *Node, c evidence.Change) *rollout {
 	return r
 }
 
-// includes reports whether c belongs to r, which may be nil.
-func (r *rollout) includes(c evidence.Change) bool {
+// Includes reports whether c belongs to r, which may be nil.
+func (r *Rollout) Includes(c evidence.Change) bool {
 	if r == nil || c.Kind != evidence.Deploy || c.Entity != r.Entity {
 		return false
 	}
@@ -67,7 +67,7 @@ func (r *rollout) includes(c evidence.Change) bool {
 
 // assessRollout assesses r and adds its finding. first is the earlier rollout with which the fault of n
 // began, or nil.
-func (g *Graph) assessRollout(n *Node, r, first *rollout) {
+func (g *Graph) assessRollout(n *Node, r, first *Rollout) {
 	if first != nil && r.Version != "" && r.Version == first.Previous {
 		r.Assessment = "This change reverts a deploy after the symptoms began."
 		return
@@ -75,7 +75,7 @@ func (g *Graph) assessRollout(n *Node, r, first *rollout) {
 
 	version := cmp.Or(r.Version, "unknown")
 	d := g.compareVersions(n, r)
-	r.outcome = d.Outcome
+	r.Outcome = d.Outcome
 
 	switch host := g.contendedHost(n, r); {
 	case g.hasWarmedUp(n, r):
@@ -117,7 +117,7 @@ func (g *Graph) assessRollout(n *Node, r, first *rollout) {
 }
 
 // compareVersions compares the new instances of a rollout with the old ones.
-func (g *Graph) compareVersions(n *Node, r *rollout) series.Difference {
+func (g *Graph) compareVersions(n *Node, r *Rollout) series.Difference {
 	d, confined := g.compareCohorts(n, r.Cohorts), n.Find(someInstances)
 	if confined == nil || len(r.Suspects) == 0 || n.Has(symptom.Silence) {
 		return d
@@ -168,7 +168,7 @@ func (g *Graph) compareCohorts(n *Node, c series.Cohorts) (best series.Differenc
 
 // continuesAfter reports whether the main symptom of n continued from the end of a rollout to the next
 // deploy. Instances of the healthy version may still have run, as they do beside a canary.
-func (g *Graph) continuesAfter(n *Node, r *rollout, healthy string) bool {
+func (g *Graph) continuesAfter(n *Node, r *Rollout, healthy string) bool {
 	// A dependency cannot cause a local symptom, so that is preferred.
 	measured := slices.DeleteFunc(n.Present(), func(f *Finding) bool { return f.Series == nil || f.Entity != n.ID })
 	mayBeRollback := len(r.Suspects) == 0 && (healthy == "" || r.Version == "")
@@ -179,7 +179,7 @@ func (g *Graph) continuesAfter(n *Node, r *rollout, healthy string) bool {
 	main := measured[max(0, slices.IndexFunc(measured, (*Finding).Local))]
 	after := evidence.Range{Start: max(r.Time, g.Window.Fault.Start), End: g.Window.Fault.End}
 	for _, c := range g.Snapshot.Changes {
-		if r.includes(c) && c.Time < after.End {
+		if r.Includes(c) && c.Time < after.End {
 			after.Start = max(after.Start, c.Time)
 		} else if c.Kind == evidence.Deploy && c.Entity == n.ID && c.Time > r.Time {
 			after.End = min(after.End, c.Time)

@@ -22,7 +22,7 @@ func (g *Graph) matchTexts(observations []symptom.Observation) {
 	}
 
 	for _, c := range g.Snapshot.Changes {
-		if c.Reason != "" && g.Window.Fault.Overlaps(evidence.Range{Start: c.Time, End: c.Time.Add(changeDelay)}) {
+		if c.Reason != "" && g.Window.Fault.Overlaps(evidence.Range{Start: c.Time, End: c.Time.Add(ChangeDelay)}) {
 			g.matchText(symptom.Observation{Entity: c.Entity, Onset: c.Time, ErrorText: strings.TrimSpace(c.Reason + " " + c.Description)})
 		}
 	}

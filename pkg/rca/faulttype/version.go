@@ -76,7 +76,7 @@ func contrast(calls *call.Comparison, column call.Column) baseline.Contrast {
 
 // hasWarmedUp reports whether n was only slow, and its new instances became normal within their warm-up without
 // another change.
-func (g *Graph) hasWarmedUp(n *Node, r *rollout) bool {
+func (g *Graph) hasWarmedUp(n *Node, r *Rollout) bool {
 	fault := g.Window.Fault
 	isOnlySlow := n.Has(SlowKinds...) && !n.Has(FailureKinds...)
 	after := evidence.Range{Start: fault.End.Add(baseline.Resolution), End: fault.End.Add(baseline.Recurrence)}
@@ -86,7 +86,7 @@ func (g *Graph) hasWarmedUp(n *Node, r *rollout) bool {
 	for _, c := range g.Snapshot.Changes {
 		mayBeFix := c.Entity == n.ID && c.Kind != evidence.Event && c.Time > r.Time && c.Time <= after.Start
 
-		if r.includes(c) {
+		if r.Includes(c) {
 			starts = append(starts, c)
 		} else if mayBeFix {
 			return false

@@ -50,7 +50,7 @@ func (a *analysis) report(d result.Diagnosis, r ranking) result.Diagnosis {
 
 	d.Rejected = append(d.Rejected, a.RejectTypes(r[0].Node)...)
 	d.Changes = a.ReportChanges(r[0].Node)
-	a.SuspectDeployedNeighbor(&d, r[0].Node)
+	a.suspectDeployedNeighbor(&d, r[0].Node)
 
 	d.Verdict = d.Causes[0].Verdict()
 	return d

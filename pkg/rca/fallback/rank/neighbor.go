@@ -1,4 +1,4 @@
-package faulttype
+package rank
 
 import (
 	"fmt"
@@ -6,28 +6,29 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// SuspectDeployedNeighbor adds another suspect to a diagnosis whose first cause is n, if its errors began with a deploy
+// suspectDeployedNeighbor adds another suspect to a diagnosis whose first cause is n, if its errors began with a deploy
 // of a callee or of its only caller. Only traces or old instances show whether that version gives wrong results or sends
 // invalid requests, so neither entity is more probable.
-func (g *Graph) SuspectDeployedNeighbor(d *result.Diagnosis, n *Node) {
+func (a *analysis) suspectDeployedNeighbor(d *result.Diagnosis, n *faulttype.Node) {
 	isTraced := n.Find(symptom.OwnErrors, symptom.ErrorOrigin) != nil
 	if isTraced || n.Type().Kind != knowledge.Errors || !n.Has(symptom.Errors) {
 		return
 	}
 
-	for _, r := range g.rollouts {
-		neighbor := g.byID[r.Entity]
-		if !g.mayHaveFailed(r, n) {
+	for _, r := range a.Rollouts {
+		neighbor := a.Node(r.Entity)
+		if !a.mayHaveFailed(r, n) {
 			continue
 		}
 
 		for i := range d.Changes {
-			if r.includes(d.Changes[i].Change) {
+			if r.Includes(d.Changes[i].Change) {
 				d.Changes[i].Assessment = fmt.Sprintf("The errors of %s began with this deploy. No traces show whether it causes them.", n.Name())
 			}
 		}
@@ -47,17 +48,17 @@ func (g *Graph) SuspectDeployedNeighbor(d *result.Diagnosis, n *Node) {
 }
 
 // mayHaveFailed reports whether a rollout of another entity fits the errors of n, and no control clears it.
-func (g *Graph) mayHaveFailed(r *rollout, n *Node) bool {
-	deployed := g.byID[r.Entity]
+func (a *analysis) mayHaveFailed(r *faulttype.Rollout, n *faulttype.Node) bool {
+	deployed := a.Node(r.Entity)
 
 	// The old instances of a caller are controls. Those of a callee are none, because a wrong result is no error.
 	isOnlyCaller := len(n.Callers) == 1 && n.Callers[0] == deployed
-	isSuspect := slices.Contains(n.Callees, deployed) || isOnlyCaller && r.outcome != baseline.Alike
+	isSuspect := slices.Contains(n.Callees, deployed) || isOnlyCaller && r.Outcome != baseline.Alike
 
 	// The errors began in the export interval before their onset, and metrics show a new instance one interval late.
 	errors := n.Find(symptom.Errors)
-	step := Interval(errors.Series)
-	atOnset := evidence.Range{Start: errors.Onset.Add(-changeDelay - step), End: errors.Onset.Add(changeDelay + step)}
+	tolerance := faulttype.ChangeDelay + faulttype.Interval(errors.Series)
+	atOnset := evidence.Range{Start: errors.Onset.Add(-tolerance), End: errors.Onset.Add(tolerance)}
 
 	return isSuspect && atOnset.Contains(r.Time)
 }
