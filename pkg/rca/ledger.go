@@ -43,7 +43,7 @@ func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.P
 			Snapshot: s, Calls: calls, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
 			Observations: slices.Concat(
 				observe(s, prepared, w, m), all.leadingTo(w.Fault).observations(),
-				series.LastMemoryUsage(prepared, f.Owner, w.Fault), series.Saturation(prepared, untilNow(s, f)),
+				lastMemoryUsage(prepared, f), series.Saturation(prepared, untilNow(s, f)),
 			),
 		})}
 	}
@@ -67,6 +67,15 @@ func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.P
 		incidents = append(incidents, found)
 	}
 	return incidents
+}
+
+// lastMemoryUsage returns the growth of the memory of an owner that has stopped. The next export of one that works is only
+// not due yet.
+func lastMemoryUsage(prepared []series.Prepared, f *owner.Fault) []symptom.Observation {
+	if part := f.Shares[0].LargestCharge().Part; part == evidence.PartSelf || part == evidence.PartTransit {
+		return nil
+	}
+	return series.LastMemoryUsage(prepared, f.Owner, f.Range)
 }
 
 // untilNow returns the range of f, which extends to the end of s if f is ongoing.
@@ -128,8 +137,12 @@ func (a answered) absorb(later answered) bool {
 		return true
 	}
 
+	// Rare operations show the fault of a dependency later than the services that are charged in its place.
+	isSameDependency := a.SharesCause(later.Result) && a.Cause.Kind != evidence.Service && a.fault.Owner != later.fault.Owner
+	hasSpread := isSameDependency && later.fault.Range.Start.Sub(a.fault.Range.Start) <= baseline.MaxSpread
+
 	// A service in front of an owner is charged while the spans of that are late, or its circuit breaker is open.
-	isSame := later.MayBelongTo(a.fault.Owner) || a.SharesOutage(later.Result)
+	isSame := later.MayBelongTo(a.fault.Owner) || a.SharesOutage(later.Result) || hasSpread
 
 	return isSame && !a.fault.IsBackgroundOf(later.fault) && a.fault.Extend(later.fault)
 }

@@ -46,7 +46,7 @@ func (t *Table) Blocked(entry *evidence.Entry, service string, w symptom.Window)
 		slices.Reverse(harmed)
 	}
 
-	active := t.activity(evidence.Range{Start: onsetOf(harmed, w), End: t.snapshot.Range.End})
+	active := t.activity(evidence.Range{Start: onsetOf(harmed, w), End: t.snapshot.Range.End}, w.Fault.End)
 	votes := map[Step]int{}
 	total := 0
 
@@ -99,14 +99,20 @@ type activity struct {
 	steps    map[Step]bool
 }
 
-func (t *Table) activity(period evidence.Range) activity {
+func (t *Table) activity(period evidence.Range, faultEnd evidence.Time) activity {
 	a := activity{services: map[string]bool{}, steps: map[Step]bool{}}
 
 	// A window also covers the time before it.
 	later := evidence.Range{Start: period.Start.Add(baseline.Resolution), End: period.End}
 
+	// A frozen process exports its metrics as soon as it continues.
+	exported := evidence.Range{Start: later.Start, End: faultEnd.Add(-baseline.Resolution)}
+
 	for i := range t.snapshot.Series {
-		if s := &t.snapshot.Series[i]; s.Signal == evidence.Items && s.Source == evidence.Logs && len(later.Select(s.Times)) > 0 {
+		s := &t.snapshot.Series[i]
+		isLogs := s.Signal == evidence.Items && s.Source == evidence.Logs
+
+		if isLogs && len(later.Select(s.Times)) > 0 || s.IsOfRuntime() && exported.Duration() > 0 && len(exported.Select(s.Times)) > 0 {
 			a.services[s.Entity] = true
 		}
 	}

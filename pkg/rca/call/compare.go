@@ -418,6 +418,19 @@ func (c *Comparison) HaveReturned() bool {
 	return 2*returned > len(harmed)
 }
 
+// MeanExcess returns the mean time that the harmed calls take beyond their usual one.
+func (c *Comparison) MeanExcess() time.Duration {
+	var sum, harmed time.Duration
+
+	for _, j := range c.during {
+		if j.isHarmed {
+			sum += j.excess
+			harmed++
+		}
+	}
+	return sum / max(harmed, 1)
+}
+
 // AnsweredShare returns the part of the calls since the first harmed one that the callee has answered, however slowly.
 func (c *Comparison) AnsweredShare() float64 {
 	calls, answered := c.concurrent(), 0

@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"regexp"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -129,3 +130,9 @@ func includes(a, b []Time) bool {
 	}
 	return len(b) == 0
 }
+
+var runtimeMetric = regexp.MustCompile(`^(go|jvm|dotnet|nodejs|v8js|cpython|process[._]runtime)[._]`)
+
+// IsOfRuntime reports whether s is in a namespace that the semantic conventions give to a language runtime. Only a running
+// process reports such a metric, whereas others may come from an observer.
+func (s *Series) IsOfRuntime() bool { return s.Source == Metrics && runtimeMetric.MatchString(s.Name) }

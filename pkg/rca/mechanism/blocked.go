@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
@@ -20,6 +21,10 @@ func (a *analysis) suspectBlocked(charged symptom.Observation) suspect {
 
 	if callee := a.delayedDependency(); callee != "" && charged.Kind == symptom.SelfTime && a.lacksCallsTo(callee) {
 		return a.blockedCall(charged, call.Step{Caller: a.main.Owner, Callee: callee})
+	}
+
+	if a.main.Kind == harm.Unfinished && a.charge.Part == evidence.PartQueue {
+		return a.suspectBlockedJobs(charged)
 	}
 
 	hangsInOwner := charged.Kind == symptom.SelfTime && a.usage.during.secondsPerCall() >= minHangSeconds && !a.hasUnfinishedRequests()
@@ -51,6 +56,28 @@ func (a *analysis) suspectBlocked(charged symptom.Observation) suspect {
 		return suspect{}
 	}
 	return a.blockedStep(charged, step)
+}
+
+// suspectBlockedJobs returns the call in which the jobs of a running consumer wait, while its other messages back up.
+func (a *analysis) suspectBlockedJobs(charged symptom.Observation) suspect {
+	// minJobs exceeds those that are in progress by chance when a consumer stops.
+	const minJobs = 3
+
+	if a.Fault.Owner == "" || a.showsStop() || len(a.Snapshot.Unfinished(a.main.Owner, a.main.Window.Fault)) < minJobs {
+		return suspect{}
+	}
+
+	for i := range a.Snapshot.Entries {
+		e := &a.Snapshot.Entries[i]
+		if e.Entity != a.main.Owner || e.Kind != otlp.KindConsumer {
+			continue
+		}
+
+		if step, isFound := a.Calls.Blocked(e, e.Entity, a.main.Window); isFound && step.Operation != "" {
+			return a.blockedStep(charged, step)
+		}
+	}
+	return suspect{}
 }
 
 // blockedStep returns the cause of requests that wait for a call to a service or a dependency.

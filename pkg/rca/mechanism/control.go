@@ -301,28 +301,21 @@ func (a *analysis) harmedInstances(id string) (instances []string, control strin
 	return nil, ""
 }
 
-// hadOtherInstance reports whether another instance of a service ran beside some. Their successor is no control.
+// hadOtherInstance reports whether another instance of a service was running when the fault began, and continued. The
+// successor of a stopped instance is no control.
 func (a *analysis) hadOtherInstance(id string, instances []string) bool {
-	var own, others []evidence.Range
+	onset := a.main.Window.Fault.Start
 
 	for _, e := range a.Snapshot.Entities {
 		for _, i := range e.Instances {
-			switch {
-			case e.ID != id:
-			case slices.Contains(instances, i.ID):
-				own = append(own, i.Seen)
-			default:
-				others = append(others, i.Seen)
+			continued := i.Seen.Start <= onset && i.Seen.End > onset.Add(baseline.Resolution)
+
+			if e.ID == id && continued && !slices.Contains(instances, i.ID) {
+				return true
 			}
 		}
 	}
-
-	for _, seen := range own {
-		if slices.ContainsFunc(others, seen.Overlaps) {
-			return true
-		}
-	}
-	return len(own) == 0
+	return false
 }
 
 // harmedCluster returns the cluster to which the harm is confined, and the control that shows it. It returns "" if there

@@ -9,10 +9,8 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
-	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -56,6 +54,9 @@ func (a *analysis) suspectResolver(charged symptom.Observation) suspect {
 // for a dependency if the calls to that have no span, or are rejected instead of failing.
 func (a *analysis) suspectDependency(charged symptom.Observation) (best suspect) {
 	if a.Fault.Owner == "" {
+		if s := a.suspectStore(charged); s.grade != cleared {
+			return s
+		}
 		return a.untracedCause(a.Fault.Owners(), charged)
 	}
 
@@ -137,83 +138,6 @@ func (a *analysis) unreachableDependency(charged symptom.Observation, text strin
 
 	s.grade = demonstrated
 	return s
-}
-
-// failsInUntracedCall reports whether the failures of the owner may be those of a database. It has no spans for any, and
-// its errors give no other reason.
-func (a *analysis) failsInUntracedCall() bool {
-	if !a.isOwnFailure() || a.avoided != "" || a.changeAtOnset(a.main.Owner) != nil {
-		return false
-	}
-
-	for _, e := range a.Snapshot.Edges {
-		if e.Caller == a.main.Owner && a.kindOf(e.Callee) == evidence.Database {
-			return false
-		}
-	}
-
-	example := a.example()
-	return example != nil && (symptom.Specificity(example.Error) < symptom.ReasonText || symptom.IsUnprocessed(example.Error))
-}
-
-// suspectStore returns a store that went down when the owner began to fail, although no failed call connects the two. The
-// owner has no spans for its queries, or it exited before it exported them.
-func (a *analysis) suspectStore(charged symptom.Observation) suspect {
-	hasExited := a.isUnanswered() && !a.isDelay() && !a.wasEditedAtOnset(a.main.Owner)
-	isUntraced := a.failsInUntracedCall()
-
-	for _, e := range a.Snapshot.Entities {
-		isCalled := slices.Contains(a.Snapshot.Edges, evidence.Edge{Caller: a.main.Owner, Callee: e.ID})
-		if e.Kind != evidence.Database || !isUntraced && (!hasExited || !isCalled) {
-			continue
-		}
-
-		text, isDown := a.wentDownAtOnset(e.ID)
-		if !isDown {
-			continue
-		}
-
-		name, client := entity.ServiceName(e.ID), entity.ServiceName(a.main.Owner)
-		charged.ErrorText = text
-
-		s := a.dependency(e.ID, charged, symptom.ErrorOrigin, fmt.Sprintf("%s became unreachable when %s began to fail.", name, client))
-		s.grade = demonstrated
-		s.Rival = a.main.Owner
-		s.Check = "Only timing connects {entity} with the harm. Read the last logs of " + client + " to confirm it."
-
-		return s
-	}
-	return suspect{}
-}
-
-// wentDownAtOnset reports whether a store has refused its exporter or its clients since about the start of the fault. It
-// returns the error of those clients, if any.
-func (a *analysis) wentDownAtOnset(store string) (errorText string, isDown bool) {
-	// The harm may outlast the outage by a window.
-	recovery := a.Fault.Range.End.Add(-baseline.Resolution)
-
-	var refused []call.Row
-
-	for _, r := range a.Calls.To(store) {
-		switch {
-		case r.Start > a.Fault.Range.End, !incident.MayShareNamespace(r.Caller.Entity, a.main.Owner):
-		case symptom.IsFailedConnection(r.Error):
-			refused = append(refused, r)
-		case r.Ending == call.Answered && r.Kind != call.Connect && r.Start <= recovery:
-			refused = nil
-		}
-	}
-
-	if len(refused) > 0 {
-		return refused[0].Error, refused[0].Start.Sub(a.Fault.Range.Start).Abs() <= baseline.Smoothing
-	}
-
-	for _, o := range a.Observations {
-		if o.Entity == store && o.Kind == symptom.Unreachable && incident.MayShareNamespace(store, a.main.Owner) {
-			return "", o.Onset.Sub(a.Fault.Range.Start).Abs() <= baseline.Smoothing
-		}
-	}
-	return "", false
 }
 
 // connectionError returns the message of a service that fails or has stopped because it cannot connect

@@ -202,7 +202,7 @@ func (a *analysis) followsFrom(id string) bool {
 	if rejected := a.rejectedCall(); rejected != nil {
 		return slices.Contains(a.main.Entry.Reached(rejected.Peer), id)
 	}
-	return slices.Contains(a.possibleOwners(a.main.Owner), id) || a.failsInUntracedCall() && a.kindOf(id) == evidence.Database
+	return slices.Contains(a.possibleOwners(a.main.Owner), id) || !a.isDelay() && a.mayUseUntraced(id)
 }
 
 func (a *analysis) where() string {

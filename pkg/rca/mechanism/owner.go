@@ -40,7 +40,7 @@ func (a *analysis) owner(charged symptom.Observation) faulttype.Located {
 	}
 
 	// The instances of another cluster also have other dependencies.
-	if cause.Cluster != "" && a.failsInUntracedCall() {
+	if cause.Cluster != "" && a.failsWithoutReason() {
 		cause.Rival = entity.Unidentified(c.Owner, "")
 	}
 
@@ -75,7 +75,7 @@ func (a *analysis) controlsOfOwner() (cluster string, controls []string) {
 
 	// With a single client, these would also work if its pool were exhausted.
 	var otherCallees string
-	if a.charge.Client != "" && (a.leftClient() || !a.hasOneHarmedClient()) {
+	if a.charge.Client != "" && (a.leftClient() || !a.hasOneHarmedClient()) && !a.hasUntestedStore() {
 		otherCallees = a.otherCalleesWork(a.charge.Client, a.charge.Owner)
 	}
 

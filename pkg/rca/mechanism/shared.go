@@ -1,10 +1,8 @@
 package mechanism
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/call"
@@ -30,27 +28,25 @@ func (r Result) SharesOutage(other Result) bool {
 // outagesOf returns keys for a cause that harms every operation that needs it: a resolver that does not answer, a server
 // that refuses connections, or a timeout that is too short.
 func (a *analysis) outagesOf(s suspect) (keys []string) {
-	scope := entity.ParseService(a.main.Entry.Entity)
+	// A name or an address is unique only within its environment.
+	environment := " in " + entity.ParseService(a.main.Entry.Entity).Environment
 
 	for _, o := range s.Observations {
+		address := symptom.AddressIn(o.ErrorText)
+
 		switch {
-		case o.Score != ledgerScore || o.Entity != s.Entity:
+		case o.Entity != s.Entity || o.Template != nil:
 		case o.Kind == dnsErrors:
-			keys = append(keys, "resolver in "+scope.Environment)
+			keys = append(keys, "resolver"+environment)
 		case o.Kind == shortTimeout:
 			keys = append(keys, "timeout of "+s.Entity)
-		case o.Kind != blockedCalls && symptom.IsFailedConnection(o.ErrorText) && s.Kind != evidence.Service:
-			keys = append(keys, "server "+s.Entity)
-
-			// Each queue of a broker is an entity.
-			if system, _, _ := strings.Cut(s.Entity, "@"); s.Kind == evidence.Queue {
-				scope.Name = system
-			} else {
-				scope.Name = s.Entity
-			}
-
-			scope.Name = cmp.Or(symptom.AddressIn(o.ErrorText), scope.Name)
-			keys = append(keys, "server "+scope.ID())
+		case s.Kind == evidence.Service || !symptom.IsFailedConnection(o.ErrorText):
+		case address != "" && !loopbackAddress.MatchString(address):
+			keys = append(keys, s.Entity, address+environment)
+		case s.Kind == evidence.Queue: // each queue of a broker is an entity
+			keys = append(keys, s.Entity, systemOf(s.Entity)+" "+address+environment)
+		default:
+			keys = append(keys, s.Entity)
 		}
 	}
 	return keys

@@ -2,7 +2,6 @@ package mechanism
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -326,9 +325,6 @@ func (a *analysis) answersNoCalls() bool {
 	return answered <= almostNone*a.usage.during.calls
 }
 
-// runtimeMetric matches the metrics of language runtimes, which only the process itself can report.
-var runtimeMetric = regexp.MustCompile(`^(go|jvm|dotnet|nodejs|v8js|cpython|process[._]runtime)[._]`)
-
 // suspectRoute returns the way to a running owner, if all calls to it are refused. Its process then has not stopped.
 func (a *analysis) suspectRoute(charged symptom.Observation) suspect {
 	if !a.answersNoCalls() || !a.calls.Mostly(call.Refused) || a.showsOwnFault() || a.changeAtOnset(a.client()) != nil {
@@ -342,7 +338,7 @@ func (a *analysis) suspectRoute(charged symptom.Observation) suspect {
 	}
 
 	isReport := func(s evidence.Series) bool {
-		isOwn := s.Entity == a.main.Owner && s.Source == evidence.Metrics && runtimeMetric.MatchString(s.Name)
+		isOwn := s.Entity == a.main.Owner && s.IsOfRuntime()
 		return isOwn && len(during.Select(s.Times)) > 0 && s.Times[0] < a.Fault.Range.Start
 	}
 
