@@ -40,6 +40,7 @@ func demandOf(s *evidence.Snapshot, prepared []series.Prepared, entity string, r
 	)
 	hasJobs := hasUnhandledJobs(s, entity, r)
 
+	start := r.Start
 	r.Start = r.Start.Add(min(settling, r.Duration()/2))
 	targets := targetsOf(s, entity)
 	var calls, failed, messages float64
@@ -56,9 +57,13 @@ func demandOf(s *evidence.Snapshot, prepared []series.Prepared, entity string, r
 		}
 
 		for i, to := p.Bounds(r); i < to; i++ {
-			if kind == evidence.Queue {
+			// The first point of a metric also counts the successful calls before the silence.
+			beganEarlier := p.Source == evidence.Metrics && (i == 0 || p.Times[i-1] < start)
+
+			switch {
+			case kind == evidence.Queue:
 				messages += p.Counts[i]
-			} else {
+			case !beganEarlier || p.Values[i] > 0:
 				calls += p.Counts[i]
 				failed += p.Counts[i] * p.Values[i]
 			}

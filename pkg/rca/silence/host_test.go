@@ -49,6 +49,24 @@ func (h sharedHost) snapshot() *evidence.Snapshot {
 	}
 }
 
+func TestMetricThatCountsEarlierCallsShowsNoWorkingNeighbor(t *testing.T) {
+	isLost := func(exports ...int) bool {
+		s := sharedHost{apiHost: "node-b", mailerHosts: []string{"node-b"}, apiSilence: [2]int{stop, end}}.snapshot()
+		calls := series.Prepared{Ratio: true}
+		calls.Series = evidence.Series{Entity: "mailer", Peer: "api", Source: evidence.Metrics}
+
+		for _, second := range exports {
+			calls.Times = append(calls.Times, at(second))
+			calls.Values = append(calls.Values, 0)
+			calls.Counts = append(calls.Counts, 10)
+		}
+		return silence.IsLost(s, []series.Prepared{calls}, "mailer", evidence.Range{Start: at(stop), End: at(end)})
+	}
+
+	assert.False(t, isLost(stop-30, stop+30))
+	assert.True(t, isLost(stop-30, stop+30, stop+90))
+}
+
 func TestConsumerIsLostWithItsHost(t *testing.T) {
 	failedCalls := extend(evidence.Series{Entity: "web", Peer: "mailer", Source: evidence.Spans, Signal: evidence.Errors}, 1, stop, end)
 	up := extend(evidence.Series{Entity: "mailer", Instance: "m", Source: evidence.Metrics, Name: "up"}, 1, 0, stop)
