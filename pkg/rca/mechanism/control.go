@@ -304,15 +304,13 @@ func (a *analysis) harmedInstances(id string) (instances []string, control strin
 // hadOtherInstance reports whether another instance of a service was running when the fault began, and continued. The
 // successor of a stopped instance is no control.
 func (a *analysis) hadOtherInstance(id string, instances []string) bool {
-	onset := a.main.Window.Fault.Start
+	onset, senders := a.main.Window.Fault.Start, a.senders()
 
-	for _, e := range a.Snapshot.Entities {
-		for _, i := range e.Instances {
-			continued := i.Seen.Start <= onset && i.Seen.End > onset.Add(baseline.Resolution)
+	for _, instance := range senders.Instances(id) {
+		windows := senders.Windows(baseline.Sender{Entity: id, Instance: instance})
 
-			if e.ID == id && continued && !slices.Contains(instances, i.ID) {
-				return true
-			}
+		if windows[0] <= onset && slices.Max(windows) > onset.Add(baseline.Resolution) && !slices.Contains(instances, instance) {
+			return true
 		}
 	}
 	return false

@@ -55,7 +55,7 @@ func (a *analysis) mayHangBehindOwner(charged symptom.Observation) bool {
 		return false
 	}
 
-	if baseline.NewSenders(a.Snapshot).FailsScrapes(a.main.Owner, a.Fault.Range) {
+	if a.senders().FailsScrapes(a.main.Owner, a.Fault.Range) {
 		return false
 	}
 	return a.isRunning() || a.hasCommonDependency()
@@ -77,7 +77,7 @@ func (a *analysis) hangOnset() evidence.Time {
 // an observer outside its process.
 func (a *analysis) isRunning() bool {
 	during := evidence.Range{Start: a.hangOnset().Add(2 * baseline.Resolution), End: a.Fault.Range.End.Add(-baseline.Resolution)}
-	return during.Duration() > 0 && baseline.NewSenders(a.Snapshot).Sends(a.main.Owner, during, evidence.Spans, evidence.Logs)
+	return during.Duration() > 0 && a.senders().Sends(a.main.Owner, during, evidence.Spans, evidence.Logs)
 }
 
 // hasCommonDependency reports whether one blocked dependency can hold up all requests of the owner. Otherwise some of
@@ -120,7 +120,7 @@ func (a *analysis) hasCommonDependency() bool {
 func (a *analysis) missedExport(id string) string {
 	const minExports = 3
 
-	senders := baseline.NewSenders(a.Snapshot)
+	senders := a.senders()
 	during := evidence.Range{Start: a.hangOnset().Add(2 * baseline.Resolution), End: a.Fault.Range.End}
 
 	if during.Duration() <= 0 || senders.Sends(id, during) {

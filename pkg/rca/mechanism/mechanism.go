@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
@@ -92,13 +93,15 @@ type analysis struct {
 	respondsWithoutSpans bool
 	// avoided is the result of findAvoided.
 	avoided string
-	// share returns the result of findShare, which it computes once.
-	share func() float64
+	// share returns the result of findShare, and senders those of Snapshot. Each is computed once.
+	share   func() float64
+	senders func() *baseline.Senders
 }
 
 func analyze(in Input, main owner.Share) *analysis {
 	a := &analysis{Input: in, main: main, charge: main.LargestCharge(), calls: &call.Comparison{}}
 	a.share = sync.OnceValue(a.findShare)
+	a.senders = sync.OnceValue(func() *baseline.Senders { return baseline.NewSenders(in.Snapshot) })
 
 	if main.Kind != harm.Missing {
 		a.usage = a.usageOf(a.charge)

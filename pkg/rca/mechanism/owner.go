@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
@@ -35,7 +34,7 @@ func (a *analysis) owner(charged symptom.Observation) faulttype.Located {
 	cause.Observations = append(cause.Observations, a.symptomsOfCalls(charged)...)
 	cause.Cluster, cause.Controls = a.controlsOfOwner()
 
-	if charged.Kind == symptom.Unanswered && baseline.NewSenders(a.Snapshot).FailsScrapes(c.Owner, a.Fault.Range) {
+	if charged.Kind == symptom.Unanswered && a.senders().FailsScrapes(c.Owner, a.Fault.Range) {
 		cause.State = "The scrapes of " + entity.ServiceName(c.Owner) + " fail."
 	}
 
