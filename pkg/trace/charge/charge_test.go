@@ -146,6 +146,19 @@ func TestCalleeThatEndsItsSpanLateHasNotTimedOut(t *testing.T) {
 	assert.Equal(t, slow, e.origin(), "the callee has handled the error")
 }
 
+func TestRequestFailsBecauseOfAnErrorInASuccessfulResponse(t *testing.T) {
+	var e example
+	entry := e.add(tree.None, 1, 0, 100, Span{Role: Request, Outcome: Failed})
+	call := e.add(entry, 1, 10, 50, Span{Role: Wait})
+	callee := e.add(call, 2, 15, 45, Span{Role: Request, Outcome: Failed, Hidden: true})
+	query := e.add(callee, 2, 20, 40, Span{Role: Wait, Outcome: Failed})
+
+	assert.Equal(t, query, e.origin())
+
+	e.add(entry, 1, 60, 90, Span{Role: Wait})
+	assert.Equal(t, entry, e.origin(), "the request has continued after that error")
+}
+
 func TestHandledErrorEndsTheChainOfFailures(t *testing.T) {
 	var e example
 	entry := e.add(tree.None, 1, 0, 100, Span{Role: Request, Outcome: Failed})

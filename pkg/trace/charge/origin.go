@@ -3,8 +3,8 @@ package charge
 import "github.com/triflow/triflow/pkg/trace/tree"
 
 // origin returns the span that is responsible for the outcome of span i. That is the deepest span of
-// a chain with the same outcome, which only a callee that disconnects may interrupt. After a timeout, it
-// is the span that took the most time.
+// a chain with the same outcome, which only a callee that disconnects or hides its error may interrupt. After a
+// timeout, it is the span that took the most time.
 func (d *Divider) origin(i int32) int32 {
 	outcome := d.spans[i].Outcome
 	for {
@@ -12,6 +12,11 @@ func (d *Divider) origin(i int32) int32 {
 		if next == tree.None && outcome == Failed {
 			if call := d.failureBehindDisconnect(i); call != tree.None {
 				i = call
+				continue
+			}
+
+			if request := d.lastHiddenFailure(i); request != tree.None && !d.timedOut(i, next) {
+				i = request
 				continue
 			}
 		}
@@ -63,6 +68,17 @@ func (d *Divider) failureBehindDisconnect(i int32) int32 {
 		return tree.None
 	}
 	return failed
+}
+
+// lastHiddenFailure returns the request that answered the last call of span i with an error in a successful response, or
+// tree.None. Proxies between the two report success.
+func (d *Divider) lastHiddenFailure(i int32) int32 {
+	for i = d.lastWait(i, OK); i != tree.None; i = d.lastWait(i, OK) {
+		if failed := d.lastWait(i, Failed); failed != tree.None && d.spans[failed].Hidden {
+			return failed
+		}
+	}
+	return tree.None
 }
 
 // timedOut reports whether span i failed for lack of time. failed is its last failed wait, or tree.None.
