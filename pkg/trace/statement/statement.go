@@ -51,20 +51,29 @@ var (
 )
 
 // Normalize returns an SQL statement on one line, with ? for each literal or list of literals, and without comments. A
-// long list of selected columns becomes "...". system is the value of db.system.name, and may be empty.
+// long list of selected columns becomes "...", and so does a rest that cannot be read safely. system is the value of
+// db.system.name, and may be empty.
 //
 // It returns "" for other query languages, whose values it cannot recognize, and for statements that control a
 // transaction or a session.
 func Normalize(system, text string) string {
+	var omitted string
+	if len(text) > maxBytes {
+		omitted = " ..."
+	}
+
 	text = truncate.Prefix(text, maxBytes)
 	if at := ambiguousQuote.FindStringIndex(text); at != nil {
 		text = text[:at[0]] + "'"
+		omitted = " ..."
 	}
 
 	text, _, err := sqllexer.ObfuscateAndNormalize(text, obfuscator, normalizer, sqllexer.WithDBMS(dialectOf(system)))
 	if err != nil || !command.MatchString(text) {
 		return ""
 	}
+
+	text += omitted
 
 	if match := columns.FindStringSubmatch(text); match != nil && len(match[2]) >= maxColumnBytes {
 		return match[1] + "..." + match[3] + text[len(match[0]):]
