@@ -251,6 +251,7 @@ func (t *Table) requestRow(trace *tree, i int) Row {
 
 	if s.Kind != int(otlp.KindServer) {
 		r.Kind = Job
+		r.Operation = cmp.Or(s.Route, r.Operation)
 	}
 
 	var own, calls []int

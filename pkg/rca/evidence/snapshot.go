@@ -236,7 +236,7 @@ type Span struct {
 	Error string `json:"error,omitempty"`
 	// Frame is the frame of application code in which the exception of a failed span arose, if it is known.
 	Frame string `json:"frame,omitempty"`
-	// Route is the method and the route of an HTTP call that no span answers, if its URL is known.
+	// Route is the method and the route of an HTTP call that no span answers, or the class of a job, if it is known.
 	Route string `json:"route,omitempty"`
 	// Denied is true if the response refuses the credentials of the caller.
 	Denied bool `json:"denied,omitempty"`

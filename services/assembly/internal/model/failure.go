@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
@@ -122,6 +123,12 @@ func (tv *TraceView) ownError(i int32) (text string) {
 			return drain.Clean(v.Text())
 		}
 		kind, message := attr("exception.type"), attr("exception.message")
+
+		// See findings/bullmq-otel-failure-reason.sh.
+		if text == "" && message == "" {
+			message = attr(semconv.JobFailureReason.Keys()[0])
+		}
+
 		if request.Text(event.Name) == "error" || attr("event") == "error" {
 			if kind == "" {
 				kind = attr("error.kind")

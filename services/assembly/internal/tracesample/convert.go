@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -121,6 +122,10 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 
 	if isClientCall && out.GetCallee() == "" {
 		out.Route = calledRoute(tv, i)
+	}
+
+	if s.Kind == tree.Consumer {
+		out.Route = truncate.Valid(tv.AttrText(i, semconv.JobClass.Keys()...), maxTextBytes)
 	}
 
 	if out.GetFailed() {

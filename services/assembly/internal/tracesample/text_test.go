@@ -71,6 +71,14 @@ func TestErrorIsTheMostSpecificText(t *testing.T) {
 	}
 }
 
+func TestFailedJobHasItsClassAndItsReason(t *testing.T) {
+	job := WithAttrs(NewSpan(1, 1, 0, "process tasks", KindConsumer, 0, 10), StringAttr("bullmq.job.name", "invoice"))
+	_, spans := evidenceOf(t, withEvent(job, "job failed", "bullmq.job.failed.reason", "no tax rate"))
+
+	require.Equal(t, "invoice", spans[0].GetRoute())
+	require.Equal(t, "no tax rate", spans[0].GetError())
+}
+
 func TestInternalSpanHasTheErrorOfItsRequest(t *testing.T) {
 	raise := func(s *tracev1.Span) *tracev1.Span { return withEvent(s, "exception", "exception.message", "no card") }
 	send, call := failedSpan(3, 1, KindInternal, ""), failedSpan(4, 1, KindClient, "")

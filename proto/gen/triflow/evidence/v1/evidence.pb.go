@@ -1476,7 +1476,7 @@ type Span struct {
 	Denied bool `protobuf:"varint,20,opt,name=denied,proto3" json:"denied,omitempty"`
 	// The frame of application code in which the exception of a failed span arose.
 	Frame string `protobuf:"bytes,21,opt,name=frame,proto3" json:"frame,omitempty"`
-	// For an HTTP call that no span answers, its method and its path with * in place of identifiers.
+	// For an HTTP call that no span answers, its method and its path with * in place of identifiers. For a job, its class.
 	Route         string `protobuf:"bytes,22,opt,name=route,proto3" json:"route,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

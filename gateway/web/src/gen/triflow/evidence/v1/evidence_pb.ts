@@ -847,7 +847,7 @@ export type Span = Message<"triflow.evidence.v1.Span"> & {
   frame: string;
 
   /**
-   * For an HTTP call that no span answers, its method and its path with * in place of identifiers.
+   * For an HTTP call that no span answers, its method and its path with * in place of identifiers. For a job, its class.
    *
    * @generated from field: string route = 22;
    */
