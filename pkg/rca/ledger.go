@@ -57,6 +57,10 @@ func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.P
 
 	var incidents []Incident
 	for _, a := range joinByCause(answers, answer) {
+		if a.Origin != nil && !slices.Contains(a.fault.Owners(), a.Origin.Owner) {
+			a.fault.Shares = append(a.fault.Shares, *a.Origin)
+		}
+
 		found := Incident{Incident: incidentOf(a.fault, a.window, a.Path), Diagnosis: tell(s, a.window, a.fault, a.Result, m)}
 		found.Diagnosis = cohort.Explain(s, a.fault, found.Diagnosis)
 

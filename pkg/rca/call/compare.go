@@ -295,26 +295,18 @@ func (j judged) tally() Tally {
 	return Tally{Calls: 1}
 }
 
-// ByOperation returns the operations to which the harm is confined, or nil. A connection that is established does not
-// show that the callee works.
+// ByOperation returns the operations to which the harm is confined, or nil. The wait for a connection belongs to none.
 func (c *Comparison) ByOperation() *Split {
 	tallies := map[string]Tally{}
-	hasHarmedOperation := false
 
 	for _, j := range c.concurrent() {
 		if j.isHarmed && j.Operation == "" {
 			return nil
 		}
 
-		if j.isHarmed || j.Kind != Connect {
+		if j.Kind != Connect {
 			tallies[j.Operation] = tallies[j.Operation].Plus(j.tally())
 		}
-
-		hasHarmedOperation = hasHarmedOperation || j.isHarmed && j.Kind != Connect
-	}
-
-	if !hasHarmedOperation {
-		return nil
 	}
 	return Divide(tallies)
 }

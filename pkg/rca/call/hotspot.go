@@ -33,9 +33,12 @@ type Part struct {
 func (c *Comparison) WorstOperation() *Part {
 	sizes := map[string]float64{}
 
+	// If other operations work, the harmed ones hold the connections for which calls wait.
+	isConfined := c.ByOperation() != nil
+
 	for _, j := range c.during {
 		switch {
-		case !j.isHarmed:
+		case !j.isHarmed, isConfined && j.Kind == Connect:
 		case c.harm == Delays, c.harm == FailuresAndDelays:
 			sizes[j.Operation] += j.excess.Seconds()
 		default:

@@ -49,7 +49,11 @@ func (g *Graph) Cause(n *Node, path []string) result.Cause {
 		c.NextSteps = slices.Clone(f.Definition.NextSteps)
 	}
 
-	c.NextSteps = append(c.NextSteps, fault.NextSteps...)
+	// The steps for an outage do not apply to a dependency that answers.
+	if f := n.refining(fault); f == nil || f.Kind != failedCalls {
+		c.NextSteps = append(c.NextSteps, fault.NextSteps...)
+	}
+
 	if fault != n.mechanism.fault && fault.Kind != knowledge.BadNode && n.mechanism.fault.Kind != knowledge.Unknown {
 		c.NextSteps = append(c.NextSteps, n.mechanism.fault.NextSteps...)
 	}

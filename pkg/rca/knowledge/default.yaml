@@ -36,7 +36,7 @@ symptoms:
   - name: failed_calls
     description: calls that are answered with an error
     title: '{entity} answers calls with an error'
-    next_steps: [logs: 'Compare the schema, data and permissions of {entity} with what its client expects.']
+    next_steps: [logs: 'Look up the error in the logs or on the status page of {entity}, and compare the failed calls with what it expects.']
   - name: timed_out_calls
     description: calls that get no answer
     title: '{entity} does not answer in time'

@@ -33,14 +33,14 @@ func (a *analysis) suspectBlocked(charged symptom.Observation) suspect {
 	}
 
 	if hangsInOwner {
-		missing := a.unfinishedCallees()
-		if len(missing) == 0 {
+		fewer, missing := a.unfinishedCallees()
+		if len(fewer) == 0 {
 			return suspect{}
 		}
 
 		// The calls after a blocked one are missing too, and only traces show their order.
 		step, isFound := a.Calls.Blocked(a.main.Entry, a.main.Owner, a.main.Window)
-		if isFound && step.Caller == a.main.Owner && slices.Contains(missing, step.Callee) {
+		if isFound && step.Caller == a.main.Owner && slices.Contains(fewer, step.Callee) {
 			return a.blockedCall(charged, step)
 		}
 
@@ -116,17 +116,26 @@ func (a *analysis) harmedRequestsOmit(callee string) bool {
 	return 2*lacking > len(harmed)
 }
 
-// unfinishedCallees returns the dependencies without spans whose usual calls from the owner are missing.
-func (a *analysis) unfinishedCallees() (missing []string) {
+// unfinishedCallees returns the dependencies without spans to which the requests of the owner lack one of their usual
+// calls, and those among them that lack most.
+func (a *analysis) unfinishedCallees() (fewer, missing []string) {
 	for _, c := range harm.AllCharges(a.main.Entry) {
-		u := a.usageOf(c)
-		isCall := c.Client == a.main.Owner && c.Part == evidence.PartDependency && c.OwnerKind != evidence.Service
+		if c.Client != a.main.Owner || c.Part != evidence.PartDependency || c.OwnerKind == evidence.Service {
+			continue
+		}
 
-		if isCall && minCallFactor*u.during.calls/a.usage.during.calls < u.before.calls/a.usage.before.calls {
+		u := a.usageOf(c)
+		before, during := u.before.calls/a.usage.before.calls, u.during.calls/a.usage.during.calls
+
+		if 2*(before-during) > min(before, 1) {
+			fewer = append(fewer, c.Owner)
+		}
+
+		if minCallFactor*during < before {
 			missing = append(missing, c.Owner)
 		}
 	}
-	return missing
+	return fewer, missing
 }
 
 // blockedCall returns the side of a call that keeps it from ending: the statement if others end, the caller if other

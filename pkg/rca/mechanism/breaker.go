@@ -66,6 +66,7 @@ func (a *analysis) suspectAvoided(charged symptom.Observation) suspect {
 	if origin := a.analyzeAvoided(); origin != nil {
 		s = origin.locate(origin.observeCharge())
 		s.Charge = ""
+		s.origin = &origin.main
 	} else {
 		charged.ErrorText = calls.Example().Error
 		charged.Frame = calls.Example().Frame
@@ -87,18 +88,13 @@ func (a *analysis) suspectAvoided(charged symptom.Observation) suspect {
 func (a *analysis) analyzeAvoided() *analysis {
 	var origin owner.Share
 
-	for _, s := range a.Fault.Shares {
-		if s.Kind != a.main.Kind {
+	for _, own := range a.Fault.Shares {
+		if own.Kind != a.main.Kind {
 			continue
 		}
 
-		s.Window.Fault.Start = s.Window.Fault.Start.Add(-baseline.Propagation)
-		s.Requests = s.Entry.Sum(s.Entry.Requests, s.Window.Fault)
-
-		for _, charges := range harm.ByOwner(s.Entry) {
-			s.Owner = charges[0].Owner
-			s.Charges = charges
-			s.Harmed = s.Excess(charges...)
+		for _, charges := range harm.ByOwner(own.Entry) {
+			s := shareOf(own, charges)
 
 			// A cycle of calls must not lead back to the breaker.
 			isBehind := slices.Contains(s.Entry.Reached(a.avoided), s.Owner) && !slices.Contains(s.Entry.Reached(s.Owner), a.main.Owner)
@@ -116,6 +112,44 @@ func (a *analysis) analyzeAvoided() *analysis {
 	in.Fault = &owner.Fault{Owner: origin.Owner, Shares: []owner.Share{origin}, Range: a.Fault.Range, Ongoing: a.Fault.Ongoing}
 
 	return analyze(in, origin)
+}
+
+// shareOf returns the share that the charges of another owner have in the same harm as s. It includes their failures just
+// before that.
+func shareOf(s owner.Share, charges []*evidence.Charge) owner.Share {
+	lead := evidence.Range{Start: s.Window.Fault.Start.Add(-baseline.Propagation), End: s.Window.Fault.Start}
+
+	for i, harmed := range harm.Column(s.Entry, s.Kind, charges) {
+		if t := s.Entry.Times[i]; harmed > 0 && lead.Contains(t) {
+			s.Window.Fault.Start = min(s.Window.Fault.Start, t.Add(-baseline.Resolution))
+		}
+	}
+
+	s.Owner = charges[0].Owner
+	s.Charges = charges
+	s.Requests = s.Entry.Sum(s.Entry.Requests, s.Window.Fault)
+	s.Harmed = s.Excess(charges...)
+
+	return s
+}
+
+// describeBreakers returns the end of a sentence with the part of the harm that circuit breakers fail in place of the
+// owner, or "".
+func (a *analysis) describeBreakers() string {
+	var failed float64
+
+	for _, s := range a.Fault.Shares {
+		isOwnFailure := a.isFailure() && s.Kind == a.main.Kind && s.Owner != a.main.Owner && s.LargestCharge().Part == evidence.PartSelf
+
+		if isOwnFailure && slices.Contains(analyze(a.Input, s).behindAvoided(), a.main.Owner) {
+			failed += s.Harmed
+		}
+	}
+
+	if failed == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", and %.0f%% fail in services that have stopped their calls to it", 100*failed/a.Fault.Size(a.main.Kind, ""))
 }
 
 // behindAvoided returns the avoided callee and all that it waits for. The requests of any entry can open a breaker.

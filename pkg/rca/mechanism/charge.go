@@ -116,6 +116,11 @@ func (a *analysis) observeCharge() symptom.Observation {
 	harmed := fmt.Sprintf("%.0f of %.0f requests to %s", a.main.Harmed, a.main.Requests, a.main.Entry.Name())
 	change := fmt.Sprintf("%s instead of %s", harm.FormatSeconds(a.usage.during.secondsPerCall()), harm.FormatSeconds(a.usage.before.secondsPerCall()))
 
+	awaited := "call"
+	if c.Part == evidence.PartPool {
+		awaited = "connection"
+	}
+
 	var kind symptom.Kind
 	var statement string
 	switch {
@@ -139,6 +144,9 @@ func (a *analysis) observeCharge() symptom.Observation {
 		kind, statement = symptom.Transit, fmt.Sprintf("A call from %s spends %s before %s starts it or after it responds.", client, change, name)
 	case c.Part == evidence.PartQueue:
 		kind, statement = symptom.Lag, fmt.Sprintf("A message waits %s for %s.", change, name)
+	case a.isFailure():
+		// The call itself may last far longer than the request that gave up.
+		kind, statement = symptom.CallLatency, fmt.Sprintf("A request waits %s for a %s from %s to %s.", change, awaited, client, name)
 	case c.Part == evidence.PartPool:
 		kind, statement = symptom.CallLatency, fmt.Sprintf("%s waits %s for a connection to %s.", client, change, name)
 	default:

@@ -2,6 +2,7 @@ package mechanism
 
 import (
 	"github.com/triflow/triflow/pkg/rca/faulttype"
+	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -30,6 +31,8 @@ type suspect struct {
 	isSlow bool
 	// hotspot, if set, replaces the one in the calls to the owner.
 	hotspot *result.Hotspot
+	// origin is as in Result.
+	origin *owner.Share
 }
 
 // locate compares the places in which a fault would give the owner its charge, and returns the one with the strongest

@@ -70,6 +70,8 @@ type Result struct {
 	Hotspot *result.Hotspot
 	// Path leads from the cause to the worst harmed entry.
 	Path []string
+	// Origin, if set, has the failures that opened a circuit breaker of the owner. They may have no alert of their own.
+	Origin *owner.Share
 
 	// host is the host to which the harm of the cause is confined, if any.
 	host string
@@ -131,6 +133,7 @@ func Find(in Input) Result {
 	r.Cause = found.Located
 	r.outages = a.outagesOf(found)
 	r.Hotspot = found.hotspot
+	r.Origin = found.origin
 
 	if isInCalls := found.Entity == a.main.Owner || found.Entity == a.client(); isInCalls && r.Hotspot == nil {
 		r.Hotspot = a.hotspot()
@@ -233,7 +236,7 @@ func (a *analysis) describeShare() string {
 	}
 
 	percent := 100 * a.Fault.Size(a.main.Kind, a.main.Owner) / a.Fault.Size(a.main.Kind, "")
-	return fmt.Sprintf("%s is charged for %.0f%% of the %s.", entity.ServiceName(a.main.Owner), percent, unit)
+	return fmt.Sprintf("%s is charged for %.0f%% of the %s%s.", entity.ServiceName(a.main.Owner), percent, unit, a.describeBreakers())
 }
 
 // describeShareOfCalls is like describeShare, for a cause on the side of the client.

@@ -136,7 +136,6 @@ func (a *analysis) symptomsOfCalls(charged symptom.Observation) (symptoms []symp
 		edge.Kind = symptom.CallErrors
 		edge.Entity = c.Client
 		edge.Peer = c.Owner
-		edge.Statement = a.main.String()
 		edge.During = a.main.Harmed / a.main.Requests
 		symptoms = append(symptoms, edge)
 	}
@@ -161,7 +160,13 @@ func (a *analysis) succeedsLate(charged symptom.Observation) bool {
 // an outage nor is in the knowledge base.
 func (a *analysis) answersWithError(charged symptom.Observation) bool {
 	isFailedCall := charged.Kind == symptom.ErrorOrigin && a.charge.OwnerKind != evidence.Service && a.isFailure()
-	if !isFailedCall || charged.ErrorText == "" || symptom.IsUnprocessed(charged.ErrorText) || a.hasBadState(a.charge.Owner) {
+	if !isFailedCall || charged.ErrorText == "" || a.hasBadState(a.charge.Owner) {
+		return false
+	}
+
+	// A status such as 503 shows no outage of an API that serves its other routes.
+	servesOthers := a.charge.OwnerKind == evidence.External && a.calls.Mostly(call.Failed) && a.calls.ByOperation() != nil
+	if symptom.IsUnprocessed(charged.ErrorText) && !servesOthers {
 		return false
 	}
 
