@@ -136,7 +136,7 @@ func (a answered) absorb(later answered) bool {
 	}
 
 	// Requests that hang have spans once they end, which then show their owner.
-	if a.fault.Shares[0].Hanging && a.MayBelongTo(later.fault.Owner) && a.fault.Extend(later.fault) {
+	if a.endsIn(later) && a.fault.Extend(later.fault) {
 		a.fault.Owner = later.fault.Owner
 		return true
 	}
@@ -149,6 +149,14 @@ func (a answered) absorb(later answered) bool {
 	isSame := later.MayBelongTo(a.fault.Owner) || a.SharesOutage(later.Result) || hasSpread
 
 	return isSame && !a.fault.IsBackgroundOf(later.fault) && a.fault.Extend(later.fault)
+}
+
+// endsIn reports whether a later fault is the long wait of the requests that hang in a.
+func (a answered) endsIn(later answered) bool {
+	hanging := a.fault.Shares[0]
+	hasEntry := slices.ContainsFunc(later.fault.Shares, func(s owner.Share) bool { return s.Entry == hanging.Entry })
+
+	return hanging.Hanging && hasEntry && later.Charged.Kind != symptom.ErrorOrigin && a.MayBelongTo(later.fault.Owner)
 }
 
 // joinByCause joins the faults that have one cause behind their owners, such as a client or a host. It calls

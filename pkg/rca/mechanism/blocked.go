@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
@@ -210,11 +211,15 @@ func (a *analysis) serverLoad(database string) (idle, busy string) {
 	// maxIdle counts the query of the exporter and one more. minBlocked is half of a common pool.
 	const maxIdle, minBlocked = 2, 5
 
-	if a.kindOf(database) != evidence.Database {
+	// A reading at either end of the fault may precede the first blocked call, or follow the last.
+	fault := a.main.Window.Fault
+	inner := evidence.Range{Start: fault.Start.Add(baseline.Resolution), End: fault.End.Add(-baseline.Resolution)}
+
+	if a.kindOf(database) != evidence.Database || inner.Duration() <= 0 {
 		return "", ""
 	}
 
-	c, isMeasured := a.Snapshot.Concurrency(database, a.Window.Baseline, a.main.Window.Fault)
+	c, isMeasured := a.Snapshot.Concurrency(database, a.Window.Baseline, inner)
 	if !isMeasured {
 		return "", ""
 	}
@@ -224,7 +229,7 @@ func (a *analysis) serverLoad(database string) (idle, busy string) {
 	// By Little's law, this many calls wait at a time. Those that do not end add up.
 	waiting := a.main.Harmed
 	if a.main.Kind != harm.Missing {
-		waiting = a.usage.during.seconds / a.main.Window.Fault.Duration().Seconds()
+		waiting = a.usage.during.seconds / fault.Duration().Seconds()
 	}
 
 	switch {

@@ -334,6 +334,13 @@ func (a *analysis) suspectChange(charged symptom.Observation) suspect {
 		return suspect{}
 	}
 
+	// The restarts of a client that exits follow from its failures.
+	for _, share := range a.Fault.Shares {
+		if share.Stopped == client && !a.wasEditedAtOnset(client) {
+			return suspect{}
+		}
+	}
+
 	s := a.caller(charged, symptom.ErrorOrigin, "")
 	s.Check = "Check whether other clients can use " + entity.ServiceName(owner) + ", and the requests, address and credentials of {entity}."
 

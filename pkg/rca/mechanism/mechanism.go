@@ -161,7 +161,12 @@ func mainShare(f *owner.Fault) owner.Share {
 
 	for _, s := range f.Shares {
 		// Requests that have ended show more than those that hang.
-		if worst.Hanging && s.Owner == worst.Owner && s.Kind != harm.Missing {
+		if worst.Hanging && s.Owner == worst.Owner && s.Kind != harm.Missing && s.Kind != harm.Rejected {
+			return s
+		}
+
+		// The usual invalid requests are the only ones that end.
+		if worst.Kind == harm.Rejected && s.Hanging {
 			return s
 		}
 

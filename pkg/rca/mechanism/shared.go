@@ -121,7 +121,10 @@ func (a *analysis) slowHost() (host string, services []string, control string) {
 		}
 
 		for host, t := range call.Compare(a.Calls.To(e.ID), call.Criteria{Window: a.main.Window, Harm: call.Delays}).Count(call.CalleeHost) {
-			byHost[host] = byHost[host].Plus(t)
+			// The owner is known to be slow, so only its neighbors can show a fault of the host.
+			if e.ID != a.main.Owner || 2*t.Harmed <= t.Calls {
+				byHost[host] = byHost[host].Plus(t)
+			}
 
 			if 2*t.Harmed > t.Calls {
 				slowOn[host] = append(slowOn[host], e.ID)
