@@ -88,7 +88,7 @@ function Witnesses({ cause }: { cause: Cause }) {
     <>
       {witnesses.map((w) => (
         <p key={w.statement}>
-          <StatusIcon tone="ok" />{" "}
+          <StatusIcon tone="good" />{" "}
           <strong>{w.kind === WitnessKind.CONTROL ? "Still works:" : "Its own evidence:"}</strong> {w.statement}
         </p>
       ))}
