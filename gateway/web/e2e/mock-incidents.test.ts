@@ -75,7 +75,7 @@ test("summarizes an incident on the first screen", async () => {
 test("shows the witnesses and the statement of a cause", async () => {
   const statement = "SELECT id FROM carts WHERE owner = ?";
   const handlers = { ...shopHandlers(), ...remediationHandlers([]) };
-  const { incident } = handlers["DiagnosisService/GetIncident"]?.({} as never) as { incident: Incident };
+  const { incident } = (handlers["DiagnosisService/GetIncident"]?.({} as never) ?? {}) as { incident: Incident };
 
   const cause = {
     ...incident.causes[0],
