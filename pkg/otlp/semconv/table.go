@@ -90,8 +90,6 @@ const (
 	DestinationAnonymous
 	MessagingOperationType
 	MessagingOperationName
-	JobClass
-	JobFailureReason
 	MessageID
 	BatchMessageCount
 
@@ -203,12 +201,8 @@ var spellings = [...][]string{
 	DestinationAnonymous:   {"messaging.destination.anonymous"},
 	MessagingOperationType: {"messaging.operation.type", "messaging.operation"},
 	MessagingOperationName: {"messaging.operation.name"},
-
-	// Job queues have no conventions.
-	JobClass:          {"bullmq.job.name", "celery.task_name", "messaging.sidekiq.job_class"},
-	JobFailureReason:  {"bullmq.job.failed.reason"},
-	MessageID:         {"messaging.message.id", "messaging.message_id"},
-	BatchMessageCount: {"messaging.batch.message_count"},
+	MessageID:              {"messaging.message.id", "messaging.message_id"},
+	BatchMessageCount:      {"messaging.batch.message_count"},
 
 	// Feature flags.
 	FlagKey:     {"feature_flag.key"},

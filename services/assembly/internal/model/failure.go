@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/logmining/drain"
-	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
@@ -126,7 +125,7 @@ func (tv *TraceView) ownError(i int32) (text string) {
 
 		// See findings/bullmq-otel-failure-reason.sh.
 		if text == "" && message == "" {
-			message = attr(semconv.JobFailureReason.Keys()[0])
+			message = attr("bullmq.job.failed.reason")
 		}
 
 		if request.Text(event.Name) == "error" || attr("event") == "error" {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -125,7 +124,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 	}
 
 	if s.Kind == tree.Consumer {
-		out.Route = truncate.Valid(tv.AttrText(i, semconv.JobClass.Keys()...), maxTextBytes)
+		out.Route = truncate.Valid(tv.AttrText(i, jobClassKeys...), maxTextBytes)
 	}
 
 	if out.GetFailed() {

@@ -27,6 +27,9 @@ var responseFlags = map[string]string{
 	"RL":  "rate limited",
 }
 
+// jobClassKeys are the attributes in which job queues name the class of a job. The semantic conventions have none.
+var jobClassKeys = []string{"bullmq.job.name", "celery.task_name", "messaging.sidekiq.job_class"}
+
 // queryText returns the SQL statement of span i without its literals. For other query languages, it returns the
 // summary, or the operation and its collection, or "".
 func queryText(tv *model.TraceView, i int32) string {
