@@ -18,7 +18,7 @@ func TestNormalize(t *testing.T) {
 		{system: "mysql", text: "select `a` from b where c = \"value\" and d = 0xCAFE -- ann's\nand e = 'value'", want: "select `a` from b where c = ? and d = ? and e = ?"},
 		{system: "mysql", text: `INSERT INTO t VALUES ('it\'s a value')`, want: "INSERT INTO t VALUES (? ..."},
 		{system: "oracle", text: "SELECT q'[it's a value]' FROM dual", want: "SELECT ? ..."},
-		{system: "mssql", text: "EXEC pay @card = '" + strings.Repeat("value ", 2000) + "'", want: "EXEC pay @card = ?"},
+		{system: "mssql", text: "EXEC pay @card = '" + strings.Repeat("value ", 2000) + "'", want: "EXEC pay @card = ? ..."},
 		{system: "mysql", text: "SELECT " + strings.Repeat("a, ", 30) + "b FROM t WHERE c = 1", want: "SELECT ... FROM t WHERE c = ?"},
 		{system: "mysql", text: "BEGIN"},
 		{system: "redis", text: "SET session value"},
