@@ -31,6 +31,12 @@ func (a *analysis) suspectResolver(charged symptom.Observation) suspect {
 		return suspect{}
 	}
 
+	// A resolver also gives no answer for a name that it must forward, such as a mistyped or deleted one.
+	mayHaveWrongName := a.hasBadState(a.main.Owner) || a.changeAtOnset(a.main.Owner) != nil || a.changeAtOnset(a.client()) != nil
+	if a.Fault.Owner != "" && mayHaveWrongName {
+		return suspect{}
+	}
+
 	o := charged
 	o.Kind = dnsErrors
 	o.Entity = "DNS resolver"
