@@ -56,7 +56,7 @@ var methodProbes = map[string]probe{
 	"AssemblyService/GetLedger":         {want: `"kept":"$SPANS"`},
 	"AssemblyService/GetService":        {request: `{"service":"api","start_time":"$START","end_time":"$END"}`},
 	"AssemblyService/GetTrace":          {request: byTrace},
-	"AssemblyService/ListStatements":    {request: `{"dependency":"postgresql@db","max_traces":5}`},
+	"AssemblyService/ListStatements":    {request: `{"dependency":"postgresql@db","traces":{"operation":"SELECT"}}`},
 	"AssemblyService/ListCharges":       {request: byRange},
 	"AssemblyService/ListClockOffsets":  {},
 	"AssemblyService/ListControlFaults": {},

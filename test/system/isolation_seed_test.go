@@ -90,6 +90,13 @@ func (c *tenantClient) seedTelemetry(start time.Time) {
 		if n == 2 { // a control fault and a rejected span
 			add(spanPayload(api, span(4, 4, tracepb.Span_SPAN_KIND_INTERNAL), &tracepb.Span{TraceId: trace, Name: marker + " payload"}))
 		}
+		if n == 3 {
+			query := span(4, 3, tracepb.Span_SPAN_KIND_CLIENT)
+			query.Name = "SELECT"
+			query.Attributes = keyValues("db.system.name", "postgresql", "server.address", "db", "db.query.text", "SELECT id FROM "+marker)
+
+			add(spanPayload(api, query))
+		}
 		if n%40 == 1 {
 			add(logPayload(api, &logspb.LogRecord{TimeUnixNano: at, TraceId: trace, Body: anyString(marker + " payload")}))
 			depth := gaugeMetric("queue.depth", at, 1)
