@@ -51,6 +51,10 @@ const maxErrorSpans = 256
 // genericError matches an empty status message, and one that only repeats a response status.
 var genericError = regexp.MustCompile(`(?i)^(http|status|code|internal|server|error|[\d\s:._-])*$`)
 
+// jobFailureKeys are the attributes of events in which job queues state the reason for a failure. The semantic conventions
+// have none. See findings/bullmq-otel-failure-reason.sh.
+var jobFailureKeys = []string{"bullmq.job.failed.reason"}
+
 // RecordedError returns the error message or exception of span i, or "". Frameworks often set the
 // status on one span and record the exception on an internal span below it, or on an enclosing span.
 func (tv *TraceView) RecordedError(i int32) string {
@@ -123,9 +127,10 @@ func (tv *TraceView) ownError(i int32) (text string) {
 		}
 		kind, message := attr("exception.type"), attr("exception.message")
 
-		// See findings/bullmq-otel-failure-reason.sh.
-		if text == "" && message == "" {
-			message = attr("bullmq.job.failed.reason")
+		for _, key := range jobFailureKeys {
+			if text == "" && message == "" {
+				message = attr(key)
+			}
 		}
 
 		if request.Text(event.Name) == "error" || attr("event") == "error" {
