@@ -2,12 +2,8 @@ package call
 
 import (
 	"cmp"
-	"maps"
-	"math"
 	"slices"
 	"time"
-
-	"gonum.org/v1/gonum/stat/combin"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -19,12 +15,6 @@ const (
 	slowFactor, usualQuantile = 3, 0.95
 	// minDelay is the added time below which no call is slow.
 	minDelay = time.Duration(baseline.LatencyIncrease * float64(time.Second))
-	// A description has minCoverage of the harmed calls. Its controls are harmed at most maxOfHarmed times as often as
-	// its own calls, and in at most maxControlShare of the cases.
-	minCoverage, maxOfHarmed, maxControlShare = 0.8, 0.2, 0.1
-	// maxChance is the highest probability with which controls may look unharmed by chance. It is low because several
-	// columns are tested, each time that an incident is analyzed.
-	maxChance = 0.005
 )
 
 // Harm selects the calls that count as harmed.
@@ -57,73 +47,6 @@ var (
 	CalleeHost     Column = func(r *Row) string { return r.Callee.Host }
 	CalleeCluster  Column = func(r *Row) string { return r.Callee.Cluster }
 )
-
-// Tally counts calls.
-type Tally struct{ Calls, Harmed float64 }
-
-// Plus returns the sum of two tallies.
-func (t Tally) Plus(o Tally) Tally {
-	return Tally{Calls: t.Calls + o.Calls, Harmed: t.Harmed + o.Harmed}
-}
-
-// Share returns the part of the calls that is harmed, or 0 if there are none.
-func (t Tally) Share() float64 { return t.Harmed / max(t.Calls, 1) }
-
-// Split is a description of the harm that no control contradicts: the calls with some values are harmed, and the
-// concurrent calls with other values work.
-type Split struct {
-	// Values and Others are sorted.
-	Values, Others []string
-	// Inside counts the calls with Values, and Controls those with Others.
-	Inside, Controls Tally
-}
-
-// Divide returns the smallest set of values that covers the harm, given the calls with each value. It returns nil
-// unless the other values have enough calls to show that they work (Fisher's exact test).
-func Divide(tallies map[string]Tally) *Split {
-	var worst float64
-	for _, t := range tallies {
-		worst = max(worst, t.Harmed/(t.Calls+1))
-	}
-
-	s := &Split{}
-
-	for _, value := range slices.Sorted(maps.Keys(tallies)) {
-		t := tallies[value]
-
-		if t.Harmed > 0 && t.Share() > maxOfHarmed*worst && t.Share() > min(maxControlShare, worst/2) {
-			s.Values = append(s.Values, value)
-			s.Inside = s.Inside.Plus(t)
-		} else if t.Calls > 0 {
-			s.Others = append(s.Others, value)
-			s.Controls = s.Controls.Plus(t)
-		}
-	}
-
-	covers := s.Inside.Harmed > 0 && s.Inside.Harmed >= minCoverage*(s.Inside.Harmed+s.Controls.Harmed)
-	works := s.Controls.Calls > 0 && s.Controls.Share() <= min(maxControlShare, maxOfHarmed*s.Inside.Share())
-
-	if !covers || !works || s.chance() > maxChance {
-		return nil
-	}
-	return s
-}
-
-// chance returns the probability that the controls have so few of the harmed calls if all calls are alike.
-func (s *Split) chance() (p float64) {
-	inside, controls := math.Ceil(s.Inside.Calls), math.Ceil(s.Controls.Calls)
-	harmed := math.Floor(s.Inside.Harmed) + math.Floor(s.Controls.Harmed)
-
-	// The terms fall geometrically, so the largest few suffice.
-	const maxTerms = 50
-
-	observed := math.Floor(s.Controls.Harmed)
-	for k := observed; k >= max(0, harmed-inside, observed-maxTerms); k-- {
-		ways := combin.LogGeneralizedBinomial(controls, k) + combin.LogGeneralizedBinomial(inside, harmed-k)
-		p += math.Exp(ways - combin.LogGeneralizedBinomial(inside+controls, harmed))
-	}
-	return p
-}
 
 // judged is a call during a fault.
 type judged struct {
@@ -448,56 +371,4 @@ func (c *Comparison) TimedOutAtUsualSpeed() (calls int) {
 		return 0
 	}
 	return calls
-}
-
-// Example returns the harmed call with the most telling error, or nil. That is the most specific one among those that
-// are not rare, then the most frequent one, and then that of the longest stored call of the worst operation.
-func (c *Comparison) Example() *Row {
-	const minShare = 0.1
-
-	harmed := c.Harmed()
-	if len(harmed) == 0 {
-		return nil
-	}
-
-	counts := map[string]int{}
-	for _, r := range harmed {
-		counts[r.Error]++
-	}
-
-	// Messages with an ID differ from call to call, so their share is counted by specificity.
-	specificity, shares := map[string]int{}, map[int]float64{}
-
-	for text, count := range counts {
-		specificity[text] = symptom.Specificity(text)
-		shares[specificity[text]] += float64(count)
-	}
-
-	for text, level := range specificity {
-		if shares[level] < minShare*float64(len(harmed)) {
-			specificity[text] = 0
-		}
-	}
-
-	// A slow call of another operation would not show the fault.
-	worst := c.WorstOperation()
-	isTypical := func(r *Row) bool { return worst == nil || r.Operation == worst.Name }
-
-	return slices.MaxFunc(harmed, func(a, b *Row) int {
-		return cmp.Or(
-			cmp.Compare(specificity[a.Error], specificity[b.Error]), cmp.Compare(counts[a.Error], counts[b.Error]),
-			compareBools(isTypical(a), isTypical(b)), compareBools(!a.Trace.Dropped, !b.Trace.Dropped), cmp.Compare(a.Charged, b.Charged),
-		)
-	})
-}
-
-// compareBools orders false before true.
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
-	}
-	return 1
 }
