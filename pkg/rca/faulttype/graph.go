@@ -24,6 +24,8 @@ type Graph struct {
 	Nodes []*Node
 	// Rollouts is set by Assess, and sorted by time.
 	Rollouts []*Rollout
+	// ContendedHost, if set, returns the host that explains the delays of the new instances of a rollout, or "".
+	ContendedHost func(*Node, *Rollout) string
 
 	calls   *call.Table
 	byID    map[string]*Node
@@ -168,7 +170,7 @@ func sanitize(observations []symptom.Observation) []symptom.Observation {
 }
 
 // must unwraps a result of package bayesnet. The networks of this package are trees whose evidence
-// Has a positive probability, so an error is a programming error.
+// has a positive probability, so an error is a programming error.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

@@ -77,7 +77,12 @@ func (g *Graph) assessRollout(n *Node, r, first *Rollout) {
 	d := g.compareVersions(n, r)
 	r.Outcome = d.Outcome
 
-	switch host := g.contendedHost(n, r); {
+	var host string
+	if g.ContendedHost != nil {
+		host = g.ContendedHost(n, r)
+	}
+
+	switch {
 	case g.hasWarmedUp(n, r):
 		r.Assessment = fmt.Sprintf("%s was slow only while version %s warmed up. The same instances then had their usual latency.", n.Name(), version)
 	case host != "":

@@ -131,7 +131,9 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 		n.discountSideEffects()
 	}
 
+	a.ContendedHost = a.contendedHost
 	a.Assess()
+
 	return a
 }
 

@@ -1,17 +1,18 @@
-package faulttype
+package rank
 
 import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // contendedHost returns the host of the new instances of n if its shortage of CPU explains their delays, or "". They
 // do not use that CPU time themselves, and no old instance runs beside them.
-func (g *Graph) contendedHost(n *Node, r *Rollout) string {
-	if !n.Has(SlowKinds...) || n.Has(FailureKinds...) || !n.Lacks(symptom.CPU) {
+func (a *analysis) contendedHost(n *faulttype.Node, r *faulttype.Rollout) string {
+	if !n.Has(faulttype.SlowKinds...) || n.Has(faulttype.FailureKinds...) || !n.Lacks(symptom.CPU) {
 		return ""
 	}
 
@@ -26,19 +27,19 @@ func (g *Graph) contendedHost(n *Node, r *Rollout) string {
 	}
 
 	newHosts = slices.Compact(newHosts)
-	if len(newHosts) != 1 || slices.Contains(oldHosts, newHosts[0]) || !g.delaysOthers(newHosts[0], n) {
+	if len(newHosts) != 1 || slices.Contains(oldHosts, newHosts[0]) || !a.delaysOthers(newHosts[0], n) {
 		return ""
 	}
 	return newHosts[0]
 }
 
 // delaysOthers reports whether a host is short of CPU, and runs a slow service that is not known to wait for n.
-func (g *Graph) delaysOthers(host string, n *Node) bool {
-	if g.byID[host] == nil || !g.byID[host].Has(symptom.CPU) {
+func (a *analysis) delaysOthers(host string, n *faulttype.Node) bool {
+	if a.byID[host] == nil || !a.byID[host].Has(symptom.CPU) {
 		return false
 	}
 
-	waiting := []*Node{n}
+	waiting := []*faulttype.Node{n}
 	for i := 0; i < len(waiting); i++ {
 		for _, caller := range waiting[i].Callers {
 			if !slices.Contains(waiting, caller) {
@@ -47,7 +48,7 @@ func (g *Graph) delaysOthers(host string, n *Node) bool {
 		}
 	}
 
-	for _, other := range g.Nodes {
+	for _, other := range a.Nodes {
 		isOnHost := slices.ContainsFunc(other.Instances, func(i evidence.Instance) bool { return i.Host == host })
 		if isOnHost && other.Has(symptom.Latency) && !slices.Contains(waiting, other) {
 			return true
