@@ -17,14 +17,16 @@ type Senders struct {
 	instances map[string][]string
 	// unscraped has the windows in which a scrape of an entity failed.
 	unscraped map[string][]evidence.Time
-	end       evidence.Time
+	// runtimes has the metrics of the language runtime of each entity.
+	runtimes map[string][]*evidence.Series
+	end      evidence.Time
 }
 
 // NewSenders returns the senders of s. A failed scrape is telemetry of the scraper, and not of its target.
 func NewSenders(s *evidence.Snapshot) *Senders {
 	all := &Senders{
 		items: map[Sender]map[evidence.Source]*evidence.Series{}, instances: map[string][]string{},
-		unscraped: map[string][]evidence.Time{}, end: s.Complete,
+		unscraped: map[string][]evidence.Time{}, runtimes: map[string][]*evidence.Series{}, end: s.Complete,
 	}
 
 	scrapes := map[Sender][]*evidence.Series{}
@@ -32,6 +34,10 @@ func NewSenders(s *evidence.Snapshot) *Senders {
 		if up := &s.Series[i]; up.Signal == "" && up.Name == "up" {
 			target := Sender{up.Entity, up.Instance}
 			scrapes[target] = append(scrapes[target], up)
+		}
+
+		if metric := &s.Series[i]; metric.IsOfRuntime() && len(metric.Times) > 0 {
+			all.runtimes[metric.Entity] = append(all.runtimes[metric.Entity], metric)
 		}
 	}
 
@@ -164,19 +170,4 @@ func (s *Senders) FailsScrapes(entity string, r evidence.Range) bool {
 // Activity returns that of a sender in some sources. Its clock is the same sources of all senders.
 func (s *Senders) Activity(sender Sender, sources ...evidence.Source) *Activity {
 	return NewActivity(s.Windows(sender, sources...), s.Windows(Sender{}, sources...), s.end)
-}
-
-// Outage returns the gap in which the process of an entity was not running, if that began with r. Its spans and
-// its metrics have then stopped. Logs do not count, because a process that exits at once still writes them.
-func (s *Senders) Outage(entity string, r evidence.Range) (Gap, bool) {
-	metrics := s.Activity(Sender{Entity: entity}, evidence.Metrics)
-	lead := metrics.Step + Propagation
-
-	silent := s.Activity(Sender{Entity: entity}, evidence.Metrics, evidence.Spans).Longest(r, lead)
-	if silent.Start.Sub(r.Start).Abs() > lead {
-		return Gap{}, false
-	}
-
-	g, ok := metrics.Compare(silent, silent.Start)
-	return g, ok && g.IsSuspect() && g.Length >= MinSilence
 }

@@ -102,19 +102,11 @@ type activity struct {
 func (t *Table) activity(period evidence.Range, faultEnd evidence.Time) activity {
 	a := activity{services: map[string]bool{}, steps: map[Step]bool{}}
 
-	// A window also covers the time before it.
-	later := evidence.Range{Start: period.Start.Add(baseline.Resolution), End: period.End}
+	// A window also covers the time before it, and a frozen process exports its telemetry as soon as it continues.
+	inner := evidence.Range{Start: period.Start.Add(baseline.Resolution), End: faultEnd.Add(-baseline.Resolution)}
 
-	// A frozen process exports its metrics as soon as it continues.
-	exported := evidence.Range{Start: later.Start, End: faultEnd.Add(-baseline.Resolution)}
-
-	for i := range t.snapshot.Series {
-		s := &t.snapshot.Series[i]
-		isLogs := s.Signal == evidence.Items && s.Source == evidence.Logs
-
-		if isLogs && len(later.Select(s.Times)) > 0 || s.IsOfRuntime() && exported.Duration() > 0 && len(exported.Select(s.Times)) > 0 {
-			a.services[s.Entity] = true
-		}
+	for _, e := range t.snapshot.Entities {
+		a.services[e.ID] = t.Senders().IsRunning(e.ID, inner)
 	}
 
 	for i := range t.snapshot.Traces {

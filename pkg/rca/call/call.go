@@ -11,6 +11,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -125,6 +126,7 @@ type Table struct {
 	sendsSpans map[string]bool
 	parties    map[[2]string]*Party
 	byCallee   map[string][]Row
+	senders    *baseline.Senders
 }
 
 // NewTable returns the table of the traces of s.
@@ -139,6 +141,14 @@ func NewTable(s *evidence.Snapshot) *Table {
 		}
 	}
 	return t
+}
+
+// Senders returns those of the snapshot.
+func (t *Table) Senders() *baseline.Senders {
+	if t.senders == nil {
+		t.senders = baseline.NewSenders(t.snapshot)
+	}
+	return t.senders
 }
 
 // To returns the calls to an entity, sorted by start. The calls without a known target go to entity.Unidentified of their

@@ -304,7 +304,7 @@ func (a *analysis) harmedInstances(id string) (instances []string, control strin
 // hadOtherInstance reports whether another instance of a service was running when the fault began, and continued. The
 // successor of a stopped instance is no control.
 func (a *analysis) hadOtherInstance(id string, instances []string) bool {
-	onset, senders := a.main.Window.Fault.Start, a.senders()
+	onset, senders := a.main.Window.Fault.Start, a.Calls.Senders()
 
 	for _, instance := range senders.Instances(id) {
 		windows := senders.Windows(baseline.Sender{Entity: id, Instance: instance})

@@ -2,7 +2,6 @@ package mechanism
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -55,7 +54,7 @@ func (a *analysis) mayHangBehindOwner(charged symptom.Observation) bool {
 		return false
 	}
 
-	if a.senders().FailsScrapes(a.main.Owner, a.Fault.Range) {
+	if a.Calls.Senders().FailsScrapes(a.main.Owner, a.Fault.Range) {
 		return false
 	}
 	return a.isRunning() || a.hasCommonDependency()
@@ -73,11 +72,11 @@ func (a *analysis) hangOnset() evidence.Time {
 	return onset.Add(-wait)
 }
 
-// isRunning reports whether the owner has sent spans or logs since its requests began to hang. Its metrics may come from
-// an observer outside its process.
+// isRunning reports whether the owner has run since its requests began to hang. A frozen process exports its telemetry as
+// soon as it continues.
 func (a *analysis) isRunning() bool {
 	during := evidence.Range{Start: a.hangOnset().Add(2 * baseline.Resolution), End: a.Fault.Range.End.Add(-baseline.Resolution)}
-	return during.Duration() > 0 && a.senders().Sends(a.main.Owner, during, evidence.Spans, evidence.Logs)
+	return a.Calls.Senders().IsRunning(a.main.Owner, during)
 }
 
 // hasCommonDependency reports whether one blocked dependency can hold up all requests of the owner. Otherwise some of
@@ -115,36 +114,17 @@ func (a *analysis) hasCommonDependency() bool {
 	return false
 }
 
-// missedExport returns a sentence if a service has been silent since the requests began to hang, and an instance has
-// missed a periodic export of its metrics. A process that only waits for a call continues those. Otherwise it returns "".
+// missedExport returns a sentence if a service has been silent since the requests began to hang, and has missed a periodic
+// export of its metrics. Otherwise it returns "".
 func (a *analysis) missedExport(id string) string {
-	const minExports = 3
+	silent := evidence.Range{Start: a.hangOnset().Add(2 * baseline.Resolution), End: a.Fault.Range.End}
+	due := evidence.Range{Start: a.hangOnset() - 1, End: min(silent.End, a.Snapshot.Range.End.Add(-harm.ExportDelay))}
 
-	senders := a.senders()
-	during := evidence.Range{Start: a.hangOnset().Add(2 * baseline.Resolution), End: a.Fault.Range.End}
-
-	if during.Duration() <= 0 || senders.Sends(id, during) {
+	interval := a.Calls.Senders().MissedExport(id, silent, due)
+	if interval == 0 {
 		return ""
 	}
-
-	instances := senders.Instances(id)
-	if len(instances) == 0 {
-		instances = []string{""}
-	}
-
-	for _, instance := range instances {
-		exports := evidence.Range{End: during.Start}.Select(senders.Windows(baseline.Sender{Entity: id, Instance: instance}, evidence.Metrics))
-		if len(exports) < minExports {
-			continue
-		}
-
-		interval := baseline.Interval(exports)
-
-		if due := slices.Max(exports).Add(interval); due >= a.hangOnset() && due.Add(harm.ExportDelay) <= a.Snapshot.Range.End && due <= during.End {
-			return fmt.Sprintf("%s has sent nothing since the requests began to hang, although it exported metrics every %s.", entity.ServiceName(id), interval)
-		}
-	}
-	return ""
+	return fmt.Sprintf("%s has sent nothing since the requests began to hang, although it exported metrics every %s.", entity.ServiceName(id), interval)
 }
 
 // blockedService returns a service behind the owner that sends no spans for the requests that hang.

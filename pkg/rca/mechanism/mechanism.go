@@ -13,7 +13,6 @@ import (
 	"sync"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
@@ -95,15 +94,13 @@ type analysis struct {
 	respondsWithoutSpans bool
 	// avoided is the result of findAvoided.
 	avoided string
-	// share returns the result of findShare, and senders those of Snapshot. Each is computed once.
-	share   func() float64
-	senders func() *baseline.Senders
+	// share returns the result of findShare, which is computed once.
+	share func() float64
 }
 
 func analyze(in Input, main owner.Share) *analysis {
 	a := &analysis{Input: in, main: main, charge: main.LargestCharge(), calls: &call.Comparison{}}
 	a.share = sync.OnceValue(a.findShare)
-	a.senders = sync.OnceValue(func() *baseline.Senders { return baseline.NewSenders(in.Snapshot) })
 
 	if main.Kind != harm.Missing {
 		a.usage = a.usageOf(a.charge)

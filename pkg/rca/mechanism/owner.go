@@ -34,7 +34,7 @@ func (a *analysis) owner(charged symptom.Observation) faulttype.Located {
 	cause.Observations = append(cause.Observations, a.symptomsOfCalls(charged)...)
 	cause.Cluster, cause.Controls = a.controlsOfOwner()
 
-	if charged.Kind == symptom.Unanswered && a.senders().FailsScrapes(c.Owner, a.Fault.Range) {
+	if charged.Kind == symptom.Unanswered && a.Calls.Senders().FailsScrapes(c.Owner, a.Fault.Range) {
 		cause.State = "The scrapes of " + entity.ServiceName(c.Owner) + " fail."
 	}
 

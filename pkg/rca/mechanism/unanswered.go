@@ -337,12 +337,7 @@ func (a *analysis) suspectRoute(charged symptom.Observation) suspect {
 		during.End = a.Fault.Range.End.Add(-baseline.Resolution)
 	}
 
-	isReport := func(s evidence.Series) bool {
-		isOwn := s.Entity == a.main.Owner && s.IsOfRuntime()
-		return isOwn && len(during.Select(s.Times)) > 0 && s.Times[0] < a.Fault.Range.Start
-	}
-
-	if during.Duration() <= 0 || !slices.ContainsFunc(a.Snapshot.Series, isReport) {
+	if !a.Calls.Senders().IsStillRunning(a.main.Owner, a.Fault.Range.Start-1, during) {
 		return suspect{}
 	}
 
