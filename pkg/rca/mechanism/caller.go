@@ -38,27 +38,21 @@ func (a *analysis) hasOneHarmedClient() bool {
 	return true
 }
 
-// suspectCaller returns the client of the owner, with the part of it that has the strongest evidence: its process, its
-// pool, its timeout, some of its instances, its access to the owner, its statements or its change.
-func (a *analysis) suspectCaller(charged symptom.Observation) (best suspect) {
+// suspectsInCaller returns the parts of the client of the owner: its process, its pool, its timeout, some of its instances,
+// its access to the owner, its statements and its change.
+func (a *analysis) suspectsInCaller(charged symptom.Observation) []suspect {
 	if a.client() == "" || a.charge.Part == evidence.PartQueue {
-		return suspect{}
+		return nil
 	}
 
-	parts := []suspect{a.suspectProcess(charged)}
-	if a.Fault.Owner != "" && !a.hasBadState(a.main.Owner) {
-		parts = append(parts,
-			a.suspectPool(charged), a.suspectTimeout(charged), a.suspectInstances(charged),
-			a.suspectAccess(charged), a.suspectStatement(charged), a.suspectChange(charged),
-		)
+	if a.Fault.Owner == "" || a.hasBadState(a.main.Owner) {
+		return []suspect{a.suspectProcess(charged)}
 	}
 
-	for _, s := range parts {
-		if s.grade > best.grade {
-			best = s
-		}
+	return []suspect{
+		a.suspectProcess(charged), a.suspectPool(charged), a.suspectTimeout(charged), a.suspectInstances(charged),
+		a.suspectAccess(charged), a.suspectStatement(charged), a.suspectChange(charged),
 	}
-	return best
 }
 
 // caller returns the client as a suspect that has the charged symptom with another kind. A control demonstrates it.
@@ -279,7 +273,6 @@ func (a *analysis) callerInstances(charged symptom.Observation) suspect {
 	}
 
 	s := a.caller(charged, kind, control)
-	s.grade = demonstrated
 	s.Observations[len(s.Observations)-1].Instances = instances
 	s.Check = "Compare the version, node and zone of the harmed instances of {entity} with those that " + entity.ServiceName(a.main.Owner) + " serves as usual."
 

@@ -56,32 +56,26 @@ func (a *analysis) suspectResolver(charged symptom.Observation) suspect {
 	}}
 }
 
-// suspectDependency returns the entity behind the owner that has the strongest evidence. The ledger charges the owner
-// for a dependency if the calls to that have no span, or are rejected instead of failing.
-func (a *analysis) suspectDependency(charged symptom.Observation) (best suspect) {
+// suspectsBehindOwner returns the dependencies of the owner. The ledger charges the owner for one if the calls to that have
+// no span, or do not fail.
+func (a *analysis) suspectsBehindOwner(charged symptom.Observation) []suspect {
+	suspects := a.suspectStores(charged)
+
 	if a.Fault.Owner == "" {
-		if s := a.suspectStore(charged); s.grade != cleared {
-			return s
-		}
-		return a.untracedCause(a.Fault.Owners(), charged)
+		return append(suspects, a.untracedCause(a.Fault.Owners(), charged))
 	}
 
-	candidates := []suspect{a.suspectUnreachable(charged), a.suspectRejecting(charged), a.suspectAvoided(charged), a.suspectStore(charged)}
+	suspects = append(suspects, a.suspectUnreachable(charged), a.suspectRejecting(charged), a.suspectAvoided(charged))
+
 	if charged.Kind == symptom.SelfTime {
-		candidates = append(candidates, a.untracedCause([]string{a.main.Owner}, charged))
+		suspects = append(suspects, a.untracedCause([]string{a.main.Owner}, charged))
 	}
 
 	if id := a.Fault.FaultyDependency; id != "" {
 		check := "Check whether this follows from the fault of " + entity.ServiceName(id) + ", on which {entity} depends."
-		candidates = append(candidates, suspect{grade: possible, Located: faulttype.Located{Entity: id, RivalCheck: check}})
+		suspects = append(suspects, suspect{grade: possible, Located: faulttype.Located{Entity: id, RivalCheck: check}})
 	}
-
-	for _, s := range candidates {
-		if s.grade > best.grade {
-			best = s
-		}
-	}
-	return best
+	return suspects
 }
 
 // dependency returns an entity behind the owner as a suspect that has the charged symptom in another form.

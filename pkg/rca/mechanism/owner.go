@@ -17,7 +17,7 @@ func (a *analysis) suspectOwner(charged symptom.Observation) suspect {
 		return suspect{}
 	}
 
-	s := suspect{Located: a.owner(charged), grade: possible, isSlow: a.isDelay() && !a.isUnanswered()}
+	s := suspect{Located: a.owner(charged), grade: possible, isCharged: true, isSlow: a.isDelay() && !a.isUnanswered()}
 
 	isWorking := charged.Kind == symptom.SelfTime && a.isWorking()
 	if isWorking || a.hasBadState(s.Entity) || a.stoppedSending(s.Entity) || a.changeAtOnset(s.Entity) != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// suspectStore returns a store whose fault began with the harm, although no harmed call connects the two. The owner has no
+// suspectStores returns each store whose fault began with the harm, although no harmed call connects the two. The owner has no
 // spans for its queries, or it exited before it exported them. The other clients of the store show that fault.
-func (a *analysis) suspectStore(charged symptom.Observation) suspect {
+func (a *analysis) suspectStores(charged symptom.Observation) (suspects []suspect) {
 	for _, e := range a.Snapshot.Entities {
 		if e.Kind != evidence.Database {
 			continue
@@ -33,10 +33,10 @@ func (a *analysis) suspectStore(charged symptom.Observation) suspect {
 			s.Share = 1
 			s.Check = "Only timing connects {entity} with a part of the harm. Trace the queries of the harmed services, or read their last logs."
 
-			return s
+			suspects = append(suspects, s)
 		}
 	}
-	return suspect{}
+	return suspects
 }
 
 func (a *analysis) suspectStoppedStore(charged symptom.Observation, store string) suspect {

@@ -119,9 +119,9 @@ func (a *analysis) suspectTelemetry(charged symptom.Observation) suspect {
 	switch {
 	case a.Fault.Owner == "":
 	case a.respondsWithoutSpans:
-		return suspect{Located: a.ownerWithoutSpans(charged), grade: demonstrated}
+		return suspect{Located: a.ownerWithoutSpans(charged), grade: demonstrated, isWide: true}
 	case a.mayHangBehindOwner(charged):
-		return suspect{Located: a.hangingService(a.main.Owner, charged), grade: demonstrated}
+		return suspect{Located: a.hangingService(a.main.Owner, charged), grade: demonstrated, isWide: true}
 	}
 	return suspect{}
 }
