@@ -395,14 +395,26 @@ func (a *analysis) failsRequestsOfNewClient() bool {
 	return !a.harmsOtherVersion(edit)
 }
 
-// harmsOtherVersion reports whether calls also fail from another version of the client than the one that a change deployed.
+// harmsOtherVersion reports whether calls also fail in another version of the owner or its client than the one that a
+// change deployed.
 func (a *analysis) harmsOtherVersion(c *evidence.Change) bool {
-	harmed, others := a.calls.From(c.Entity).Harmed(), 0.0
+	var harmed, others float64
 
-	for _, r := range harmed {
-		if r.Caller.Version != "" && c.Version != "" && r.Caller.Version != c.Version {
+	for _, r := range a.calls.Harmed() {
+		party := r.Caller
+		if c.Entity == a.main.Owner {
+			party = r.Callee
+		}
+
+		if party.Entity != c.Entity {
+			continue
+		}
+
+		harmed++
+
+		if party.Version != "" && c.Version != "" && party.Version != c.Version {
 			others++
 		}
 	}
-	return others > almostNone*float64(len(harmed))
+	return others > almostNone*harmed
 }

@@ -154,7 +154,7 @@ func (a *analysis) connectionError(charged symptom.Observation) string {
 		return ""
 	}
 
-	if a.changeAtOnset(c.Owner) != nil && !a.hasOutageWitness(charged) {
+	if a.mayFollowChangeOfOwner() && !a.hasOutageWitness(charged) {
 		return ""
 	}
 

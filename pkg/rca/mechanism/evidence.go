@@ -120,3 +120,9 @@ func (a *analysis) kindOf(id string) evidence.EntityKind {
 	}
 	return evidence.External
 }
+
+// mayFollowChangeOfOwner reports whether the harm began with a change of the owner, and spares its other versions.
+func (a *analysis) mayFollowChangeOfOwner() bool {
+	change := a.changeAtOnset(a.main.Owner)
+	return change != nil && !a.harmsOtherVersion(change)
+}
