@@ -128,6 +128,11 @@ func (a *analysis) unfinishedCallees() (fewer, missing []string) {
 		u := a.usageOf(c)
 		before, during := u.before.calls/a.usage.before.calls, u.during.calls/a.usage.during.calls
 
+		// The mix of the requests to a shared route varies, so the absence must account for most of the harm.
+		if absent := (before - during) * a.usage.during.calls; 2*absent < a.main.Harmed {
+			continue
+		}
+
 		if 2*(before-during) > min(before, 1) {
 			fewer = append(fewer, c.Owner)
 		}
@@ -162,7 +167,7 @@ func (a *analysis) blockedCall(charged symptom.Observation, step call.Step) susp
 		s := a.dependency(step.Callee, charged, symptom.CallLatency, fmt.Sprintf("Requests hang in %s, and one of their statements to %s no longer ends.", client, name))
 		s.grade = demonstrated
 		s.Check = "A query has no span until it ends. Check whether {entity} has a lock on the tables of that statement."
-		s.Controls = []string{fmt.Sprintf("%.0f sampled requests completed other statements to %s after the last call of that one.", others, name)}
+		s.Controls = []string{fmt.Sprintf("%.0f sampled requests have completed other statements to %s since the blocked statement last ended.", others, name)}
 		s.hotspot = describeStalled(stalled, step.Callee)
 
 		return s

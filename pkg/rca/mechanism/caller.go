@@ -309,11 +309,16 @@ func (a *analysis) suspectStatement(charged symptom.Observation) suspect {
 	}
 
 	control := a.otherOperationsWork()
-	if control == "" && !symptom.IsSchemaError(charged.ErrorText) {
-		return suspect{}
-	}
 
 	s := a.caller(charged, failedStatement, control)
+	if control == "" && !symptom.IsSchemaError(charged.ErrorText) {
+		if !a.hasOneHarmedClient() {
+			return suspect{}
+		}
+
+		s.grade = possible
+	}
+
 	s.Check = "Check whether other statements to " + entity.ServiceName(a.charge.Owner) + " work, and which side was changed."
 	s.RivalCheck = "Check whether the statements of " + entity.ServiceName(a.client()) + " match the schema."
 

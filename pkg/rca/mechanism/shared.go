@@ -120,7 +120,11 @@ func (a *analysis) slowHost() (host string, services []string, control string) {
 			continue
 		}
 
-		for host, t := range call.Compare(a.Calls.To(e.ID), call.Criteria{Window: a.main.Window, Harm: call.Delays}).Count(call.CalleeHost) {
+		// A neighbor that fails may have waited for a call that has no span.
+		isMeasured := func(r *call.Row) bool { return e.ID == a.main.Owner || !r.Span().Failed }
+		requests := call.Compare(a.Calls.To(e.ID), call.Criteria{Window: a.main.Window, Harm: call.Delays, Keep: isMeasured})
+
+		for host, t := range requests.Count(call.CalleeHost) {
 			// The owner is known to be slow, so only its neighbors can show a fault of the host.
 			if e.ID != a.main.Owner || 2*t.Harmed <= t.Calls {
 				byHost[host] = byHost[host].Plus(t)
@@ -135,6 +139,12 @@ func (a *analysis) slowHost() (host string, services []string, control string) {
 	s := call.Divide(byHost)
 	if s == nil || len(s.Values) > 1 || !slices.Contains(slowOn[s.Values[0]], a.main.Owner) {
 		return "", nil, ""
+	}
+
+	for other, slow := range slowOn {
+		if other != s.Values[0] && slices.Contains(slow, a.main.Owner) {
+			return "", nil, ""
+		}
 	}
 	return s.Values[0], slowOn[s.Values[0]], describeControls(s, "sampled requests to services on other hosts")
 }
