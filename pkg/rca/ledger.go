@@ -135,7 +135,7 @@ func (a answered) absorb(later answered) bool {
 		return true
 	}
 
-	// Requests that hang have spans once they end, which then show their owner.
+	// Spans show the owner once the requests that hang have ended, or their export has resumed.
 	if a.endsIn(later) && a.fault.Extend(later.fault) {
 		a.fault.Owner = later.fault.Owner
 		return true
@@ -151,12 +151,21 @@ func (a answered) absorb(later answered) bool {
 	return isSame && !a.fault.IsBackgroundOf(later.fault) && a.fault.Extend(later.fault)
 }
 
-// endsIn reports whether a later fault is the long wait of the requests that hang in a.
+// endsIn reports whether a later fault has the spans that the requests of a lack.
 func (a answered) endsIn(later answered) bool {
-	hanging := a.fault.Shares[0]
-	hasEntry := slices.ContainsFunc(later.fault.Shares, func(s owner.Share) bool { return s.Entry == hanging.Entry })
+	first := a.fault.Shares[0]
 
-	return hanging.Hanging && hasEntry && later.Charged.Kind != symptom.ErrorOrigin && a.MayBelongTo(later.fault.Owner)
+	hasEntry := slices.ContainsFunc(later.fault.Shares, func(s owner.Share) bool { return s.Entry == first.Entry })
+	if !hasEntry || !a.MayBelongTo(later.fault.Owner) {
+		return false
+	}
+
+	if first.Hanging {
+		return later.Charged.Kind != symptom.ErrorOrigin
+	}
+
+	isReplaced := a.fault.Range.End.Sub(later.fault.Range.Start) <= baseline.Propagation
+	return a.LacksSpans && isReplaced && later.fault.Shares[0].Kind == first.Kind
 }
 
 // joinByCause joins the faults that have one cause behind their owners, such as a client or a host. It calls

@@ -71,6 +71,8 @@ type Result struct {
 	Path []string
 	// Origin, if set, has the failures that opened a circuit breaker of the owner. They may have no alert of their own.
 	Origin *owner.Share
+	// LacksSpans is true if the owner responds to the harmed calls, but its spans are late or lost.
+	LacksSpans bool
 
 	// host is the host to which the harm of the cause is confined, if any.
 	host string
@@ -124,7 +126,7 @@ func Find(in Input) Result {
 		return a.missingTraffic()
 	}
 
-	r := Result{Where: a.where(), Share: a.describeShare(), Charged: a.observeCharge()}
+	r := Result{Where: a.where(), Share: a.describeShare(), Charged: a.observeCharge(), LacksSpans: a.respondsWithoutSpans}
 	found := a.withAddedLoad(a.locate(r.Charged), r.Charged)
 
 	r.Cause = found.Located

@@ -26,7 +26,7 @@ func (r Result) SharesOutage(other Result) bool {
 }
 
 // outagesOf returns keys for a cause that harms every operation that needs it: a resolver that does not answer, a server
-// that refuses connections, or a timeout that is too short.
+// that refuses connections, a broker that accepts no messages, a timeout that is too short, or one source of load.
 func (a *analysis) outagesOf(s suspect) (keys []string) {
 	// A name or an address is unique only within its environment.
 	environment := " in " + entity.ParseService(a.main.Entry.Entity).Environment
@@ -36,10 +36,14 @@ func (a *analysis) outagesOf(s suspect) (keys []string) {
 
 		switch {
 		case o.Entity != s.Entity || o.Template != nil:
-		case o.Kind == dnsErrors:
+		case o.Kind == dnsErrors, symptom.IsResolverFailure(o.ErrorText):
 			keys = append(keys, "resolver"+environment)
 		case o.Kind == shortTimeout:
 			keys = append(keys, "timeout of "+s.Entity)
+		case o.Kind == symptom.TrafficUp && s.hotspot != nil:
+			keys = append(keys, "load from "+s.hotspot.Name+environment)
+		case o.Kind == symptom.Unanswered && s.Kind == evidence.Queue && a.main.Kind == harm.Unfinished:
+			keys = append(keys, "messages to "+systemOf(s.Entity)+environment)
 		case s.Kind == evidence.Service || !symptom.IsFailedConnection(o.ErrorText):
 		case address != "" && !loopbackAddress.MatchString(address):
 			keys = append(keys, s.Entity, address+environment)

@@ -270,7 +270,9 @@ func joinAll(together []Fault, minCount int, selected func(*Fault) bool) []Fault
 	return append(others, merge("", joined))
 }
 
-func (f *Fault) isStoppedConsumer() bool { return f.hasOnly(harm.Unfinished) }
+func (f *Fault) isStoppedConsumer() bool {
+	return f.hasOnly(harm.Unfinished) && f.Shares[0].LargestCharge().OwnerKind != evidence.Queue
+}
 
 // isUnreachable reports whether the calls to the owner of f fail before it handles them. An owner that answers nearly
 // all requests is reachable.
