@@ -78,6 +78,8 @@ type Row struct {
 	span int
 	// harmsCaller is true if the request or one above it failed, or if its service or its caller logged a failure.
 	harmsCaller bool
+	// hidesError is true if the request reports success, and has an internal error without a failed call.
+	hidesError bool
 }
 
 // Span returns the first span of the callee or, if that sent none, the span of the caller.
@@ -276,6 +278,7 @@ func (t *Table) requestRow(trace *tree, i int) Row {
 
 	r.Error, r.Frame = trace.errorOf(own)
 	r.Ending = endingOf(s, "")
+	r.hidesError = r.Ending == Answered && r.Error != "" && !trace.hasFailure(calls)
 
 	if r.Ending == Failed && trace.hasFailure(calls) {
 		r.Ending = Inherited

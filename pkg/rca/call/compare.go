@@ -31,6 +31,8 @@ const (
 	// FailuresAndDelays are both. A request can fail in one call after it has waited in another.
 	FailuresAndDelays
 	Rejections
+	// HiddenFailures are the failures, and the successful requests with an internal error that the baseline lacks.
+	HiddenFailures
 	// CallerFailures are the calls whose requests failed or logged an error. They include wrong results.
 	CallerFailures
 )
@@ -61,6 +63,8 @@ type usual struct {
 	median, limit time.Duration
 	// failure is the error that most of them had, if any.
 	failure string
+	// hidden has the internal errors of the successful ones.
+	hidden map[string]bool
 }
 
 // Comparison has the calls to one callee before and during a fault.
@@ -114,7 +118,12 @@ func Compare(rows []Row, criteria Criteria) *Comparison {
 	}
 
 	for _, r := range during {
-		if j, counts := c.judge(r, cmp.Or(usuals[r.Operation], all)); counts {
+		u, isKnown := usuals[r.Operation]
+		if !isKnown {
+			u = all
+		}
+
+		if j, counts := c.judge(r, u); counts {
 			c.during = append(c.during, j)
 		}
 	}
@@ -129,9 +138,14 @@ func usualOf(rows []*Row) (u usual) {
 	var times []time.Duration
 
 	failures := map[string]int{}
+	u.hidden = map[string]bool{}
 
 	for _, r := range rows {
 		times = append(times, r.Charged)
+
+		if r.hidesError {
+			u.hidden[r.Error] = true
+		}
 
 		if r.Ending >= Denied {
 			failures[r.Error]++
@@ -160,6 +174,8 @@ func (c *Comparison) judge(r *Row, u usual) (j judged, counts bool) {
 	switch c.harm {
 	case Failures:
 		j.isHarmed = hasFailed
+	case HiddenFailures:
+		j.isHarmed = hasFailed || r.hidesError && !u.hidden[r.Error]
 	case AllFailures:
 		j.isHarmed = hasFailed || r.Ending == Inherited
 	case Delays:

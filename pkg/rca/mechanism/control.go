@@ -58,7 +58,9 @@ func (a *analysis) harmToCalls() call.Harm {
 	switch {
 	case a.main.Kind == harm.Rejected:
 		return call.Rejections
-	case a.main.Kind == harm.Degraded, !a.isDelay():
+	case a.main.Kind == harm.Degraded:
+		return call.HiddenFailures
+	case !a.isDelay():
 		return call.Failures
 	case a.isFailure():
 		return call.FailuresAndDelays

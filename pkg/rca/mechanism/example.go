@@ -31,31 +31,7 @@ func (a *analysis) addExample(o *symptom.Observation) {
 }
 
 // example returns a harmed call to the owner, or nil.
-func (a *analysis) example() *call.Row {
-	r := a.harmedCalls().Example()
-	if r != nil || a.main.Kind != harm.Degraded || !a.isOwnFailure() {
-		return r
-	}
-
-	return a.successWithNewError()
-}
-
-// successWithNewError returns a successful request of the owner with an internal error that the baseline lacks, or nil.
-func (a *analysis) successWithNewError() *call.Row {
-	isUsual := map[string]bool{}
-
-	for _, r := range a.Calls.To(a.main.Owner) {
-		switch {
-		case r.Ending != call.Answered, r.Error == "":
-		case a.main.Window.InBaseline(r.Start.Add(r.Duration)):
-			isUsual[r.Error] = true
-		case a.main.Window.Fault.Contains(r.Start) && !isUsual[r.Error]:
-			return &r
-		}
-	}
-
-	return nil
-}
+func (a *analysis) example() *call.Row { return a.harmedCalls().Example() }
 
 // harmedCalls returns the comparison that has the calls of the main charge. A proxy without client spans has only its
 // requests.

@@ -61,7 +61,7 @@ func describePart(p *call.Part, callee string, kind call.Harm) *result.Hotspot {
 	switch {
 	case kind == call.Rejections:
 		h.Description = fmt.Sprintf("%.0f of %.0f sampled calls were rejected by %s.", p.Harmed, p.Calls, name)
-	case kind == call.Failures:
+	case kind == call.Failures, kind == call.HiddenFailures:
 		h.Description = fmt.Sprintf("%.0f of %.0f sampled calls failed in %s.", p.Harmed, p.Calls, name)
 	case p.Earlier == 0:
 		h.Description = fmt.Sprintf("A call spends %s in %s, which no earlier sampled request has.", during, name)
