@@ -99,13 +99,18 @@ func (a *analysis) suspectRejecting(charged symptom.Observation) suspect {
 		return suspect{}
 	}
 
-	name, client := entity.ServiceName(rejected.Peer), entity.ServiceName(a.main.Owner)
+	name, client := entity.ServiceName(rejected.Peer), entity.ServiceName(rejected.Entity)
 	charged.ErrorText = rejected.Error
 
 	s := a.dependency(rejected.Peer, charged, charged.Kind, fmt.Sprintf("In most failed requests, %s rejects a call from %s with %s.", name, client, rejected.Error))
 	s.Check = "Check whether {entity} was changed, or the credentials of " + client + " have expired."
 	s.RivalCheck = "Check why " + name + " rejects the calls from {entity}, and whether it was changed too."
 
+	// A client that was not changed sends the credentials that worked before.
+	if rejected.Denied && s.Kind == evidence.External && !a.wasChangingAtOnset(rejected.Entity) {
+		s.grade = demonstrated
+		s.Charge = s.Observations[len(s.Observations)-1].Statement
+	}
 	return s
 }
 

@@ -59,7 +59,7 @@ func (a *analysis) requestWithoutOwner() (ids []string) {
 	return ids
 }
 
-// rejectedCall returns a call of the owner that is rejected in most of its failed requests, and was rarely
+// rejectedCall returns a call of the owner, or one behind it, that is rejected in most of its failed requests, and was rarely
 // rejected before, or nil. A response such as HTTP 403 is not a failure, so the ledger charges the caller.
 func (a *analysis) rejectedCall() *evidence.Span {
 	const rarely = 0.1
@@ -72,13 +72,9 @@ func (a *analysis) rejectedCall() *evidence.Span {
 	var found *evidence.Span
 	var rejected int
 	for _, e := range examples {
-		// The last rejection is the one that the owner did not handle.
-		for i, s := range slices.Backward(e.Trace.Spans) {
-			if s.Entity == a.charge.Owner && s.Peer != "" && isRejected(&s) {
-				found = &e.Trace.Spans[i]
-				rejected++
-				break
-			}
+		if s := originOfRejection(e.Trace, a.charge.Owner); s != nil {
+			found = s
+			rejected++
 		}
 	}
 	if 2*rejected <= len(examples) {
@@ -105,3 +101,17 @@ func (a *analysis) rejectedCall() *evidence.Span {
 }
 
 func isRejected(s *evidence.Span) bool { return !s.Failed && s.Error != "" }
+
+// originOfRejection returns the last rejected call of a service in a trace, which is the one that it did not handle, or
+// nil. If the callee was itself denied access, it returns that call instead.
+func originOfRejection(t *evidence.Trace, service string) (origin *evidence.Span) {
+	for i := range t.Spans {
+		s := &t.Spans[i]
+		isPassedOn := origin != nil && s.Entity == origin.Peer && s.Denied
+
+		if s.Peer != "" && isRejected(s) && (s.Entity == service || isPassedOn) {
+			origin = s
+		}
+	}
+	return origin
+}
