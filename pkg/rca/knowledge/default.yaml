@@ -52,6 +52,9 @@ symptoms:
     description: a statement that its database refuses
     title: A statement of {entity} fails in {peer}
     next_steps: [logs: 'Compare the statement with the schema and the permissions of {peer}, and look for a recent migration.']
+  - name: wrong_results
+    description: responses after which the caller fails
+    title: Callers fail on the responses of {entity}
   - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
   - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
   - {name: some_instances, description: symptoms confined to some instances}
@@ -197,7 +200,7 @@ faults:
   - kind: errors
     title: '{entity} returns errors'
     entities: [service]
-    required: [[short_timeout, blocked_calls, failed_statement, error_origin, own_errors, errors, error_logs]]
+    required: [[short_timeout, blocked_calls, failed_statement, wrong_results, error_origin, own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: '{entity} fails requests, and no fault of a dependency explains this.'
     next_steps:

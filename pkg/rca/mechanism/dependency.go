@@ -66,6 +66,7 @@ func (a *analysis) suspectsBehindOwner(charged symptom.Observation) []suspect {
 	}
 
 	suspects = append(suspects, a.suspectUnreachable(charged), a.suspectRejecting(charged), a.suspectAvoided(charged))
+	suspects = append(suspects, a.suspectResults(charged)...)
 
 	if charged.Kind == symptom.SelfTime {
 		suspects = append(suspects, a.untracedCause([]string{a.main.Owner}, charged))

@@ -43,6 +43,7 @@ const (
 	shortTimeout    symptom.Kind = "short_timeout"
 	blockedCalls    symptom.Kind = "blocked_calls"
 	failedStatement symptom.Kind = "failed_statement"
+	wrongResults    symptom.Kind = "wrong_results"
 )
 
 // Input holds the arguments of Find.

@@ -14,6 +14,7 @@ var (
 	schemaText       = regexp.MustCompile(`(?i)unknown (column|table|(top level )?operator)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
 	resolverText     = regexp.MustCompile(`(?i)EAI_AGAIN|temporary failure in name resolution|server misbehaving|lookup \S+ on \S+: .*(timeout|refused)`)
 	addressText      = regexp.MustCompile(`(\b\d{1,3}(\.\d{1,3}){3}|\[[0-9a-fA-F:]+\]):\d{2,5}\b`)
+	decodingText     = regexp.MustCompile(`(?i)unmarshal|deseriali[sz]|JSON ?(Decode|Parse|Mapping)|not valid JSON|in JSON at|end of JSON|looking for beginning of|InvalidProtocolBuffer`)
 	lockText         = regexp.MustCompile(`(?i)\block`)
 	statusText       = regexp.MustCompile(`(?i)^(HTTP \d+|gRPC status \w+|no response|(internal|server|unknown|error|[: ])+|.*\[object Object\]|\d+)$`)
 )
@@ -62,6 +63,9 @@ func IsSchemaError(text string) bool { return schemaText.MatchString(text) }
 
 // IsResolverFailure reports whether a DNS lookup got no answer, as opposed to the answer that a name does not exist.
 func IsResolverFailure(text string) bool { return resolverText.MatchString(text) }
+
+// IsDecodingError reports whether an error says that data does not have its expected format.
+func IsDecodingError(text string) bool { return decodingText.MatchString(text) }
 
 // IsLockError reports whether an error mentions a lock.
 func IsLockError(text string) bool { return lockText.MatchString(text) }
