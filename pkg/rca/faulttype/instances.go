@@ -33,8 +33,19 @@ func (g *Graph) deriveInstances(n *Node) {
 		unspecific := f.Kind == symptom.TrafficUp || f.Kind == symptom.TrafficDown || f.Kind == symptom.Metric || f.Definition.Severity != ""
 		return f.Entity != n.ID || unspecific || f.Series == nil && len(f.Instances) == 0 || f.Kind == symptom.Silence && !stopped
 	})
+
+	// The first instance that a common leak stops is no worse than the others.
+	memory := n.Find(symptom.Memory)
+	if silence.Present() && memory.Present() && len(memory.Instances) == 0 {
+		return
+	}
+
 	for _, f := range own {
-		if len(f.Instances) > 0 && (f.Kind == symptom.Silence || slices.Contains(family(own[0].Kind), f.Kind)) {
+		// The metrics of a resource have too few points to contradict the requests.
+		isCharged := g.isLocated && f.Requests > 0
+		isMain := isCharged || f.Kind == symptom.Silence || slices.Contains(family(own[0].Kind), f.Kind)
+
+		if len(f.Instances) > 0 && isMain {
 			o := Derived(n, someInstances, "The symptoms of %s are confined to %s.", n.Name(), enumerate(f.Instances))
 			o.Instances = f.Instances
 			g.AddFinding(n, o)
