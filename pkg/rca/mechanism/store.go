@@ -28,6 +28,10 @@ func (a *analysis) suspectStores(charged symptom.Observation) (suspects []suspec
 			s = a.suspectSlowStore(charged, e.ID)
 		}
 
+		if s.grade == cleared {
+			s = a.suspectBusyStore(charged, e.ID)
+		}
+
 		if s.grade != cleared {
 			s.grade = demonstrated
 			s.Share = 1
@@ -90,6 +94,23 @@ func (a *analysis) suspectSlowStore(charged symptom.Observation, store string) s
 
 	return a.dependency(store, charged, symptom.CallLatency, fmt.Sprintf("%.0f of %.0f sampled calls to %s at the same time were slow, by %s on average.",
 		all.Harmed, all.Calls, entity.ServiceName(store), harm.FormatSeconds(delay)))
+}
+
+// suspectBusyStore returns a store in which statements have piled up since the owner began to wait.
+func (a *analysis) suspectBusyStore(charged symptom.Observation, store string) suspect {
+	if !a.isDelay() || a.Fault.Owner == "" || !a.mayUseUntraced(store) || !incident.MayShareNamespace(store, a.main.Owner) {
+		return suspect{}
+	}
+
+	_, busy := a.serverLoad(store)
+	if busy == "" {
+		return suspect{}
+	}
+
+	s := a.dependency(store, charged, symptom.CallLatency, busy)
+	s.Rival = a.main.Owner
+
+	return s
 }
 
 // mayUseUntraced reports whether the own work of the owner may be that of a store. It has no spans for any store of that

@@ -120,6 +120,10 @@ func (a *analysis) suspectTelemetry(charged symptom.Observation) suspect {
 	case a.Fault.Owner == "":
 	case a.respondsWithoutSpans:
 		return suspect{Located: a.ownerWithoutSpans(charged), grade: demonstrated, isWide: true}
+	case a.mayHangBehindOwner(charged) && a.has(a.main.Owner, symptom.CPU):
+		// A process that waits for a dependency uses no CPU time.
+		charged.Kind = symptom.CallLatency
+		return suspect{Located: a.owner(charged), grade: demonstrated}
 	case a.mayHangBehindOwner(charged):
 		return suspect{Located: a.hangingService(a.main.Owner, charged), grade: demonstrated, isWide: true}
 	}
