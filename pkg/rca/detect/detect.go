@@ -285,8 +285,11 @@ func (st *step) learn() {
 		// A level that has raised no alert in twice the requests of the profile is the more usual one.
 		isEstablished := subject.Kind == harm.Slow && o.profile.Held.Timed >= 2*o.profile.Usual.Timed
 
+		// In a young profile, each very slow request that is learned makes the next one weaker evidence.
+		isInTail := subject.Kind == harm.Slow && subject.Level == Gross
+
 		o.isHarmed = o.isHarmed || t.Alert != 0 || hasEvidence && pooled != nil && pooled.Alert != 0
-		o.isSuspect = o.isSuspect || hasEvidence && !isEstablished
+		o.isSuspect = o.isSuspect || (hasEvidence || isInTail) && !isEstablished
 	}
 
 	for _, o := range st.observed {
