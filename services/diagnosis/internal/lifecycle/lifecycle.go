@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -169,7 +170,7 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 	switch {
 	case staysResolved && (report.IsOpen(after) || !st.isExplainable(old) || !st.hasNewEvidence(old, next)):
 		report.ContinueChart(kept.GetIncident(), after)
-	case !st.isExplainable(old), losesCause(after, before):
+	case !st.isExplainable(old), losesCause(after, before), showsOnlyBacklog(after, before):
 		st.extend(kept, next)
 	case contradicts(after, before) && st.hold(kept):
 	default:
@@ -190,6 +191,16 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 // losesCause reports whether a named cause would be replaced by no explanation.
 func losesCause(after, before *diagnosisv1.Incident) bool {
 	return report.FirstCause(before) != nil && report.IsUnexplained(after)
+}
+
+// showsOnlyBacklog reports whether the outage of a consumer would be replaced by the backlog that it has left.
+func showsOnlyBacklog(after, before *diagnosisv1.Incident) bool {
+	was, is := report.FirstCause(before), report.FirstCause(after)
+
+	isBacklog := was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_DOWN && is.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONSUMER_LAG
+	isDraining := after.GetImpact().GetHarm() == string(harm.Slow)
+
+	return was.GetServiceId() == is.GetServiceId() && isBacklog && isDraining
 }
 
 // contradicts reports whether the first cause changed other than by becoming more specific.

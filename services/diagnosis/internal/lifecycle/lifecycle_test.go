@@ -367,3 +367,18 @@ func TestRecordedIncidentBecomesLiveIfItIsFoundAtThePresent(t *testing.T) {
 	updates, _ = Step(edited(live(600, ongoing("a", 100, 130)), withStored))
 	require.True(t, updates[0].New.GetIncident().GetLive())
 }
+
+func TestDrainingBacklogDoesNotReplaceTheOutage(t *testing.T) {
+	pass := func(now int, fault knowledge.Kind, kind harm.Kind) Pass {
+		f := ongoing("worker", 100, now)
+		f.Diagnosis.Causes[0].Kind = fault
+		f.Impact.Worst = &harm.Harm{Entry: &evidence.Entry{Entity: "web"}, Kind: kind}
+
+		return edited(live(now, f), isFinal)
+	}
+
+	down := pass(125, knowledge.Down, harm.Unfinished)
+
+	require.Equal(t, []string{"125 opened: worker"}, apply(down, pass(150, knowledge.ConsumerLag, harm.Slow)))
+	require.Equal(t, []string{"125 opened, 150 cause_changed: worker"}, apply(down, pass(150, knowledge.ConsumerLag, harm.Unfinished)))
+}
