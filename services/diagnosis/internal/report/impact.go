@@ -10,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/errorgroup"
 )
@@ -161,4 +162,15 @@ func isHarmed(in rca.Incident, entry *evidence.Entry) bool {
 		}
 	}
 	return false
+}
+
+// describeAllFailures returns a sentence to append to that of a harm, if the failure ratio of its operation is higher than
+// the share of that harm. Otherwise it returns "".
+func describeAllFailures(h *harm.Harm, ratio float64) string {
+	const minDifference = 0.01
+
+	if h == nil || h.Kind != harm.Failed || h.IsScaled || ratio*h.Requests-h.Harmed < max(0.5, minDifference*h.Requests) {
+		return ""
+	}
+	return fmt.Sprintf(" With its other failures, %.0f%% of the requests to %s failed.", 100*ratio, text(h.Entry.Name()))
 }

@@ -55,3 +55,10 @@ func TestOtherOperationsAreNamedOnlyIfHarmed(t *testing.T) {
 
 	require.Equal(t, "Also harmed: web (POST /refund).", otherOperations(s, in))
 }
+
+func TestOtherFailuresAreStatedIfTheRatioIncludesThem(t *testing.T) {
+	h := &harm.Harm{Entry: &evidence.Entry{Entity: "web", Operation: "POST /pay"}, Kind: harm.Failed, Requests: 23, Harmed: 20}
+
+	require.Empty(t, describeAllFailures(h, 20.0/23))
+	require.Equal(t, " With its other failures, 100% of the requests to web (POST /pay) failed.", describeAllFailures(h, 1))
+}

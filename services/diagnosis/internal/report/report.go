@@ -264,6 +264,8 @@ func setWorstOperation(impact *diagnosisv1.Impact, s *evidence.Snapshot, in rca.
 			impact.FailureRatio = max(impact.GetFailureRatio(), failureRatio(s, e))
 		}
 	}
+
+	impact.Summary += describeAllFailures(in.Impact.Worst, impact.GetFailureRatio())
 }
 
 // failureRatio returns the share of the requests of an episode that failed, or 0 if the ledger has none.
