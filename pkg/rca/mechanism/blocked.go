@@ -128,8 +128,8 @@ func (a *analysis) unfinishedCallees() (fewer, missing []string) {
 		u := a.usageOf(c)
 		before, during := u.before.calls/a.usage.before.calls, u.during.calls/a.usage.during.calls
 
-		// The mix of the requests to a shared route varies, so the absence must account for most of the harm.
-		if absent := (before - during) * a.usage.during.calls; 2*absent < a.main.Harmed {
+		// The mix of the requests to a shared route varies, so the absence must account for most slow requests.
+		if absent := (before - during) * a.usage.during.calls; a.main.Kind == harm.Slow && 2*absent < a.main.Harmed {
 			continue
 		}
 
@@ -224,12 +224,25 @@ func (a *analysis) serverLoad(database string) (idle, busy string) {
 		return "", ""
 	}
 
-	c, isMeasured := a.Snapshot.Concurrency(database, a.Window.Baseline, inner)
-	if !isMeasured {
-		return "", ""
+	describe := func(c evidence.Concurrency) string {
+		return fmt.Sprintf("The statements in progress in %s (%s) peaked at %.0f during the fault.", entity.ServiceName(database), c.Series.Name, c.During)
 	}
 
-	statement := fmt.Sprintf("The statements in progress in %s (%s) peaked at %.0f during the fault.", entity.ServiceName(database), c.Series.Name, c.During)
+	// Statements pile up before the first of their requests ends.
+	onset := a.hangOnset()
+
+	var earlier []evidence.Range
+
+	for _, r := range a.Window.Baseline {
+		if r.Start < onset {
+			earlier = append(earlier, evidence.Range{Start: r.Start, End: min(r.End, onset)})
+		}
+	}
+
+	c, isMeasured := a.Snapshot.Concurrency(database, earlier, evidence.Range{Start: onset, End: inner.End})
+	if isMeasured && len(earlier) > 0 && c.During >= max(2*c.Before, c.Before+minBlocked) {
+		return "", describe(c)
+	}
 
 	// By Little's law, this many calls wait at a time. Those that do not end add up.
 	waiting := a.main.Harmed
@@ -237,11 +250,9 @@ func (a *analysis) serverLoad(database string) (idle, busy string) {
 		waiting = a.usage.during.seconds / fault.Duration().Seconds()
 	}
 
-	switch {
-	case c.During <= maxIdle && waiting >= minBlocked:
-		return statement, ""
-	case c.During >= max(2*c.Before, c.Before+minBlocked):
-		return "", statement
+	c, isMeasured = a.Snapshot.Concurrency(database, earlier, inner)
+	if isMeasured && c.During <= maxIdle && waiting >= minBlocked {
+		return describe(c), ""
 	}
 	return "", ""
 }
