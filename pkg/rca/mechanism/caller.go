@@ -401,9 +401,11 @@ func (a *analysis) failsRequestsOfNewClient() bool {
 }
 
 // harmsOtherVersion reports whether calls also fail in another version of the owner or its client than the one that a
-// change deployed.
+// change deployed. Their share falls as the rollout proceeds, so several failures to connect suffice too.
 func (a *analysis) harmsOtherVersion(c *evidence.Change) bool {
-	var harmed, others float64
+	const minRefused = 5
+
+	var harmed, others, refused float64
 
 	for _, r := range a.calls.Harmed() {
 		party := r.Caller
@@ -417,9 +419,15 @@ func (a *analysis) harmsOtherVersion(c *evidence.Change) bool {
 
 		harmed++
 
-		if party.Version != "" && c.Version != "" && party.Version != c.Version {
-			others++
+		if party.Version == "" || c.Version == "" || party.Version == c.Version {
+			continue
+		}
+
+		others++
+
+		if symptom.IsFailedConnection(r.Error) {
+			refused++
 		}
 	}
-	return others > almostNone*harmed
+	return others > almostNone*harmed || refused >= minRefused
 }
