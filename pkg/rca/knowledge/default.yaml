@@ -52,6 +52,10 @@ symptoms:
     description: a statement that its database refuses
     title: A statement of {entity} fails in {peer}
     next_steps: [logs: 'Compare the statement with the schema and the permissions of {peer}, and look for a recent migration.']
+  - name: denied_access
+    description: errors about a refused login or permission
+    title: '{entity} fails because it is denied access'
+    next_steps: [logs: 'Check the password and the permissions of the account that the error names.']
   - name: wrong_results
     description: responses after which the caller fails
     title: Callers fail on the responses of {entity}
@@ -200,7 +204,7 @@ faults:
   - kind: errors
     title: '{entity} returns errors'
     entities: [service]
-    required: [[short_timeout, blocked_calls, failed_statement, wrong_results, error_origin, own_errors, errors, error_logs]]
+    required: [[short_timeout, blocked_calls, failed_statement, denied_access, wrong_results, error_origin, own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: '{entity} fails requests, and no fault of a dependency explains this.'
     next_steps:

@@ -2,6 +2,7 @@ package mechanism
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/call"
@@ -85,6 +86,10 @@ func newHotspot(p *call.Part) *result.Hotspot {
 
 // nameOf returns a phrase that can end a sentence.
 func nameOf(p *call.Part, callee string) string {
+	if p.Kind == call.Statement && !strings.Contains(p.Name, " ") {
+		return fmt.Sprintf("the command %q", p.Name)
+	}
+
 	if p.Kind == call.Statement {
 		return "the statement " + p.Name
 	}

@@ -36,6 +36,8 @@ const (
 const (
 	accessErrors    symptom.Kind = "access_errors"
 	amplification   symptom.Kind = "amplification"
+	connectionLimit symptom.Kind = "connection_limit"
+	deniedAccess    symptom.Kind = "denied_access"
 	dnsErrors       symptom.Kind = "dns_errors"
 	poolTimeout     symptom.Kind = "pool_timeout"
 	failedCalls     symptom.Kind = "failed_calls"

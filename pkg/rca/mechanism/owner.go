@@ -84,9 +84,9 @@ func (a *analysis) controlsOfOwner() (cluster string, controls []string) {
 		otherOperations = a.otherOperationsWork()
 	}
 
-	// An owner that serves other clients is running, so it refuses the credentials of this one.
+	// An owner that serves other clients is running, so it refuses the credentials or the new connections of this one.
 	var otherClients string
-	if a.calls.Mostly(call.Denied) {
+	if example := a.calls.Example(); a.calls.Mostly(call.Denied) || example != nil && a.isErrorOf(connectionLimit, example.Error) {
 		otherClients = a.otherClientsWork(a.charge.Owner, a.client())
 	}
 
@@ -108,12 +108,24 @@ func (a *analysis) symptomsOfCalls(charged symptom.Observation) (symptoms []symp
 		answered.Kind = failedCalls
 		answered.Statement = name + " is running, and answers the calls with an error."
 
+		if symptom.IsUnprocessed(charged.ErrorText) && a.calls.ByOperation() == nil {
+			answered.Statement = name + " or its gateway answers the calls with an error."
+		}
+
 		if c.OwnerKind == evidence.External && a.calls.Mostly(call.Denied) {
 			answered.Kind = accessErrors
 			answered.Statement = name + " is running, and refuses the credentials of " + entity.ServiceName(c.Client) + "."
 		}
 
 		symptoms = append(symptoms, answered)
+	}
+
+	// Some clients have no span for a failed login.
+	if charged.Kind == symptom.ErrorOrigin && a.isOwnFailure() && symptom.IsDenied(charged.ErrorText) {
+		denied := charged
+		denied.Kind = deniedAccess
+		denied.Statement = "The errors of " + name + " report a refused login or permission."
+		symptoms = append(symptoms, denied)
 	}
 
 	if charged.Kind == symptom.CallLatency && c.Part == evidence.PartPool {
@@ -164,9 +176,11 @@ func (a *analysis) answersWithError(charged symptom.Observation) bool {
 		return false
 	}
 
-	// A status such as 503 shows no outage of an API that serves its other routes.
-	servesOthers := a.charge.OwnerKind == evidence.External && a.calls.Mostly(call.Failed) && a.calls.ByOperation() != nil
-	if symptom.IsUnprocessed(charged.ErrorText) && !servesOthers {
+	// A status such as 503 shows that an API is reachable, and so do its other routes.
+	isReachable := symptom.HasHTTPStatus(charged.ErrorText) || a.calls.ByOperation() != nil
+	isResponse := a.charge.OwnerKind == evidence.External && a.calls.Mostly(call.Failed) && isReachable
+
+	if symptom.IsUnprocessed(charged.ErrorText) && !isResponse {
 		return false
 	}
 

@@ -10,11 +10,12 @@ var (
 	disconnectedText = regexp.MustCompile(`(?i)connect|closed|\bEOF\b|EPIPE|broken pipe|unavailable|terminat|no (servers|responders)|\b50[234]\b`)
 	undeliveredText  = regexp.MustCompile(`(?i)refused|unreach|no such host|ENOTFOUND|EAI_AGAIN|UnknownHost|Connect(Error|Exception)`)
 	serverErrorText  = regexp.MustCompile(`(?i)^500\b|(HTTP|status|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
-	deniedText       = regexp.MustCompile(`(?i)access denied|authentication failed|permission denied for|not permitted to log in|no pg_hba.conf entry|account is locked|login failed for|InvalidAccessKey|SignatureDoesNotMatch|NOAUTH|WRONGPASS`)
+	deniedText       = regexp.MustCompile(`(?i)(access|command) denied|authentication failed|permission denied for|not permitted to log in|no pg_hba.conf entry|account is locked|login failed for|InvalidAccessKey|SignatureDoesNotMatch|NOAUTH|WRONGPASS`)
 	schemaText       = regexp.MustCompile(`(?i)unknown (column|table|(top level )?operator)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
 	resolverText     = regexp.MustCompile(`(?i)EAI_AGAIN|temporary failure in name resolution|server misbehaving|lookup \S+ on \S+: .*(timeout|refused)`)
 	addressText      = regexp.MustCompile(`(\b\d{1,3}(\.\d{1,3}){3}|\[[0-9a-fA-F:]+\]):\d{2,5}\b`)
 	decodingText     = regexp.MustCompile(`(?i)unmarshal|deseriali[sz]|JSON ?(Decode|Parse|Mapping)|not valid JSON|in JSON at|end of JSON|looking for beginning of|InvalidProtocolBuffer`)
+	httpStatusText   = regexp.MustCompile(`(?i)(^HTTP|status( code)?:?) 5\d\d$`)
 	lockText         = regexp.MustCompile(`(?i)\block`)
 	statusText       = regexp.MustCompile(`(?i)^(HTTP \d+|gRPC status \w+|no response|(internal|server|unknown|error|[: ])+|.*\[object Object\]|\d+)$`)
 )
@@ -49,6 +50,9 @@ func IsUnprocessed(text string) bool {
 func IsServerError(text string) bool {
 	return serverErrorText.MatchString(text) && !IsUnprocessed(text)
 }
+
+// HasHTTPStatus reports whether an error ends with the 5xx status of a response.
+func HasHTTPStatus(text string) bool { return httpStatusText.MatchString(text) }
 
 // IsUndelivered reports whether an error shows that a client had no connection on which to send its call.
 func IsUndelivered(text string) bool {
