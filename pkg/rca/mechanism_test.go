@@ -236,3 +236,46 @@ func TestMetricsOfAServiceThatDoesNotAnswer(t *testing.T) {
 
 	assert.Contains(t, fmt.Sprint(diagnose("process.memory.usage", "By", leak).Causes[0].Evidence), "from 28.6 MiB to 143 MiB before its reports ended")
 }
+
+func TestCalleeWithWrongResultsIsASuspect(t *testing.T) {
+	const typeError, parseError = "TypeError: rate is undefined", "SyntaxError: Unexpected end of JSON input"
+
+	for name, tt := range map[string]struct {
+		failure, instance string
+		isDeployed        bool
+		cause, rival      string
+	}{
+		"unchanged callee":          {failure: typeError, instance: "rates-1", cause: "pay errors"},
+		"response is not decoded":   {failure: parseError, instance: "rates-1", cause: "pay errors", rival: "rates"},
+		"only the new version":      {failure: typeError, instance: "rates-2", isDeployed: true, cause: "rates bad_deploy", rival: "pay"},
+		"old version clears callee": {failure: typeError, instance: "rates-1", isDeployed: true, cause: "pay errors"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := load(t, "pay-fails")
+			s.Traces = nil
+			s.Edges = append(s.Edges, evidence.Edge{Caller: "pay", Callee: "rates"})
+			s.Entities = append(s.Entities, evidence.Entity{ID: "rates", Kind: evidence.Service, Instances: []evidence.Instance{
+				{ID: "rates-1", Version: "1", Seen: windowRange(0, 300)},
+				{ID: "rates-2", Version: "2", Seen: windowRange(120, 300)},
+			}})
+
+			if tt.isDeployed {
+				s.Changes = append(s.Changes, deployOf("rates", 120))
+			}
+
+			for w := 125; w < 150; w++ {
+				addCheckout(s, w, true,
+					evidence.Span{Entity: "pay", Name: "charge", Failed: true, Error: tt.failure},
+					evidence.Span{Entity: "pay", Name: "GET", Peer: "rates"},
+					evidence.Span{Entity: "rates", Instance: tt.instance, Name: "GET /rates"},
+				)
+			}
+
+			found := rca.Analyze(s, rca.Model{})
+			require.Equal(t, []string{tt.cause}, causesOf(found))
+
+			assert.Equal(t, tt.rival, found[0].Diagnosis.Causes[0].OtherSuspect)
+			assert.Equal(t, tt.rival == "", found[0].Diagnosis.Verdict == result.Confirmed)
+		})
+	}
+}
