@@ -62,7 +62,29 @@ func (a *analysis) usageOf(c *evidence.Charge) usage {
 	if a.Fault.Chronic {
 		return usage{before: during, during: during}
 	}
-	return usage{before: totals{requests: 1, calls: normal.Calls(c), seconds: normal.Amount(harm.Slow, c)}, during: during}
+
+	before := totals{requests: 1, calls: normal.Calls(c), seconds: normal.Amount(harm.Slow, c)}
+
+	// Requests that fail before they are routed have no usual time, which does not make them slow.
+	if before.calls == 0 && a.isFailure() && c.Part == evidence.PartSelf {
+		before.seconds = a.usualOwnWork(c.Owner)
+	}
+	return usage{before: before, during: during}
+}
+
+// usualOwnWork returns the mean seconds that a service worked for one request of any entry in the baseline.
+func (a *analysis) usualOwnWork(service string) float64 {
+	var sum totals
+
+	for i := range a.Snapshot.Entries {
+		e := &a.Snapshot.Entries[i]
+
+		if own := e.OwnWork(service); own != nil {
+			sum.calls += e.Sum(own.Calls, a.Window.Baseline...)
+			sum.seconds += e.Sum(own.Seconds, a.Window.Baseline...)
+		}
+	}
+	return sum.secondsPerCall()
 }
 
 // isFailure reports whether the harm consists of failed calls or requests.
