@@ -383,12 +383,17 @@ func (f *Fault) holdsUp(other *Fault) bool {
 	return slices.ContainsFunc(f.sharesDuring(other), func(s Share) bool { return slices.Contains(s.Entry.Reached(other.Owner), f.Owner) })
 }
 
-// isIndependentOf reports whether the timing of f rules out that it follows from the fault of a dependency:
-// it continues long after that has ended, or it had failed at its usual speed before a mere slowdown began.
+// isIndependentOf reports whether f cannot follow from the fault of a dependency. It continues long after that has ended, or
+// it fails at its usual speed beside a mere slowdown, which began later or is too small to exhaust a limit.
 func (f *Fault) isIndependentOf(dependency *Fault) bool {
-	outlasts := !dependency.Ongoing && f.Range.End.Sub(dependency.Range.End) > maxRecovery
-	failedFirst := f.Range.Start < dependency.Range.Start && f.failsFast()
-	return outlasts || failedFirst && dependency.hasOnly(harm.Slow)
+	if outlasts := !dependency.Ongoing && f.Range.End.Sub(dependency.Range.End) > maxRecovery; outlasts {
+		return true
+	}
+
+	if !f.failsFast() || !dependency.hasOnly(harm.Slow) {
+		return false
+	}
+	return f.Range.Start < dependency.Range.Start || dependency.delay() < harm.NoticeableDelay.Seconds()
 }
 
 // failsFast reports whether f has failures, and the failed requests spend no unusual time in their owner.
