@@ -113,7 +113,15 @@ func (a *analysis) lacksSpans() bool {
 			return false
 		}
 	}
-	return added >= a.main.Harmed/a.usage.during.requests/2
+	return added >= a.harmedInLedger()/a.usage.during.requests/2
+}
+
+// harmedInLedger returns the harmed requests of the main share, without the correction for upstream sampling.
+func (a *analysis) harmedInLedger() float64 {
+	if a.main.IsScaled {
+		return a.main.Excess(a.main.Charges...)
+	}
+	return a.main.Harmed
 }
 
 // isTimeInTransit reports whether the time of the main charge passes outside the spans of its owner. That

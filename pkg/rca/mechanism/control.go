@@ -124,7 +124,7 @@ func (a *analysis) divideLedger(harmed string, column func(*evidence.Charge) str
 		tallies[value] = t
 	}
 
-	known := max(tallies[harmed].Harmed, a.main.Harmed)
+	known := max(tallies[harmed].Harmed, a.harmedInLedger())
 	tallies[harmed] = call.Tally{Calls: max(tallies[harmed].Calls, known), Harmed: known}
 
 	return call.Divide(tallies)
