@@ -45,7 +45,7 @@ func (a *analysis) suspectStores(charged symptom.Observation) (suspects []suspec
 
 func (a *analysis) suspectStoppedStore(charged symptom.Observation, store string) suspect {
 	isCalled := slices.Contains(a.Snapshot.Edges, evidence.Edge{Caller: a.main.Owner, Callee: store})
-	hasExited := isCalled && a.isUnanswered() && !a.isDelay() && !a.wasEditedAtOnset(a.main.Owner)
+	hasExited := isCalled && a.isUnanswered() && !a.wasEditedAtOnset(a.main.Owner)
 	isUntraced := !a.isDelay() && a.mayUseUntraced(store)
 
 	if a.Fault.Owner == "" || !hasExited && !isUntraced {
