@@ -81,10 +81,31 @@ func timeAfterStart(t *tree.Tree, call, request int32) uint64 {
 	return end - min(end, t.Spans[call].Start)
 }
 
+// roleInJob returns Request for the name of an internal span that is a job, Call for one that starts a job, and otherwise
+// Internal.
+func roleInJob(name []byte) Role {
+	switch {
+	case hasAnyPrefixFold(name, known.JobPrefixes):
+		return Request
+	case hasAnyPrefixFold(name, known.JobStartPrefixes):
+		return Call
+	}
+	return Internal
+}
+
 // inferJob corrects the kind of span i, which lacks a protocol, if it is a job or starts one. Its ancestors must have
 // been visited.
 func inferJob(t *tree.Tree, nodes []Node, i int32, history History) {
 	s, parent := &t.Spans[i], t.Parent[i]
+
+	if s.Kind == tree.Internal {
+		if roleInJob([]byte(nodes[i].Name)) == Request {
+			markJob(t, nodes, i, history)
+		} else {
+			startsJob(t, nodes, i)
+		}
+		return
+	}
 
 	// The child of a call decides its kind, because a generic name may be used for both calls and jobs.
 	if s.Kind.Sends() {
@@ -95,13 +116,19 @@ func inferJob(t *tree.Tree, nodes []Node, i int32, history History) {
 	}
 
 	isOrphan := parent == tree.None && !s.Parent.IsZero()
-	if !isOrphan && !mayStartJob(t, nodes, parent) || !history.IsAsynchronous(i) {
-		return
+	if (isOrphan || mayStartJob(t, nodes, parent)) && history.IsAsynchronous(i) {
+		markJob(t, nodes, i, history)
 	}
+}
 
-	s.Kind = tree.Consumer
+// markJob records that span i is a job.
+func markJob(t *tree.Tree, nodes []Node, i int32, history History) {
+	t.Spans[i].Kind = tree.Consumer
 	nodes[i].Job = Inferred
-	if isOrphan {
+	nodes[i].request = i
+
+	parent := t.Parent[i]
+	if !mayStartJob(t, nodes, parent) {
 		return
 	}
 

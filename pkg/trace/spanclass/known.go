@@ -24,6 +24,7 @@ type tables struct {
 	HTTPMethods, ProxySpanNames                       []string
 	ExportPorts                                       []int
 	ResultPrefixes, FieldPrefixes                     []string
+	JobPrefixes, JobStartPrefixes                     []string
 	BrowserLikeProbes, ConstraintPhrases              []string
 	CancelPhrases, TimeoutPhrases                     []string
 	GRPCCodes                                         []string

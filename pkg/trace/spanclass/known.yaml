@@ -185,3 +185,8 @@ defaultPorts:
   rabbitmq: 5672
   redis: 6379
   valkey: 6379
+
+# Temporal's TypeScript SDK gives all spans the kind internal, and the span that starts an activity lasts until its result.
+# Such a job behaves like a nested function call. See findings/temporal-typescript-internal-spans.sh.
+jobPrefixes: ['runworkflow:', 'runactivity:']
+jobStartPrefixes: ['startworkflow:', 'startchildworkflow:', 'signalwithstartworkflow:', 'startactivity:']

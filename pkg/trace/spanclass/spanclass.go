@@ -67,7 +67,7 @@ type Class struct {
 	Canceled bool
 	Handling Handling
 	// LacksProtocol marks a server span or a call that describes neither a request nor a peer. Its kind is then the only
-	// sign that the caller waits for a response.
+	// sign that the caller waits for a response. It also marks an internal span with the name of a job or of its start.
 	LacksProtocol bool
 	// IsBatch marks an internal span that does the work of the spans to which it links.
 	IsBatch bool
@@ -100,6 +100,11 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	case s.Kind == otlp.KindProducer, s.Kind == otlp.KindClient && !isCallPhase(name, c.Outcome):
 		c.Role = Call
 	default:
+		if s.Kind == otlp.KindInternal {
+			c.Role = roleInJob(name)
+			c.LacksProtocol = c.Role != Internal
+		}
+
 		c.IsBatch = s.Links > 0 && isBatch(t, s)
 		if c.Outcome == Error {
 			c.Canceled = new(attributes).isCanceled(t, s, Error)
