@@ -1,6 +1,7 @@
 package receiver
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/triflow/triflow/services/remediation/internal/notify/event"
@@ -12,6 +13,18 @@ var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;",
 	"\n", " ", "\r", " ", "\u2028", " ", "\u2029", " ",
 	"@", "@\u200b", "](", "]\u200b(", "://", ":\u200b//")
 
+// changeLink matches a line about a change that ends with a page of commits on a public code host. Telemetry supplies the
+// address, so no other host becomes a link.
+var changeLink = regexp.MustCompile(`^(Change: .* )(https://(?:github\.com|gitlab\.com|bitbucket\.org)(?:/\w[\w.-]*)+/(?:commits?|compare)/[[:xdigit:]]+(?:(?:\.{3}|%0D)[[:xdigit:]]+)?)$`)
+
+// escapeDetail escapes a line, except for the link of a change.
+func escapeDetail(line string) string {
+	if match := changeLink.FindStringSubmatch(line); match != nil {
+		return slackEscaper.Replace(match[1]) + "<" + match[2] + ">"
+	}
+	return slackEscaper.Replace(line)
+}
+
 // slack returns the body of an incoming webhook. It uses only the text field, which compatible
 // services also support.
 func (m message) slack() map[string]any {
@@ -22,7 +35,7 @@ func (m message) slack() map[string]any {
 	if m.Type == event.Opened {
 		text = "*" + slackEscaper.Replace(m.headline()) + "*\n"
 		for _, line := range m.details() {
-			text += slackEscaper.Replace(line) + "\n"
+			text += escapeDetail(line) + "\n"
 		}
 	} else {
 		text = slackEscaper.Replace(m.update()) + separator

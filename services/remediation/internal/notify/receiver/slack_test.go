@@ -100,3 +100,15 @@ func TestSlackEscapesTelemetry(t *testing.T) {
 	e.Type = event.Resolved
 	require.Equal(t, []string{"Resolved: " + escaped + " · " + incidentLink}, slackLines(t, e))
 }
+
+func TestSlackLinksOnlyToPublicCodeHosts(t *testing.T) {
+	const change, path = "pay deployed from 1 to 2 ", "/shop/pay/compare/0a1b2c3...4d5e6f7"
+
+	e := opened()
+
+	e.Incident.Cause.Change = change + "https://github.com" + path
+	require.Contains(t, slackLines(t, e), "Change: "+change+"<https://github.com"+path+">")
+
+	e.Incident.Cause.Change = change + "https://code.example" + path
+	require.Contains(t, slackLines(t, e), "Change: "+change+"https:\u200b//code.example"+path)
+}
