@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -164,13 +165,20 @@ func isHarmed(in rca.Incident, entry *evidence.Entry) bool {
 	return false
 }
 
-// describeAllFailures returns a sentence to append to that of a harm, if the failure ratio of its operation is higher than
-// the share of that harm. Otherwise it returns "".
-func describeAllFailures(h *harm.Harm, ratio float64) string {
+// withAllFailures returns the summary of a harm with the failures that the failure ratio of its operation counts. Those
+// include the usual ones, and any whose spans are incomplete.
+func withAllFailures(summary string, h *harm.Harm, ratio float64) string {
 	const minDifference = 0.01
 
-	if h == nil || h.Kind != harm.Failed || h.IsScaled || ratio*h.Requests-h.Harmed < max(0.5, minDifference*h.Requests) {
-		return ""
+	if h == nil || h.Kind != harm.Failed || h.IsScaled {
+		return summary
 	}
-	return fmt.Sprintf(" With its other failures, %.0f%% of the requests to %s failed.", 100*ratio, text(h.Entry.Name()))
+
+	all := *h
+	all.Harmed = math.Round(ratio * h.Requests)
+
+	if all.Harmed-math.Round(h.Harmed) < minDifference*h.Requests {
+		return summary
+	}
+	return strings.Replace(summary, h.String(), fmt.Sprintf("%s Of those, %.0f are traced to this incident.", all, h.Harmed), 1)
 }

@@ -59,6 +59,6 @@ func TestOtherOperationsAreNamedOnlyIfHarmed(t *testing.T) {
 func TestOtherFailuresAreStatedIfTheRatioIncludesThem(t *testing.T) {
 	h := &harm.Harm{Entry: &evidence.Entry{Entity: "web", Operation: "POST /pay"}, Kind: harm.Failed, Requests: 23, Harmed: 20}
 
-	require.Empty(t, describeAllFailures(h, 20.0/23))
-	require.Equal(t, " With its other failures, 100% of the requests to web (POST /pay) failed.", describeAllFailures(h, 1))
+	require.Equal(t, h.String(), withAllFailures(h.String(), h, 20.0/23))
+	require.Equal(t, "23 of 23 requests to web (POST /pay) failed. Of those, 20 are traced to this incident.", withAllFailures(h.String(), h, 1))
 }

@@ -265,7 +265,7 @@ func setWorstOperation(impact *diagnosisv1.Impact, s *evidence.Snapshot, in rca.
 		}
 	}
 
-	impact.Summary += describeAllFailures(in.Impact.Worst, impact.GetFailureRatio())
+	impact.Summary = withAllFailures(impact.GetSummary(), in.Impact.Worst, impact.GetFailureRatio())
 }
 
 // failureRatio returns the share of the requests of an episode that failed, or 0 if the ledger has none.
