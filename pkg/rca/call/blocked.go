@@ -40,13 +40,20 @@ func (t *Table) Blocked(entry *evidence.Entry, service string, w symptom.Window)
 	}
 
 	// Without a timeout, the requests themselves have no span.
-	if len(harmed) == 0 {
-		harmed = t.snapshot.Unfinished(entry.Entity, w.Fault)
+	isUnfinished := len(harmed) == 0
+	if isUnfinished {
+		harmed = t.snapshot.Unfinished(entry.Entity, w.Fault, entry.Reached(entry.Entity)...)
 		harmed = harmed[:min(len(harmed), maxCompared)]
 		slices.Reverse(harmed)
 	}
 
 	active := t.activity(evidence.Range{Start: onsetOf(harmed, w), End: t.snapshot.Range.End}, w.Fault.End)
+
+	// A proxy has passed those requests on, even if it has sent nothing.
+	if isUnfinished && len(harmed) > 0 {
+		active.services[entry.Entity] = true
+	}
+
 	votes := map[Step]int{}
 	total := 0
 

@@ -7,8 +7,9 @@ import (
 )
 
 // Unfinished returns the sampled traces in which a service began a request in r, and had not ended it by the end of r. A
-// request has no span until it ends, so the spans of its completed steps lack their parent.
-func (s *Snapshot) Unfinished(service string, r Range) (traces []*Trace) {
+// request has no span until it ends, so the spans of its completed steps lack their parent. A proxy has no such steps, so
+// those of the services behind it count too.
+func (s *Snapshot) Unfinished(service string, r Range, behind ...string) (traces []*Trace) {
 	for i := range s.Traces {
 		t := &s.Traces[i]
 		if !r.Contains(t.Start) {
@@ -18,11 +19,14 @@ func (s *Snapshot) Unfinished(service string, r Range) (traces []*Trace) {
 		var hasBegun, hasEnded bool
 
 		for j := range t.Spans {
-			if span := &t.Spans[j]; span.Entity == service {
-				isRequest := span.Kind == int(otlp.KindServer) || span.Kind == int(otlp.KindConsumer)
+			span := &t.Spans[j]
+			isRequest := span.Kind == int(otlp.KindServer) || span.Kind == int(otlp.KindConsumer)
 
+			if span.Entity == service {
 				hasBegun = hasBegun || isRequest || span.Orphan
 				hasEnded = hasEnded || isRequest && t.End(span) <= r.End
+			} else if span.Orphan && !isRequest && slices.Contains(behind, span.Entity) {
+				hasBegun = true
 			}
 		}
 

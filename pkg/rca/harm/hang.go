@@ -47,10 +47,11 @@ func (f *Finder) tracesStopEarly(h Harm) bool {
 
 	gap, steady := h.Window.Fault, h.Window.Baseline[0]
 	usual := f.usualSpans(h.Entry, steady)
+	behind := h.Entry.Reached(h.Entry.Entity)
 
 	var unfinished, short float64
 
-	for _, t := range f.snapshot.Unfinished(h.Entry.Entity, gap) {
+	for _, t := range f.snapshot.Unfinished(h.Entry.Entity, gap, behind...) {
 		// The latest requests may be in progress as usual.
 		if gap.End.Sub(t.Start) < ExportDelay {
 			continue
@@ -63,7 +64,7 @@ func (f *Finder) tracesStopEarly(h Harm) bool {
 		}
 	}
 
-	ordinary := float64(len(f.snapshot.Unfinished(h.Entry.Entity, steady))) * gap.Duration().Seconds() / steady.Duration().Seconds()
+	ordinary := float64(len(f.snapshot.Unfinished(h.Entry.Entity, steady, behind...))) * gap.Duration().Seconds() / steady.Duration().Seconds()
 	return short >= max(minHarmed, minShare*unfinished, baseline.GrossFactor*ordinary)
 }
 
