@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/fallback/rank"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
@@ -291,9 +292,29 @@ func (f *conditionFinder) diagnose(i incident.Incident, others []Incident) Diagn
 		}
 	}
 
-	d := rank.Rank(f.snapshot, w, f.observe(w, ignored), own, f.model)
+	observations := f.observe(w, ignored)
+	if i.Episodes[0].Kind == symptom.Silence {
+		observations = withoutCatchUp(observations)
+	}
+
+	d := rank.Rank(f.snapshot, w, observations, own, f.model)
 	d.Concurrent = nil
 	d.Changes = slices.DeleteFunc(d.Changes, func(c result.Change) bool { return !c.Implicated && f.graph.Separates(own[0], c.Entity) })
 
 	return d.Unconfirmed()
+}
+
+// withoutCatchUp omits the slow calls among the symptoms of a silence, unless one is long enough to cause it. A worker that
+// resumes slows its dependencies with its backlog, in traces that began during the silence.
+func withoutCatchUp(observations []symptom.Observation) (kept []symptom.Observation) {
+	for _, o := range observations {
+		if o.Kind == symptom.CallLatency && o.During >= baseline.MinDuration.Seconds() {
+			return observations
+		}
+
+		if o.Kind == symptom.Lag || !slices.Contains(faulttype.SlowKinds, o.Kind) {
+			kept = append(kept, o)
+		}
+	}
+	return kept
 }
