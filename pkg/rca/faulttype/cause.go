@@ -46,16 +46,12 @@ func (g *Graph) Cause(n *Node, path []string) result.Cause {
 	}
 	if f := n.refining(fault); f != nil {
 		c.Title = cmp.Or(n.Expand(f.Definition.Title), c.Title)
-		c.NextSteps = slices.Clone(f.Definition.NextSteps)
 	}
 
-	// The steps for an outage do not apply to a dependency that answers.
-	if f := n.refining(fault); f == nil || f.Kind != failedCalls {
-		c.NextSteps = append(c.NextSteps, fault.NextSteps...)
-	}
+	c.NextSteps = n.nextSteps(fault)
 
 	if fault != n.mechanism.fault && fault.Kind != knowledge.BadNode && n.mechanism.fault.Kind != knowledge.Unknown {
-		c.NextSteps = append(c.NextSteps, n.mechanism.fault.NextSteps...)
+		c.NextSteps = append(c.NextSteps, n.nextSteps(n.mechanism.fault)...)
 	}
 	if n.coincident {
 		const review = "Review the configuration or flag change of {entity} that coincides with the fault."
@@ -91,10 +87,34 @@ func (n *Node) refining(fault *knowledge.Fault) *Finding {
 	return nil
 }
 
+// replacingKinds are the symptoms for which the texts of their fault type are not true. For example, the steps for an
+// outage do not apply to a dependency that answers.
+var replacingKinds = []symptom.Kind{failedCalls, "denied_access", "failed_statement", "wrong_results"}
+
+// nextSteps returns a copy of the steps for a fault type of n.
+func (n *Node) nextSteps(fault *knowledge.Fault) []knowledge.Step {
+	switch f := n.refining(fault); {
+	case f == nil:
+		return slices.Clone(fault.NextSteps)
+	case slices.Contains(replacingKinds, f.Kind):
+		return slices.Clone(f.Definition.NextSteps)
+	default:
+		return slices.Concat(f.Definition.NextSteps, fault.NextSteps)
+	}
+}
+
+// reason returns the sentence that explains a fault type of n.
+func (n *Node) reason(fault *knowledge.Fault) string {
+	if f := n.refining(fault); f != nil && fault.Kind == knowledge.Errors && slices.Contains(replacingKinds, f.Kind) {
+		return n.Expand(f.Definition.Title) + "."
+	}
+	return n.Expand(fault.Why)
+}
+
 // explanation states the mechanism and the trigger with their main evidence.
 func (n *Node) explanation() string {
 	main := append(n.Defining(n.mechanism.fault), n.Findings...)[0]
-	text := n.Expand(n.mechanism.fault.Why) + " " + main.Statement
+	text := n.reason(n.mechanism.fault) + " " + main.Statement
 
 	if trigger := n.Defining(n.trigger.fault); len(trigger) > 0 {
 		// The mechanism of a faulty node is not that of one service.

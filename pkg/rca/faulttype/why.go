@@ -40,9 +40,9 @@ func (g *Graph) why(cause *Node, path []string) []result.Step {
 			dependent = n
 		}
 	}
-	c.add(cause, cause.Expand(cause.mechanism.fault.Why), slices.Concat(cause.Defining(cause.mechanism.fault), cause.Present())...)
+	c.add(cause, cause.reason(cause.mechanism.fault), slices.Concat(cause.Defining(cause.mechanism.fault), cause.Present())...)
 	if trigger := cause.trigger.fault; trigger != nil {
-		c.add(cause, cause.Expand(trigger.Why), cause.Defining(trigger)...)
+		c.add(cause, cause.reason(trigger), cause.Defining(trigger)...)
 	}
 	return c.steps
 }
