@@ -51,7 +51,7 @@ symptoms:
   - name: failed_statement
     description: a statement that its database refuses
     title: A statement of {entity} fails in {peer}
-    next_steps: [logs: 'Compare the statement with the schema and the permissions of {peer}, and look for a recent migration.']
+    next_steps: [logs: 'Compare the statement with the schema, the constraints and the permissions of {peer}, and look for a recent migration.']
   - name: denied_access
     description: errors about a refused login or permission
     title: '{entity} fails because it is denied access'

@@ -164,6 +164,8 @@ func (a *analysis) observeCharge() symptom.Observation {
 		kind, statement = a.observeResponses(harmed)
 	case a.isUnanswered():
 		kind, statement = symptom.Unanswered, fmt.Sprintf("For %s, %s did not answer the call from %s.", harmed, name, client)
+	case !a.isDelay() && a.rejectedCall() != nil:
+		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("For %s, %s failed, in most cases after a rejected call.", harmed, name)
 	case !a.isDelay() && c.Part == evidence.PartSelf:
 		kind, statement = symptom.ErrorOrigin, fmt.Sprintf("For %s, %s failed although none of its calls did.", harmed, name)
 	case !a.isDelay():

@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -100,6 +101,10 @@ func (a *analysis) suspectRejecting(charged symptom.Observation) suspect {
 		return suspect{}
 	}
 
+	if a.kindOf(rejected.Peer) == evidence.Database && !rejected.Denied {
+		return a.rejectedStatement(charged, rejected)
+	}
+
 	name, client := entity.ServiceName(rejected.Peer), entity.ServiceName(rejected.Entity)
 	charged.ErrorText = rejected.Error
 
@@ -111,6 +116,27 @@ func (a *analysis) suspectRejecting(charged symptom.Observation) suspect {
 	if rejected.Denied && s.Kind == evidence.External && !a.wasChangingAtOnset(rejected.Entity) {
 		s.grade = demonstrated
 		s.Charge = s.Observations[len(s.Observations)-1].Statement
+	}
+	return s
+}
+
+// rejectedStatement returns the owner as the sender of a statement that violates a constraint. The database works.
+func (a *analysis) rejectedStatement(charged symptom.Observation, rejected *evidence.Span) suspect {
+	calls := call.Compare(a.Calls.To(rejected.Peer), call.Criteria{Window: a.main.Window, Harm: call.Rejections})
+
+	charged.Kind = failedStatement
+	charged.Peer = rejected.Peer
+	charged.ErrorText = rejected.Error
+
+	s := suspect{Located: a.owner(charged), grade: demonstrated}
+	s.Check = "Compare the values that {entity} sends with the constraints of the table."
+
+	if split := calls.ByOperation(); split != nil {
+		s.Controls = append(s.Controls, describeControls(split, "sampled calls of other statements to "+entity.ServiceName(rejected.Peer)))
+	}
+
+	if worst := calls.WorstOperation(); worst != nil && isInformative(worst) {
+		s.hotspot = describePart(worst, rejected.Peer, call.Failures)
 	}
 	return s
 }

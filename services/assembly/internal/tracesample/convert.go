@@ -1,6 +1,7 @@
 package tracesample
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -140,7 +141,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 	} else if class.Outcome == spanclass.CallerError && class.Purpose != spanclass.Probe && !node.OwnExport {
 		text := responseCode(tv, i)
 		if text == "" { // as for a constraint violation
-			text = "invalid request"
+			text = cmp.Or(errorText(tv, i, class.Outcome), "invalid request")
 		}
 
 		out.Error = truncate.Valid(text, maxTextBytes)
