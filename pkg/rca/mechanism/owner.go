@@ -1,6 +1,7 @@
 package mechanism
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -47,7 +48,7 @@ func (a *analysis) owner(charged symptom.Observation) faulttype.Located {
 		cause.State = busy
 	}
 
-	if refusal := a.otherClientRefused(); refusal != "" {
+	if refusal := cmp.Or(a.otherClientRefused(), a.severalClientsRefused()); refusal != "" {
 		cause.State = refusal
 	}
 

@@ -229,3 +229,32 @@ func (a *analysis) answersAnyCall(id string) bool {
 
 	return slices.ContainsFunc(a.Calls.To(id), func(r call.Row) bool { return r.Ending == call.Answered && inner.Contains(r.Start) })
 }
+
+// severalClientsRefused returns a sentence if a dependency answers no call, and several services cannot connect to it.
+// Otherwise it returns "".
+func (a *analysis) severalClientsRefused() string {
+	if a.charge.OwnerKind == evidence.Service || !a.calls.Mostly(call.Refused) || a.answersAnyCall(a.charge.Owner) {
+		return ""
+	}
+
+	var clients []string
+
+	for _, r := range a.calls.Harmed() {
+		id := r.Caller.Entity
+		if slices.Contains(clients, id) || !symptom.IsFailedConnection(r.Error) || a.isLookupError(r.Error) {
+			continue
+		}
+
+		// One release can give all its services a wrong address.
+		if a.changeAtOnset(id) == nil {
+			clients = append(clients, id)
+		}
+	}
+
+	if len(clients) < 2 {
+		return ""
+	}
+
+	slices.Sort(clients)
+	return fmt.Sprintf("Neither %s nor %s can connect to %s.", entity.ServiceName(clients[0]), entity.ServiceName(clients[1]), entity.ServiceName(a.charge.Owner))
+}
