@@ -217,6 +217,10 @@ func incidentOf(f *owner.Fault, w symptom.Window, path []string) incident.Incide
 
 	for _, share := range f.Shares {
 		out.Episodes = addEpisode(out.Episodes, share)
+
+		if c := share.LargestCharge(); c.Client != "" && c.Part != evidence.PartQueue {
+			out.Impact.Add(c.Client)
+		}
 	}
 
 	for _, id := range append(f.Owners(), path...) {
@@ -254,6 +258,8 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 	c := &d.Causes[0]
 	c.Path = answer.Path
 	c.HarmShare = answer.Share
+	c.ErrorText = symptom.WithReason(c.ErrorText, answer.CallerErrors)
+
 	if !strings.Contains(c.Explanation, answer.Charged.Statement) {
 		c.Explanation += " " + answer.Charged.Statement
 	}
@@ -263,6 +269,11 @@ func tell(s *evidence.Snapshot, w symptom.Window, f *owner.Fault, answer mechani
 
 		if !strings.Contains(c.Explanation, h.Description) {
 			c.Explanation += " " + h.Description
+		}
+
+		if isQuery := h.Kind == string(call.Statement) && strings.Contains(h.Name, " "); isQuery && c.Kind == knowledge.SlowDependency {
+			const advice = "Read the query plan of the statement, and check its tables for locks and missing indexes."
+			c.NextSteps = slices.Insert(c.NextSteps, 0, knowledge.Step{View: knowledge.TracesView, Text: advice})
 		}
 	}
 

@@ -155,7 +155,7 @@ func (a *analysis) blockedCall(charged symptom.Observation, step call.Step) susp
 		s := a.dependency(step.Callee, charged, symptom.CallLatency, fmt.Sprintf("Requests wait in %s, and its calls to %s are slow.", client, name))
 		s.grade = demonstrated
 		s.isSlow = true
-		s.Check = "The slow calls are not in the traces of the slow requests. Check whether {entity} has slow queries."
+		s.Check = "Most slow requests have no span for such a call. Check whether {entity} has slow or blocked queries."
 
 		if worst := calls.WorstOperation(); worst != nil {
 			s.hotspot = describePart(worst, step.Callee, call.Delays)

@@ -115,3 +115,18 @@ func originOfRejection(t *evidence.Trace, service string) (origin *evidence.Span
 	}
 	return origin
 }
+
+// callerErrors returns the errors that the service of the example has in its trace, innermost first.
+func (a *analysis) callerErrors() (texts []string) {
+	r := a.example()
+	if r == nil {
+		return nil
+	}
+
+	for _, s := range slices.Backward(r.Trace.Spans) {
+		if s.Failed && s.Entity == r.Span().Entity {
+			texts = append(texts, s.Error)
+		}
+	}
+	return texts
+}

@@ -74,6 +74,8 @@ type Result struct {
 	Path []string
 	// Origin, if set, has the failures that opened a circuit breaker of the owner. They may have no alert of their own.
 	Origin *owner.Share
+	// CallerErrors has the errors in the trace of a harmed call, innermost first. They may quote its response.
+	CallerErrors []string
 	// LacksSpans is true if the owner responds to the harmed calls, but its spans are late or lost.
 	LacksSpans bool
 
@@ -136,6 +138,7 @@ func Find(in Input) Result {
 	r.outages = a.outagesOf(found)
 	r.Hotspot = found.hotspot
 	r.Origin = found.origin
+	r.CallerErrors = a.callerErrors()
 
 	if isInCalls := found.Entity == a.main.Owner || found.Entity == a.client(); isInCalls && r.Hotspot == nil {
 		r.Hotspot = a.hotspot()

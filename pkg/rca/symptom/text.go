@@ -1,6 +1,9 @@
 package symptom
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 // The classes of the error messages of calls.
 var (
@@ -95,4 +98,20 @@ func Specificity(text string) int {
 		return TimeoutText
 	}
 	return ReasonText
+}
+
+// WithReason returns an error that is only an HTTP status, followed by the reason that another error quotes for that
+// status. A client span has no response body, but the exception of its caller often does. Other errors are unchanged.
+func WithReason(text string, others []string) string {
+	code, isStatus := strings.CutPrefix(text, "HTTP ")
+	if !isStatus {
+		return text
+	}
+
+	for _, other := range others {
+		if _, reason, _ := strings.Cut(other, " "+code+": "); Specificity(reason) == ReasonText {
+			return text + ": " + reason
+		}
+	}
+	return text
 }
