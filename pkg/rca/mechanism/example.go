@@ -36,7 +36,14 @@ func (a *analysis) example() *call.Row { return a.harmedCalls().Example() }
 // harmedCalls returns the comparison that has the calls of the main charge. A proxy without client spans has only its
 // requests.
 func (a *analysis) harmedCalls() *call.Comparison {
-	if a.charge.Client == a.main.Entry.Entity && len(a.calls.Harmed()) == 0 && a.main.Entry.Forwards() {
+	isForwarded := a.charge.Client == a.main.Entry.Entity && a.main.Entry.Forwards()
+	isOfClient := func(r *call.Row) bool { return r.Span().Entity == a.charge.Client }
+
+	// The calls with a span of the owner belong to its other charges.
+	harmed := a.calls.Harmed()
+	hasOwnCalls := len(harmed) > 0 && (!a.lacksSpans() || slices.ContainsFunc(harmed, isOfClient))
+
+	if isForwarded && !hasOwnCalls {
 		return a.compareRequests()
 	}
 	return a.calls

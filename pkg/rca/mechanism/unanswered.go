@@ -38,9 +38,10 @@ func (a *analysis) findResponses() bool {
 		return false
 	}
 
-	// A proxy without client spans may report success although its backend is down.
+	// A proxy without client spans may report success although its backend is down. Only an error of the backend shows a response.
 	if a.main.Entry.Sum(a.charge.Unfinished, a.main.Window.Fault) > 0 {
-		return false
+		example := a.example()
+		return !isSlow && example != nil && example.Span().Entity == a.charge.Client && symptom.IsServerError(example.Error)
 	}
 
 	if !isSlow && a.succeedsWithoutSpans() {
