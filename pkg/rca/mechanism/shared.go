@@ -26,7 +26,7 @@ func (r Result) SharesOutage(other Result) bool {
 }
 
 // outagesOf returns keys for a cause that harms every operation that needs it: a resolver that does not answer, a server
-// that refuses connections, a broker that accepts no messages, a timeout that is too short, or one source of load.
+// that refuses connections, a broker that accepts no messages, a timeout that is too short, a host, or one source of load.
 func (a *analysis) outagesOf(s suspect) (keys []string) {
 	// A name or an address is unique only within its environment.
 	environment := " in " + entity.ParseService(a.main.Entry.Entity).Environment
@@ -38,6 +38,8 @@ func (a *analysis) outagesOf(s suspect) (keys []string) {
 		case o.Entity != s.Entity || o.Template != nil:
 		case o.Kind == dnsErrors, symptom.IsResolverFailure(o.ErrorText):
 			keys = append(keys, "resolver"+environment)
+		case o.Kind == faulttype.OneNode:
+			keys = append(keys, "host "+s.Node)
 		case o.Kind == shortTimeout:
 			keys = append(keys, "timeout of "+s.Entity)
 		case o.Kind == symptom.TrafficUp && s.hotspot != nil:
