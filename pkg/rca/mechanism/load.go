@@ -125,6 +125,12 @@ func (a *analysis) hasCostlyCalls() bool {
 	if sampled := a.calls.Tally(); u.before.calls == 0 {
 		return u.hasMoreCalls() && 2*sampled.Harmed <= sampled.Calls
 	}
+
+	// In a route that serves several features, only some requests make the added calls.
+	slowerSeconds := (u.during.secondsPerCall() - u.before.secondsPerCall()) * u.during.callsPerRequest()
+	if isRelevant && slowerSeconds < almostNone*addedSeconds {
+		return true
+	}
 	return u.hasMoreCalls() && (isRelevant || !u.hasSlowerCalls())
 }
 
