@@ -71,6 +71,7 @@ func (a *analysis) suspectsBehindOwner(charged symptom.Observation) []suspect {
 
 	if charged.Kind == symptom.SelfTime {
 		suspects = append(suspects, a.untracedCause([]string{a.main.Owner}, charged))
+		suspects = append(suspects, a.suspectsBehindPool(charged)...)
 	}
 
 	if id := a.Fault.FaultyDependency; id != "" {

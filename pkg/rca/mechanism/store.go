@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -257,4 +258,24 @@ func (a *analysis) severalClientsRefused() string {
 
 	slices.Sort(clients)
 	return fmt.Sprintf("Neither %s nor %s can connect to %s.", entity.ServiceName(clients[0]), entity.ServiceName(clients[1]), entity.ServiceName(a.charge.Owner))
+}
+
+// suspectsBehindPool returns the databases of an owner whose requests time out in a pool, unless they are known to be idle.
+// Blocked queries fill a pool too, and have no spans.
+func (a *analysis) suspectsBehindPool(charged symptom.Observation) (suspects []suspect) {
+	if !a.isErrorOf(poolTimeout, charged.ErrorText) {
+		return nil
+	}
+
+	for _, e := range a.Snapshot.Edges {
+		if e.Caller != a.main.Owner || a.kindOf(e.Callee) != evidence.Database {
+			continue
+		}
+
+		if idle, _ := a.serverLoad(e.Callee); idle == "" {
+			const check = "A query has no span until it ends. Check whether a database has blocked queries of {entity}."
+			suspects = append(suspects, suspect{grade: possible, Located: faulttype.Located{Entity: e.Callee, RivalCheck: check}})
+		}
+	}
+	return suspects
 }
