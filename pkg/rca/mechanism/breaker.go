@@ -19,7 +19,7 @@ const minBreakerFailures = 5
 // findAvoided returns a callee that the failed requests of the owner no longer call, and whose remaining calls fail. A
 // circuit breaker in the owner then fails the requests in its place. It returns "" if there is none.
 func (a *analysis) findAvoided() string {
-	if !a.isOwnFailure() || a.isDelay() || a.changeAtOnset(a.main.Owner) != nil {
+	if !a.isOwnFailure() || a.changeAtOnset(a.main.Owner) != nil {
 		return ""
 	}
 
@@ -36,6 +36,11 @@ func (a *analysis) findAvoided() string {
 		// A breaker also opens for a callee that fails only some of its calls.
 		example := a.calls.Example()
 		isNamed := entity.MentionIn(c.Owner, example.Error) >= entity.ByHost
+
+		// A breaker fails at once, unless its client pauses between attempts.
+		if a.isDelay() && !isNamed {
+			continue
+		}
 
 		if all := a.compareAvoided(c.Owner).Tally(); all.Harmed >= minBreakerFailures && (isNamed || 2*all.Harmed > all.Calls) {
 			return c.Owner
