@@ -192,6 +192,9 @@ func (c *Comparison) judge(r *Row, u usual) (j judged, counts bool) {
 	return j, j.isHarmed || r.Ending == Answered && !isSlow
 }
 
+// Harm returns that of the criteria.
+func (c *Comparison) Harm() Harm { return c.harm }
+
 // Harmed returns the harmed calls, sorted by start.
 func (c *Comparison) Harmed() (rows []*Row) {
 	for _, j := range c.during {

@@ -30,10 +30,19 @@ func (a *analysis) compareCalls() *call.Comparison {
 		rows = call.WithFailures(rows, a.Calls.To(unnamed))
 	}
 
-	return call.Compare(rows, call.Criteria{
+	criteria := call.Criteria{
 		Window: a.main.Window, Harm: a.harmToCalls(), Usual: a.usualCallTime(),
 		Keep: func(r *call.Row) bool { return r.Ending == call.Answered || a.isInFault(r.Trace) },
-	})
+	}
+
+	calls := call.Compare(rows, criteria)
+
+	// A request is also degraded if it gives up on a call that succeeds later.
+	if a.main.Kind == harm.Degraded && a.isDelay() && len(calls.Harmed()) == 0 {
+		criteria.Harm = call.Delays
+		return call.Compare(rows, criteria)
+	}
+	return calls
 }
 
 // usualCallTime returns the time that the profile of the main entry charges to the owner for one call.

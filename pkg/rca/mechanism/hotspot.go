@@ -30,7 +30,7 @@ func (a *analysis) hotspot() *result.Hotspot {
 	if worst == nil || !isInformative(worst) || worst.Name == a.main.Entry.Operation {
 		return nil
 	}
-	return describePart(worst, a.charge.Owner, a.harmToCalls())
+	return describePart(worst, a.charge.Owner, a.calls.Harm())
 }
 
 // repeatedOperation returns the operation of the owner that has most of the added calls, or nil.
