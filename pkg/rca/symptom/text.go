@@ -109,7 +109,9 @@ func WithReason(text string, others []string) string {
 	}
 
 	for _, other := range others {
-		if _, reason, _ := strings.Cut(other, " "+code+": "); Specificity(reason) == ReasonText {
+		_, rest, _ := strings.Cut(other, " "+code)
+
+		if reason := strings.TrimLeft(rest, ": "); reason != rest && Specificity(reason) == ReasonText {
 			return text + ": " + reason
 		}
 	}
