@@ -184,7 +184,9 @@ func (m message) diagnosis() string {
 	case in.Cause.Service == "":
 		return "unknown. " + in.Title
 	case isTitleInHeadline:
-		return fmt.Sprintf("%s (%s)", cmp.Or(in.Cause.Explanation, in.Title), m.verdict())
+		// The hotspot has its own line.
+		explanation := strings.TrimSpace(strings.TrimSuffix(in.Cause.Explanation, in.Cause.Hotspot))
+		return fmt.Sprintf("%s (%s)", cmp.Or(explanation, in.Title), m.verdict())
 	default:
 		return fmt.Sprintf("%s (%s)", in.Title, m.verdict())
 	}
