@@ -311,7 +311,7 @@ faults:
     expected: {lag: 0.95, latency: 0.5, self_time: 0.5, critical_path: 0.5, traffic_down: 0.4}
     why: Messages arrive faster than they are consumed.
     next_steps:
-      - logs: Check for stalled consumers and for a message that fails repeatedly.
+      - logs: Check for stopped or stalled consumers, and for a message that fails repeatedly.
       - Add consumers or partitions.
 
   - kind: overload
