@@ -99,9 +99,9 @@ func inferJob(t *tree.Tree, nodes []Node, i int32, history History) {
 	s, parent := &t.Spans[i], t.Parent[i]
 
 	if s.Kind == tree.Internal {
-		if roleInJob([]byte(nodes[i].Name)) == Request {
+		if role := roleInJob([]byte(nodes[i].Name)); role == Request {
 			markJob(t, nodes, i, history)
-		} else {
+		} else if role == Call {
 			startsJob(t, nodes, i)
 		}
 		return
