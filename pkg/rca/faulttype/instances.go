@@ -36,7 +36,7 @@ func (g *Graph) deriveInstances(n *Node) {
 
 	// The first instance that a common leak stops is no worse than the others.
 	memory := n.Find(symptom.Memory)
-	if silence.Present() && memory.Present() && len(memory.Instances) == 0 {
+	if g.isLocated && silence.Present() && memory.Present() && len(memory.Instances) == 0 {
 		return
 	}
 
