@@ -170,7 +170,7 @@ func isHarmed(in rca.Incident, entry *evidence.Entry) bool {
 func withAllFailures(summary string, h *harm.Harm, ratio float64) string {
 	const minDifference = 0.01
 
-	if h == nil || h.Kind != harm.Failed || h.IsScaled {
+	if h == nil || h.Kind != harm.Failed || h.IsScaled || !h.IsCounted() {
 		return summary
 	}
 
