@@ -293,7 +293,7 @@ $(BIN)/otelcol: $(wildcard tools/otelcol/*)
 	@touch $@
 
 # The next four targets only warn if they cannot install something. The tests that need it then fail
-# in CI and are skipped elsewhere (see internal/testenv).
+# in CI and are skipped elsewhere (see internal/testing/testenv).
 
 # Each entry is a package name, or program:package if the two differ.
 APT_PACKAGES := chromium curl prometheus prometheus-alertmanager redis-server spin victoria-metrics ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs

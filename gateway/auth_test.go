@@ -28,7 +28,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/internal/testca"
+	"github.com/triflow/triflow/internal/testing/testca"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/sharedclock"
+	"github.com/triflow/triflow/internal/sharedclock"
 )
 
 // replayClock is set by the benchmark that replays a day. Retention and expiry count from the time of a write,

@@ -16,8 +16,8 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )

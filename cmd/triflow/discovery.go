@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/resolver"
 
 	"github.com/triflow/triflow/gateway/fanout"
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/pkg/config/settings"
-	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 )

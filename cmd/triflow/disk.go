@@ -9,8 +9,8 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )

@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/rpc/election"
 	"github.com/triflow/triflow/pkg/storage/table"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/loopback"
 )
 
 func serverCommands() []string {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 )
 
 // stage orders shutdown. Sources of work stop first, and their dependencies afterwards.

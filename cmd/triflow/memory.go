@@ -13,8 +13,8 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/config/settings"
-	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/membudget"
 )
 

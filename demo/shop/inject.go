@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/demo/shop/internal/operation"
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 )
 
 // The background load of the saturation fault needs 4 * 40 / 150 = 107% of one replica. If there is

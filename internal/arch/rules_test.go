@@ -10,14 +10,14 @@ import (
 const module = "github.com/triflow/triflow/"
 
 // allowedImports lists, per top-level directory, the other directories it may import. Each service
-// counts as its own directory. Tests outside the SDK may also import the helpers in internal.
+// counts as its own directory. Only tests may import internal/testing.
 var allowedImports = map[string][]string{
-	"cmd":      {"services", "gateway", "demo", "pkg", "proto/gen"},
-	"services": {"pkg", "proto/gen"},
-	"gateway":  {"pkg", "proto/gen"},
-	"demo":     {"pkg", "proto/gen"},
+	"cmd":      {"services", "gateway", "demo", "pkg", "internal", "proto/gen"},
+	"services": {"pkg", "internal", "proto/gen"},
+	"gateway":  {"pkg", "internal", "proto/gen"},
+	"demo":     {"pkg", "internal", "proto/gen"},
 	"internal": {"pkg", "proto/gen"},
-	"pkg":      {"proto/gen"},
+	"pkg":      {"internal", "proto/gen"},
 	"proto":    nil,
 	"sdk":      nil,
 }
@@ -119,7 +119,7 @@ var serviceImports = map[string]map[string][]string{
 }
 
 // algorithmDirs lists the directories of pkg that contain only algorithm packages.
-var algorithmDirs = []string{"pkg/trace", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/eventtime", "pkg/fairshare", "pkg/seqmap", "pkg/spanseries"}
+var algorithmDirs = []string{"pkg/trace", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
 
 // ioPackages lists the import path prefixes that algorithm packages must not use.
 var ioPackages = []string{
@@ -127,7 +127,7 @@ var ioPackages = []string{
 	"google.golang.org/grpc", "connectrpc.com/connect", "go.opentelemetry.io/otel",
 	"github.com/cockroachdb/pebble", "github.com/hashicorp", "github.com/redis", "github.com/ClickHouse",
 	module + "pkg/rpc", module + "pkg/storage/wal", module + "pkg/storage/table", module + "pkg/storage/metricstore",
-	module + "pkg/storage/blockstore/blockdb", module + "pkg/ctxtime", module + "pkg/instrument",
+	module + "pkg/storage/blockstore/blockdb", module + "internal/ctxtime", module + "internal/instrument",
 	module + "pkg/storage/diskspace", module + "pkg/storage/pebbledb",
 }
 
@@ -177,9 +177,8 @@ func (f file) mayImport(to string) bool {
 
 	if !within(to, path.Join(top, service)) {
 		isTest := f.test || strings.HasSuffix(f.pkg, "test") // includes test helper packages
-		mayImportInternal := isTest && top != "sdk"
-		if mayImportInternal && within(to, "internal") {
-			return true
+		if !isTest && within(to, "internal/testing") {
+			return false
 		}
 		return within(to, allowedImports[top]...)
 	}

@@ -6,8 +6,8 @@ import (
 	"path"
 	"strings"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // ResolvePeer returns the dependency that p refers to when r uses it. The result is qualified by the

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // ScopeName is the key under which FromAttributes looks up the name of the resource's first

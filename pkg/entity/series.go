@@ -1,7 +1,7 @@
 package entity
 
 import (
-	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/internal/truncate"
 )
 
 // ItemsSeries is the counter of spans, log records and metric points by resource, in event time. The

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 )
 
 // Pressure says how close the live heap is to the limit of the Go runtime.

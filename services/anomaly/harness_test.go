@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
-	"github.com/triflow/triflow/internal/incrementstest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/incrementstest"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"

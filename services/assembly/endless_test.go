@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/testenv"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"

@@ -11,7 +11,7 @@ import (
 
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 func TestRepeatedBatchWaitsForCommit(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/testenv"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"

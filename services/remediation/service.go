@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"

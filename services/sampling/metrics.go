@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/services/sampling/internal/cluster"
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )

@@ -17,8 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/triflow/triflow/internal/kubetest"
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/kubetest"
+	"github.com/triflow/triflow/internal/testing/loopback"
 )
 
 const benchApplications, benchReplicas = 500, 10

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/services/watcher/internal/cluster"
 	"github.com/triflow/triflow/services/watcher/internal/informer"
 	"github.com/triflow/triflow/services/watcher/internal/monitor"

@@ -23,7 +23,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/triflow/triflow/internal/kubetest"
+	"github.com/triflow/triflow/internal/testing/kubetest"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/services/watcher"

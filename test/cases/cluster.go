@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/pkg/sampling/policy/importer"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"

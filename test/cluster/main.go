@@ -21,7 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/test/localcluster"
 )
 

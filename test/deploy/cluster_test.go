@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/kubetest"
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/kubetest"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 // controlPlane runs kubectl against a cluster.

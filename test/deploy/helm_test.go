@@ -20,8 +20,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/triflow/triflow/internal/loopback"
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/loopback"
+	"github.com/triflow/triflow/internal/testing/testenv"
 	"github.com/triflow/triflow/test/program"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.starlark.net/starlarkstruct"
 	"go.starlark.net/syntax"
 
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 // fakeTilt evaluates the Tiltfile as Starlark with stub builtins. It checks argument names and

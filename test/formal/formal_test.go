@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 func TestIntegrationModels(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/triflow/triflow/internal/kubetest"
+	"github.com/triflow/triflow/internal/testing/kubetest"
 )
 
 const instructions = `Kubernetes is running with simulated nodes. Press Ctrl-C to delete it.

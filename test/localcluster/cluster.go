@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/loopback"
 )
 
 // Voters is the number of sampling instances.

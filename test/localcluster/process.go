@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/triflow/triflow/internal/testenv"
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 const (

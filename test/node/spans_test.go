@@ -18,7 +18,7 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 

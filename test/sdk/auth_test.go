@@ -21,7 +21,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/triflow/triflow/internal/testca"
+	"github.com/triflow/triflow/internal/testing/testca"
 	"github.com/triflow/triflow/test/program"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/test/program"
 )
 

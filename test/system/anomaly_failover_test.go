@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metricspb "go.opentelemetry.io/proto/otlp/metrics/v1"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
 )
 
 // The active instance is killed and replaced by one with an empty disk, which takes over from the

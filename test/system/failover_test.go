@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
 )
 
 func TestSecondInstanceOnEmbeddedStorageIsRefused(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
-	"github.com/triflow/triflow/internal/kubetest"
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/kubetest"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 const cartPod = "cart-7c9d5b6f4-k2x8q"

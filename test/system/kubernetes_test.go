@@ -14,7 +14,7 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/triflow/triflow/internal/kubetest"
+	"github.com/triflow/triflow/internal/testing/kubetest"
 )
 
 // The telemetry names only the pod, and the name of the Deployment differs from that of the service.

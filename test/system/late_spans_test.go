@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
 )
 
 // The first write of a trace to ClickHouse reads nothing. After a restart, only the sampling service

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	logspb "go.opentelemetry.io/proto/otlp/logs/v1"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/triflow/triflow/internal/kubetest"
+	"github.com/triflow/triflow/internal/testing/kubetest"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/remediation/audit"
 	"github.com/triflow/triflow/pkg/storage/format"

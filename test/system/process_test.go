@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/test/program"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/kubetest"
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/kubetest"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 // The test runs alone, because the load of other tests delays the shop and opens a second incident.

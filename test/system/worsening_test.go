@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/triflow/triflow/internal/kubetest"
+	"github.com/triflow/triflow/internal/testing/kubetest"
 )
 
 // Version 2.0 fails some requests and has migrated the schema, so that version 1.0 now fails all.

@@ -12,7 +12,7 @@ import (
 
 	_ "github.com/lib/pq" // registers the driver
 
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/test/program"
 )
 

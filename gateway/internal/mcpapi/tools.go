@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/storage/search"
-	"github.com/triflow/triflow/pkg/truncate"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"

@@ -28,7 +28,7 @@ import (
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/loopback"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

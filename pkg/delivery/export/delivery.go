@@ -3,7 +3,7 @@ package export
 import (
 	"context"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/balance"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )

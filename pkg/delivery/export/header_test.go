@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/internal/testca"
+	"github.com/triflow/triflow/internal/testing/testca"
 	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/testca"
+	"github.com/triflow/triflow/internal/testing/testca"
 	"github.com/triflow/triflow/pkg/delivery/export"
 )
 

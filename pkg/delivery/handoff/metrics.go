@@ -5,7 +5,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/instrument"
 )
 
 type metrics struct {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )

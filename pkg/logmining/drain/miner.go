@@ -9,7 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/internal/truncate"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/triflow/triflow/pkg/internal/strictyaml"
+	"github.com/triflow/triflow/internal/strictyaml"
 )
 
 // maxPeriod is the history of a series that is exported once a minute.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/profile"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // OTLP span kinds.

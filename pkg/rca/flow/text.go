@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // OTLP severity numbers.

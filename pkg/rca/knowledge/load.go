@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/triflow/triflow/pkg/internal/strictyaml"
+	"github.com/triflow/triflow/internal/strictyaml"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/triflow/triflow/internal/loopback"
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/loopback"
+	"github.com/triflow/triflow/internal/testing/testenv"
 )
 
 // newClient disables connection pooling so that no connection outlives the test.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/resolver"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc/resolver"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 )
 
 const (

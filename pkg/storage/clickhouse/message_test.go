@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
 	"github.com/triflow/triflow/pkg/otlp"
 	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/pkg/storage/filter"

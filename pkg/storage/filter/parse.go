@@ -10,8 +10,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/triflow/triflow/internal/regexpsize"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/regexpsize"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.uber.org/goleak"
 
-	"github.com/triflow/triflow/internal/incrementstest"
+	"github.com/triflow/triflow/internal/testing/incrementstest"
 	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/fairshare"
+	"github.com/triflow/triflow/internal/fairshare"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
-	"github.com/triflow/triflow/pkg/fairshare"
+	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/internal/fairshare"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )

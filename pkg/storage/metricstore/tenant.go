@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/prometheus/model/metadata"
 
-	"github.com/triflow/triflow/pkg/seqmap"
+	"github.com/triflow/triflow/internal/seqmap"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"

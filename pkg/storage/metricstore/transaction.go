@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 
-	"github.com/triflow/triflow/pkg/fairshare"
+	"github.com/triflow/triflow/internal/fairshare"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"

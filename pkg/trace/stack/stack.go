@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/internal/truncate"
 )
 
 // maxBytes bounds the part of a stack trace that is read.

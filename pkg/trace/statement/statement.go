@@ -10,7 +10,7 @@ import (
 
 	"github.com/DataDog/go-sqllexer"
 
-	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/internal/truncate"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/pkg/changelist"
+	"github.com/triflow/triflow/internal/changelist"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )

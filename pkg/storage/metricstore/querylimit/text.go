@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/strutil"
 
+	"github.com/triflow/triflow/internal/regexpsize"
 	"github.com/triflow/triflow/pkg/membudget"
-	"github.com/triflow/triflow/pkg/regexpsize"
 )
 
 const (

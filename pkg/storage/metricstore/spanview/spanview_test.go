@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/incrementstest"
+	"github.com/triflow/triflow/internal/testing/incrementstest"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/triflow/triflow/internal/fairshare"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
-	"github.com/triflow/triflow/pkg/fairshare"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/internal/fairshare"
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
-	"github.com/triflow/triflow/pkg/fairshare"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 

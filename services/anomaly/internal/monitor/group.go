@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/triflow/triflow/internal/fairshare"
 	"github.com/triflow/triflow/pkg/anomaly/detect"
-	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/track"

@@ -20,14 +20,14 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/triflow/triflow/internal/fairshare"
+	"github.com/triflow/triflow/internal/seqmap"
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
-	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/pkg/membudget"
-	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"

@@ -9,9 +9,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/triflow/triflow/internal/seqmap"
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"

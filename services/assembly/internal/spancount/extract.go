@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
@@ -14,7 +15,6 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // maxDuration is the longest plausible span. A start before that is wrong, such as a time in seconds.

@@ -1,9 +1,9 @@
 package spancount
 
 import (
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 const (

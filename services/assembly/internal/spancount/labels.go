@@ -1,11 +1,11 @@
 package spancount
 
 import (
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/trace/tree"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // maxServiceIDBytes is the length above which a service is counted as spanseries.Overflow.

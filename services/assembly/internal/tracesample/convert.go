@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
-	"github.com/triflow/triflow/pkg/truncate"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )

@@ -6,11 +6,11 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/stack"
 	"github.com/triflow/triflow/pkg/trace/statement"
-	"github.com/triflow/triflow/pkg/truncate"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 

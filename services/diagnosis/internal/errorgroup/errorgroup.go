@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/internal/truncate"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/instrument"
 )
 
 // ShortestIdleTime returns how long all tenants have sent no telemetry beyond their ordinary pauses, up to a day.

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"

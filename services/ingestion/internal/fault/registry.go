@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/internal/truncate"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )

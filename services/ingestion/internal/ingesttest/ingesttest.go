@@ -13,8 +13,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/loopback"
-	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/internal/testing/loopback"
+	"github.com/triflow/triflow/internal/testing/testenv"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"

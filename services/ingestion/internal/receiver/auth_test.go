@@ -23,7 +23,7 @@ import (
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/internal/testca"
+	"github.com/triflow/triflow/internal/testing/testca"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/logmining/drain"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
-	"github.com/triflow/triflow/internal/incrementstest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/incrementstest"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"

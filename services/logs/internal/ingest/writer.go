@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )

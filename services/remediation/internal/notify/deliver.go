@@ -7,7 +7,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"

@@ -6,7 +6,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/internal/instrument"
 )
 
 const receiverKey = attribute.Key("receiver")

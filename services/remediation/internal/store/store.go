@@ -16,9 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
-	"github.com/triflow/triflow/pkg/truncate"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 	"github.com/klauspost/compress/s2"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/security/redact"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 func (o *Object) decodeConfigMap(d *document) {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/security/redact"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // digestSeparator follows a masked or shortened value in Object.Desired, and precedes a digest of the

@@ -8,9 +8,9 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/security/redact"
-	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // Definition is the state of an Argo CD Application, or of a Kustomization, a HelmRelease or a repository of Flux.

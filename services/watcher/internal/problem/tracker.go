@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/truncate"
 	"github.com/triflow/triflow/services/watcher/internal/cluster"
 	"github.com/triflow/triflow/services/watcher/internal/object"
 )

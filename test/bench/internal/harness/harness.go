@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testing/loopback"
 )
 
 // ReadyTimeout limits how long a process may take to start or respond.

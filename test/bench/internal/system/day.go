@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/triflow/triflow/pkg/sharedclock"
+	"github.com/triflow/triflow/internal/sharedclock"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/test/bench/internal/fleet"
 	"github.com/triflow/triflow/test/bench/internal/harness"

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/testing/clickhousetest"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"

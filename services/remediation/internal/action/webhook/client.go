@@ -13,9 +13,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/remediation/hook"
 	"github.com/triflow/triflow/pkg/security/signature"
-	"github.com/triflow/triflow/pkg/truncate"
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
 

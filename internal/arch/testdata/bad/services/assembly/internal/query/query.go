@@ -4,7 +4,7 @@ package query
 import (
 	_ "os"
 
-	_ "github.com/triflow/triflow/internal/testenv"               // want: must not import
+	_ "github.com/triflow/triflow/internal/testing/testenv"               // want: must not import
 	_ "github.com/triflow/triflow/services/assembly"              // want: must not import
 	_ "github.com/triflow/triflow/services/assembly/internal/api" // want: must not import
 	_ "github.com/triflow/triflow/services/assembly/internal/model"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/seqmap"
+	"github.com/triflow/triflow/internal/seqmap"
 )
 
 func TestMapMatchesLinearSearch(t *testing.T) {
