@@ -5,7 +5,7 @@ BIN       := $(CURDIR)/.bin
 CONDA     := $(BIN)/conda
 WEB       := gateway/web
 WEB_DEPS  := $(WEB)/node_modules/.package-lock.json
-TESTBED   := test/testbed
+TESTBED   := test/harness/testbed
 BUF       := tools/node_modules/.bin/buf
 BUF_DEPS  := tools/node_modules/.package-lock.json
 MODULES   := . sdk test tools/image
@@ -40,12 +40,12 @@ run: build ## Run all services with the demo shop (DATA=dir keeps the data)
 .PHONY: run-cluster
 run-cluster: conda-packages chserver build ## Run replicated services on Consul, Redis and ClickHouse, with the demo shop
 	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES=redis-server
-	go -C test build -o $(BIN)/cluster ./cluster
+	go -C test build -o $(BIN)/cluster ./harness/cluster
 	@exec $(BIN)/cluster
 
 .PHONY: kube
 kube: conda-packages ## Run a local Kubernetes control plane and print its kubeconfig paths
-	go -C test build -o $(BIN)/kube ./kube
+	go -C test build -o $(BIN)/kube ./harness/kube
 	@exec $(BIN)/kube
 
 .PHONY: testbed
@@ -326,9 +326,9 @@ chserver:
 	@$(MAKE) --no-print-directory $(BIN)/chserver || \
 		echo 'warning: could not build chserver; set TRIFLOW_TEST_CLICKHOUSE to the URL of a ClickHouse server'
 
-$(BIN)/chserver: test/chserver/node_modules/.package-lock.json $(wildcard test/chserver/*.go)
-	CGO_ENABLED=1 go -C test build -o $@ ./chserver
-	ln -f test/chserver/node_modules/@chdb/lib-linux-x64-gnu/libchdb.so $(BIN)/libchdb.so
+$(BIN)/chserver: test/harness/chserver/node_modules/.package-lock.json $(wildcard test/harness/chserver/*.go)
+	CGO_ENABLED=1 go -C test build -o $@ ./harness/chserver
+	ln -f test/harness/chserver/node_modules/@chdb/lib-linux-x64-gnu/libchdb.so $(BIN)/libchdb.so
 	@touch $@
 
 .PHONY: consul-source

@@ -60,7 +60,7 @@ if [ "$suite" = race ]; then
 fi
 # The packages that measure latency or wait for elections run one at a time, and so do the scenarios, which use all cores.
 if [ "$suite" != race ]; then
-	timed='/test/(system|chaos|consensus|soak|testbed|simulation$)'
+	timed='/test/(system|chaos|consensus|soak|harness/testbed|simulation$)'
 	(only='grep -vE' && run test -parallel 5) || status=1
 	(only='grep -E' && run test -p 1 -parallel 5) || status=1
 fi

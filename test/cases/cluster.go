@@ -18,7 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/policy/importer"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // node is a sampling voter with its own assembly and ingestion. The three processes are started and

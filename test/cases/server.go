@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/triflow/triflow/test/export"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/export"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // server is a running "triflow all" process.

@@ -20,8 +20,8 @@ import (
 	"github.com/triflow/triflow/internal/testing/testenv"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/netns"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/netns"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // binaryPath is set by TestMain.

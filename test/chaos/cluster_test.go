@@ -24,8 +24,8 @@ import (
 	"github.com/triflow/triflow/internal/testing/testenv"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/localcluster"
-	"github.com/triflow/triflow/test/netns"
+	"github.com/triflow/triflow/test/harness/localcluster"
+	"github.com/triflow/triflow/test/harness/netns"
 )
 
 const (

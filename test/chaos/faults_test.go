@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/ctxtime"
-	"github.com/triflow/triflow/test/localcluster"
+	"github.com/triflow/triflow/test/harness/localcluster"
 )
 
 // accuracy is the requirement for the ledger and span metrics.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/disk"
+	"github.com/triflow/triflow/test/harness/disk"
 )
 
 // diskBytes is the size of a voter's disk.

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/triflow/triflow/internal/testing/testenv"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // Environment variables that override the number of seeds (50), the first seed (0) and the binary.

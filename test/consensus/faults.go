@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // inject runs the faults in sequence until ctx ends and calls fired for each that took effect. A

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/triflow/triflow/test/netns"
+	"github.com/triflow/triflow/test/harness/netns"
 )
 
 // links injects network faults between voters. A relay in front of each Raft port adds latency.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // resize changes the cluster from one voter to three, five and three again under load, and returns

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/disk"
-	"github.com/triflow/triflow/test/netns"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/disk"
+	"github.com/triflow/triflow/test/harness/netns"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // voter is a restartable `triflow sampling` process and a client for it.

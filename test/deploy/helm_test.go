@@ -22,7 +22,7 @@ import (
 
 	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/internal/testing/testenv"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 const chart = root + "/deploy/helm/triflow"

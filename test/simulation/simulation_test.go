@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 	"github.com/triflow/triflow/test/simulation/generate"
 	"github.com/triflow/triflow/test/simulation/judge"
 	"github.com/triflow/triflow/test/simulation/scenario"

@@ -14,7 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/replay"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 	"github.com/triflow/triflow/test/simulation/model"
 	"github.com/triflow/triflow/test/simulation/scenario"
 )

@@ -20,8 +20,8 @@ import (
 	_ "google.golang.org/grpc/encoding/gzip" // registers the gzip compressor
 	"google.golang.org/grpc/status"
 
-	codec "github.com/triflow/triflow/test/export"
-	"github.com/triflow/triflow/test/program"
+	codec "github.com/triflow/triflow/test/harness/export"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // protocol is a transport and its compression.

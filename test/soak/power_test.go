@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/testing/testenv"
-	"github.com/triflow/triflow/test/disk"
+	"github.com/triflow/triflow/test/harness/disk"
 )
 
 func TestIntegrationPowerCutLosesNoAcknowledgedItem(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 const mib = 1 << 20

@@ -15,7 +15,7 @@ import (
 	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // maxBatchBytes matches the message size limit between services.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // stallAfterBytes is how much a stalled export sends, which is half its declared length.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/testing/testenv"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // This test does not call t.Parallel, so that the package's other tests wait for it. Browsers run at low

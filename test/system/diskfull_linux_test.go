@@ -16,8 +16,8 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/triflow/triflow/internal/testing/testenv"
-	"github.com/triflow/triflow/test/disk"
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/disk"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 // A 200 MiB volume is filled first by another program and then by Triflow itself.

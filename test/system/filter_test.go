@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 // The only match is older than more traces than the gateway reads for one search.

@@ -22,7 +22,7 @@ import (
 	resourcepb "go.opentelemetry.io/proto/otlp/resource/v1"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 // Property: the series depend only on the telemetry, not on how it is delivered. One instance

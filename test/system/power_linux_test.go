@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/testing/testenv"
-	"github.com/triflow/triflow/test/disk"
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/disk"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 func TestIntegrationPowerCutLosesNoAcknowledgedMetricPoint(t *testing.T) {

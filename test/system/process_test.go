@@ -19,7 +19,7 @@ import (
 
 	"github.com/triflow/triflow/internal/testing/clickhousetest"
 	"github.com/triflow/triflow/internal/testing/loopback"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // binaryPath is set by TestMain.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 func TestSearchQueries(t *testing.T) {

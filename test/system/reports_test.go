@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/test/eval/reports"
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 func TestReports(t *testing.T) {

@@ -26,7 +26,7 @@ func TestIntegrationTutorialOwnApplication(t *testing.T) {
 	testenv.Program(t, "node")
 	testenv.Program(t, "otelcol")
 
-	testbed, err := filepath.Abs(filepath.Join(root, "test/testbed/node"))
+	testbed, err := filepath.Abs(filepath.Join(root, "test/harness/testbed/node"))
 	require.NoError(t, err)
 	if _, err := os.Stat(filepath.Join(testbed, "node_modules")); err != nil {
 		testenv.Missing(t, "the npm packages of the testbed are not installed (run make testbed-packages)")

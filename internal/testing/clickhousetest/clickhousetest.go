@@ -1,7 +1,7 @@
 // Package clickhousetest provides a ClickHouse database to integration tests.
 //
 // It uses the HTTP endpoint in TRIFLOW_TEST_CLICKHOUSE, such as http://user:password@host:8123.
-// Otherwise it starts test/chserver, which the tests of a package share.
+// Otherwise it starts test/harness/chserver, which the tests of a package share.
 package clickhousetest
 
 import (

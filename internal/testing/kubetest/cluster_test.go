@@ -12,7 +12,7 @@ func TestStartCleansUpIfProgramIsMissing(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
 	t.Setenv("TMPDIR", dir)
-	_, err := Start(t.Context(), "../..")
+	_, err := Start(t.Context(), "../../..")
 	require.ErrorIs(t, err, exec.ErrNotFound)
 	files, err := os.ReadDir(dir)
 	require.NoError(t, err)

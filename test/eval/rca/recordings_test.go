@@ -24,7 +24,7 @@ import (
 	"github.com/triflow/triflow/test/eval/rca/grade"
 	"github.com/triflow/triflow/test/eval/rca/perturb"
 	"github.com/triflow/triflow/test/eval/rca/replay"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/test/program"
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 // historyEntry is an abbreviated OTLP request that recurs in the past of a report. Attributes are

@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/test/program"
-	"github.com/triflow/triflow/test/restcheck"
+	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
 const pollInterval = 250 * time.Millisecond

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // feedWindow is the limit on unacknowledged bytes. It is large enough never to apply.

@@ -14,7 +14,7 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/test/bench/internal/harness"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // process is a "triflow assembly" process that is fed batches directly. It uses real voters, and

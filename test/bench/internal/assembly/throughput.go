@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // warmup is long enough for the heap and tables to grow and for the first traces to be decided.

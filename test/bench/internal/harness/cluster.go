@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // Voter is a "triflow sampling" process.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // Ingestion is a "triflow ingestion" process that forwards to a Sink.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	"github.com/triflow/triflow/test/export"
+	"github.com/triflow/triflow/test/harness/export"
 )
 
 // MaxMessageBytes matches the message size limit between services.

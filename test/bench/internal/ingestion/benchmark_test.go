@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 func TestBenchmarkAccountsForEverySpan(t *testing.T) {

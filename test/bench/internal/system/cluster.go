@@ -14,8 +14,8 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/policy/importer"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
 	"github.com/triflow/triflow/test/bench/internal/report"
-	"github.com/triflow/triflow/test/localcluster"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/localcluster"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // MeasureCluster measures each process of a cluster on ClickHouse at two rates, which separates its fixed

@@ -19,7 +19,7 @@ import (
 	"github.com/triflow/triflow/test/bench/internal/fleet"
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/bench/internal/report"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/test/bench/internal/fleet"
 	"github.com/triflow/triflow/test/bench/internal/report"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // FleetSuite measures the cost of watching many healthy services with default settings, and the time

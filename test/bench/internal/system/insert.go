@@ -13,7 +13,7 @@ import (
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/bench/internal/report"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 //go:embed collector-clickhouse.yaml

@@ -8,7 +8,7 @@ import (
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // result holds the measurements of one run.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // Storage configures the benchmarks of trace storage.
@@ -106,7 +106,7 @@ func post(ctx context.Context, client *http.Client, url, contentType string, bod
 	}
 }
 
-// clickHouse is a test/chserver process. Its database is named default.
+// clickHouse is a test/harness/chserver process. Its database is named default.
 type clickHouse struct {
 	*program.Program
 	url string

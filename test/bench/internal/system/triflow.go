@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // triflow is a "triflow all" process listening on ephemeral ports.

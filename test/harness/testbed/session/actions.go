@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"syscall"
 
-	"github.com/triflow/triflow/test/program"
-	"github.com/triflow/triflow/test/testbed"
+	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/testbed"
 )
 
 // revertFunc undoes an action that succeeded.

@@ -13,7 +13,7 @@ import (
 	_ "github.com/lib/pq" // registers the driver
 
 	"github.com/triflow/triflow/internal/testing/loopback"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // storeHost is not 127.0.0.1, which would identify a separate store on the host of each replica.

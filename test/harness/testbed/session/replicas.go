@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/test/program"
-	"github.com/triflow/triflow/test/testbed"
+	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/testbed"
 )
 
 // drainTime lets a replica finish its requests and export their spans.

@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/test/testbed"
+	"github.com/triflow/triflow/test/harness/testbed"
 )
 
 // Record runs the session in real time on a new testbed, whose source code is in sourceDir. It

@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // Names of the services and of the database systems.

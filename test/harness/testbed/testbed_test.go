@@ -21,13 +21,13 @@ import (
 
 	"github.com/triflow/triflow/internal/testing/testenv"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // binaryPath is set by TestMain.
 var binaryPath string
 
-func TestMain(m *testing.M) { os.Exit(program.RunTests(m, "../..", &binaryPath)) }
+func TestMain(m *testing.M) { os.Exit(program.RunTests(m, "../../..", &binaryPath)) }
 
 // wholeRun selects a time range that includes the entire test.
 const wholeRun = "?window=900s"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/test/testbed"
+	"github.com/triflow/triflow/test/harness/testbed"
 )
 
 func TestSessionFilesAreValid(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/triflow/triflow/test/testbed"
+	"github.com/triflow/triflow/test/harness/testbed"
 )
 
 // Seconds is a duration in a session file.

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/ctxtime"
-	"github.com/triflow/triflow/test/localcluster"
+	"github.com/triflow/triflow/test/harness/localcluster"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"regexp"
 
-	"github.com/triflow/triflow/test/program"
+	"github.com/triflow/triflow/test/harness/program"
 )
 
 // Triflow is a running "triflow all" process.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/triflow/triflow/test/program"
-	"github.com/triflow/triflow/test/testbed"
+	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/testbed"
 )
 
 // runner is the state of a running session.

@@ -11,13 +11,13 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/triflow/triflow/test/testbed/session"
+	"github.com/triflow/triflow/test/harness/testbed/session"
 )
 
 func main() {
 	path := flag.String("session", "", "path of the session file")
 	out := flag.String("out", "", "output directory")
-	source := flag.String("source", "test/testbed", "directory of the testbed's source code")
+	source := flag.String("source", "test/harness/testbed", "directory of the testbed's source code")
 	flag.Parse()
 	if err := run(*path, *source, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "record:", err)

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/triflow/triflow/test/program"
-	"github.com/triflow/triflow/test/testbed"
+	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/testbed"
 )
 
 const (
@@ -27,7 +27,7 @@ func main() {
 	var cfg testbed.Config
 	binary := flag.String("triflow", ".bin/triflow", "path of the triflow binary")
 	duration := flag.Duration("duration", time.Hour, "duration of the load")
-	flag.StringVar(&cfg.SourceDir, "source", "test/testbed", "directory of the testbed's source code")
+	flag.StringVar(&cfg.SourceDir, "source", "test/harness/testbed", "directory of the testbed's source code")
 	flag.StringVar(&cfg.RecordDir, "record", "", "directory that receives a copy of all telemetry")
 	flag.Parse()
 	if err := run(*binary, cfg, *duration); err != nil {
