@@ -195,3 +195,49 @@ func TestHookOfAReleaseIsBlamedOnlyForARefusedStatement(t *testing.T) {
 
 	assert.Zero(t, diagnose("connection refused").Object)
 }
+
+func TestEditThatNothingClearsPreventsConfirmation(t *testing.T) {
+	crash := problemOf("orders", kube.CrashLoop, objectOf("Deployment", "orders"), "", 120, ledgerWindows)
+
+	for window, want := range map[int]result.Verdict{119: result.Likely, 60: result.Confirmed, 135: result.Confirmed} {
+		s := load(t, "orders-down")
+		s.Problems = []evidence.Problem{crash}
+		s.Edits = []evidence.Edit{editOf("Deployment", "flags", window, appPath+"env[MODE].value", "a", "b")}
+		s.Edits[0].Workload = unobserved("Deployment", "flags")
+
+		for i := range s.Entities {
+			s.Entities[i].Namespace = "shop"
+		}
+
+		d := diagnosisOf(t, s)
+		assert.Equal(t, "orders", d.Causes[0].Entity, window)
+		assert.Equal(t, want, d.Verdict, window)
+	}
+}
+
+func TestProxyThatDeliversTheCallsIsBlamedOnlyForAQuotedHeader(t *testing.T) {
+	e := editOf("ConfigMap", "proxy", 118, "data.haproxy.cfg", "http-request set-header Tenant-ID a\n", "")
+	e.Started = windowTime(119)
+	e.Workload = unobserved("Deployment", "proxy")
+
+	for text, want := range map[string]string{"missing tenant-id": "proxy", "card declined": "pay"} {
+		s := withFailedCalls(t, "pay-fails",
+			evidence.Span{Entity: "web", Kind: 3, Peer: "pay", URL: "http://proxy/charge", Error: "HTTP 500"},
+			evidence.Span{Entity: "pay", Kind: 2, Error: text})
+		s.Edits = []evidence.Edit{e}
+
+		d := diagnosisOf(t, s)
+		assert.Equal(t, want, d.Causes[0].Entity, text)
+		assert.Len(t, d.Changes, 1, text)
+	}
+}
+
+func TestDeletedWorkloadExplainsAServiceWithoutPods(t *testing.T) {
+	s := load(t, "orders-down")
+	s.Problems = []evidence.Problem{problemOf("orders", kube.NoMatchingPods, objectOf("Service", "orders"), "spec.selector", 120, ledgerWindows)}
+	s.Edits = []evidence.Edit{{Entity: "orders", Edit: kube.Edit{Time: windowTime(119).UTC(), Object: objectOf("Deployment", "orders"), Operation: kube.Deleted}}}
+
+	c := diagnosisOf(t, s).Causes[0]
+	assert.Equal(t, "Deployment shop/orders was deleted", c.Title)
+	assert.Len(t, c.NextSteps, 1)
+}

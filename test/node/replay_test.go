@@ -39,6 +39,7 @@ func TestRecordings(t *testing.T) {
 	for name, title := range map[string]string{
 		"capacity":    "Deployment capacity/api has a faulty change of spec.replicas", // the release also updates its client
 		"connections": "Deployment connections/api has a faulty change of spec.replicas",
+		"cordon":      "Node node-1 has a faulty change of spec.unschedulable",
 		"provider":    "payments.example.com:9900 answers calls with an error", // the release is harmless
 	} {
 		group.Go(func() error {

@@ -18,9 +18,10 @@ import (
 type support int
 
 const (
-	// cleared means that the order of events, the place of the harm or the problem rules the field out.
+	// cleared means that the order of events or the problem rules the field out.
 	cleared support = iota
-	// possible means that nothing rules the field out, but that it seldom leads to such a fault.
+	// possible means that nothing rules the field out, but that it seldom leads to such a fault or has no known
+	// relation to the cause. No other cause is confirmed beside it, unless that is an edit with direct evidence.
 	possible
 	// coincident means that the field can cause such a fault, and the fault began when the edit took effect.
 	coincident
@@ -151,20 +152,29 @@ func (a *analysis) supportOf(s assessment, t timing) (support, string) {
 		trace = a.traceOf(e, s.field, t)
 	case a.calls(a.cause.Entity, e.Entity) && !t.isLate && namesSetting(s.field, a.errors):
 		trace = quotedSetting
+	case s.relation == forwarding && !t.isLate && namesHeader(s.field, a.errors):
+		trace = quotedSetting
 	}
 
+	isRelated := s.relation > forwarding || isRefused || trace != ""
+	hasFixedFields := p != nil && !dependsOnProcess(p.Reason) && (p.Field != "" || p.Reason != kube.RejectedPod && p.Reason != kube.Unschedulable)
+
 	switch {
-	case s.relation == unrelated && !isRefused && trace == "":
-		return cleared, "The harm does not arise in " + name + "."
-	case p != nil && !dependsOnProcess(p.Reason) && (p.Field != "" || p.Reason != kube.RejectedPod && p.Reason != kube.Unschedulable):
+	case hasFixedFields && isProcessSetting(e.Edit, s.field):
 		return cleared, "The problem of " + p.Object.String() + " does not concern the changed fields."
 	case t.objection != "":
 		return cleared, t.objection
-	case trace != "":
+	case trace != "" && !hasFixedFields:
 		return direct, trace
+	case t.isLate && !isRelated:
+		return cleared, fmt.Sprintf("The harm does not arise in %s, and began %s after this change.", name, a.onset.Sub(e.At()).Round(time.Second))
 	case t.isLate:
 		return cleared, fmt.Sprintf("%s had no symptoms for %s after this change.", name, a.onset.Sub(e.At()).Round(time.Second))
-	case s.fit == unusual:
+	case !isRelated && s.relation == forwarding:
+		return possible, fmt.Sprintf("The failed calls pass through %s, and the fault began when this change took effect.", name)
+	case !isRelated:
+		return possible, fmt.Sprintf("This change took effect when the fault began, but the harm does not arise in %s.", name)
+	case s.fit == unusual, hasFixedFields:
 		return possible, "This change took effect when the fault began, but its fields seldom lead to such a fault."
 	case s.relation == competing && !isRefused:
 		return coincident, fmt.Sprintf("%s is a client of %s, whose fault began when this change took effect.", name, entity.ServiceName(a.cause.Entity))

@@ -7,6 +7,7 @@
 package change
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -37,6 +38,8 @@ type analysis struct {
 	samples map[string]*sample
 	// addresses has the destinations of the harmed calls.
 	addresses []address
+	// proxy is the destination of the failed calls to the cause, including those that it has answered.
+	proxy address
 }
 
 // Explain returns d with the answer for its first cause. s is the result of WithEdits from which d was computed.
@@ -56,6 +59,7 @@ func Explain(s *evidence.Snapshot, d result.Diagnosis) result.Diagnosis {
 
 	if len(s.Edits)+len(s.Problems) > 0 {
 		a.addresses = a.harmedAddresses()
+		a.proxy = a.entryAddress()
 	}
 
 	a.problem = a.findProblem()
@@ -81,7 +85,9 @@ func Explain(s *evidence.Snapshot, d result.Diagnosis) result.Diagnosis {
 	d.Causes = slices.Clone(d.Causes)
 
 	if len(suspects) == 0 && a.problem == nil {
-		d.Causes[0].NextSteps = slices.Concat(a.cause.NextSteps, a.otherSuspects(assessed, nil))
+		if a.tellOtherSuspects(&d.Causes[0], assessed, nil) && d.Verdict == result.Confirmed {
+			return d.Reassessed()
+		}
 		return d
 	}
 
@@ -135,14 +141,16 @@ func (a *analysis) explainsFault(p *evidence.Problem) bool {
 }
 
 // reach returns the entities whose changes can reach the cause: itself, its hosts, its callers, its dependencies, and the
-// workloads that have another relation to it.
+// workloads that have another relation to it. No call graph excludes a workload without telemetry in its namespace.
 func (a *analysis) reach() map[string]bool {
 	id := entity.Identified(a.cause.Entity)
 	reach := map[string]bool{id: true, a.cause.Node: true}
+	namespace := cmp.Or(a.entity(id).Namespace, a.entity(a.client()).Namespace)
 
 	for i := range a.snapshot.Edits {
 		e := &a.snapshot.Edits[i]
-		reach[e.Entity] = reach[e.Entity] || a.relationOf(e) != unrelated
+		isNeighbor := e.Workload.Unobserved && namespace != "" && e.Object.Namespace == namespace
+		reach[e.Entity] = reach[e.Entity] || isNeighbor || a.relationOf(e) != unrelated
 	}
 
 	for _, onPath := range a.cause.Path {

@@ -47,6 +47,7 @@ var (
 	placement       = regexp.MustCompile(`\.(nodeSelector|nodeName|affinity|tolerations|topologySpreadConstraints|resources\.requests|hostPort)\b`)
 	admission       = regexp.MustCompile(`\.(securityContext|resources|host[A-Z]\w*|priorityClassName|runtimeClassName)\b`)
 	containerPrefix = regexp.MustCompile(`^(spec\.template\.)?spec\.(initC|c)ontainers\[[^]]+\]\.|^spec\.template\.spec\.`)
+	processInput    = regexp.MustCompile(`\.env\[[^]]+\]\.value$|\.(args|command)\b`)
 	poolSize        = regexp.MustCompile(`(?i)pool|max.{0,8}conn|conn\w*.?(limit|max)`)
 )
 
@@ -107,6 +108,13 @@ func effectOfField(o kube.Object, f kube.FieldChange) effect {
 		return indirect
 	}
 	return behavior
+}
+
+// isProcessSetting reports whether only the processes of a pod read a field. It cannot then affect the admission, the
+// scheduling or the routing of the pod.
+func isProcessSetting(e kube.Edit, f kube.FieldChange) bool {
+	isContent := e.Object.Kind == "ConfigMap" && e.Operation != kube.Deleted
+	return isContent || effectOf(e, f) == none || imageField.MatchString(f.Path) || processInput.MatchString(f.Path)
 }
 
 // controlsPods reports whether o is a built-in object whose fields decide how many pods run, and where.

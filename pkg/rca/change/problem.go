@@ -42,7 +42,7 @@ func describe(p *evidence.Problem) description {
 	case kube.RejectedPod:
 		return description{config, "has pods that the cluster rejects", "Make the pod template satisfy the policy that the message names."}
 	case kube.Unschedulable:
-		return description{knowledge.Unschedulable, "has pods that no node can run", "Compare the field with the labels, taints and capacity of the nodes."}
+		return description{knowledge.Unschedulable, "has pods that no node can run", "Compare the constraints and requests of the pods with the labels, taints and capacity of the nodes."}
 	case kube.UnboundClaim:
 		return description{config, "keeps pods waiting for a volume", "Check that the claim and its storage class exist, and that a volume can be provisioned."}
 	case kube.ImagePull:
@@ -109,6 +109,10 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 	case kube.ExceededQuota:
 		return isWorkload(e.Object) && (strings.Contains(f.Path, ".resources.") || f.Path == "spec.replicas" && effectOf(e, f) == none)
 	case kube.NoMatchingPods:
+		if e.Operation == kube.Deleted {
+			return isWorkload(e.Object)
+		}
+
 		// A release changes several labels, and a selector may include a marker.
 		label, isLabel := strings.CutPrefix(f.Path, kube.TemplatePath+"metadata.labels.")
 		return isLabel && f.Before != "" && strings.Contains(p.Message, label+"="+f.Before)
@@ -140,10 +144,16 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 	return false
 }
 
+// isCordonOf reports whether e cordons a node, and the scheduler gives that as its only reason for a problem.
+func isCordonOf(p *evidence.Problem, e *evidence.Edit) bool {
+	isCordon := slices.ContainsFunc(e.Fields, func(f kube.FieldChange) bool { return f.Path == "spec.unschedulable" && f.After == "true" })
+	return isCordon && p.Reason == kube.Unschedulable && p.Field == "" && strings.Contains(p.Message, "were unschedulable")
+}
+
 // fieldOfProblem returns the field of e that the problem of the cause names.
 func (a *analysis) fieldOfProblem(e *evidence.Edit) (kube.FieldChange, bool) {
 	p := a.problem
-	if p == nil || e.Entity != p.Entity {
+	if p == nil || e.Entity != p.Entity && !isCordonOf(p, e) {
 		return kube.FieldChange{}, false
 	}
 

@@ -19,6 +19,8 @@ type relation int
 
 const (
 	unrelated relation = iota
+	// forwarding is that of a proxy without spans that delivers the failed calls to the cause.
+	forwarding
 	// competing is that of a client that can exhaust or lock the cause.
 	competing
 	// migrating is that of a Job with access to the database in which a statement fails.
@@ -44,6 +46,8 @@ func (a *analysis) relationOf(e *evidence.Edit) relation {
 		return migrating
 	case a.competes(e):
 		return competing
+	case a.proxy.leadsTo(e.Workload) && !slices.Contains(a.cause.Path, e.Entity):
+		return forwarding
 	}
 	return unrelated
 }
@@ -112,28 +116,40 @@ func (a *analysis) isAddressed(id string, w evidence.Workload) bool {
 		return false
 	}
 
-	for _, called := range a.addresses {
-		isElsewhere := w.Cluster != "" && called.client.Cluster != "" && w.Cluster != called.client.Cluster
-		if !isElsewhere && w.Target.HasHost(called.host, called.client.Namespace) {
-			return true
+	return slices.ContainsFunc(a.addresses, func(called address) bool { return called.leadsTo(w) })
+}
+
+func (called address) leadsTo(w evidence.Workload) bool {
+	isElsewhere := w.Cluster != "" && called.client.Cluster != "" && w.Cluster != called.client.Cluster
+	return called.host != "" && !isElsewhere && w.Target.HasHost(called.host, called.client.Namespace)
+}
+
+// entity returns the entity with an ID, or the zero value.
+func (a *analysis) entity(id string) evidence.Entity {
+	for _, e := range a.snapshot.Entities {
+		if e.ID == id {
+			return e
 		}
 	}
-	return false
+	return evidence.Entity{}
+}
+
+// entryAddress returns the host through which the failed calls of the client reach the cause.
+func (a *analysis) entryAddress() address {
+	var calls []*evidence.Span
+
+	for _, s := range a.sampleOf(a.client()).failed {
+		if s.Peer == a.cause.Entity {
+			calls = append(calls, s)
+		}
+	}
+	return address{host: mainHost(calls), client: a.entity(a.client())}
 }
 
 // harmedAddresses returns the hosts in the errors of the cause, and those of the calls that fail or wait before a traced
 // server handles them.
 func (a *analysis) harmedAddresses() (all []address) {
-	var cause, client evidence.Entity
-
-	for _, e := range a.snapshot.Entities {
-		switch e.ID {
-		case a.cause.Entity:
-			cause = e
-		case a.client():
-			client = e
-		}
-	}
+	cause, client := a.entity(a.cause.Entity), a.entity(a.client())
 
 	isDependency := cause.Kind != evidence.Service
 	if isDependency {

@@ -156,9 +156,16 @@ func (a *analysis) fix(suspects []assessment) string {
 		step = fmt.Sprintf("Check whether %s was %s on purpose, and undo that if not.", e.Object, e.Operation)
 	}
 
-	if source.Tool != "" && e.Manager != "" {
+	// A deployment tool leaves the fields alone that it has never set.
+	isAdded := e.Operation == kube.Updated && suspects[0].field.Before == "" && suspects[0].field.Line == 0
+
+	switch {
+	case source.Tool == "":
+	case e.Manager != "" && isAdded:
+		step += fmt.Sprintf(" It was made outside the %s, whose next deployment may keep the added field.", source)
+	case e.Manager != "":
 		step += fmt.Sprintf(" It was made outside the %s, whose values this command applies again: %s", source, source.DeployCommand())
-	} else if source.Tool != "" {
+	default:
 		step += fmt.Sprintf(" If the change came from the %s, revert it there", source)
 		step += strings.TrimSuffix(": "+source.RollbackCommand(), ": ")
 	}

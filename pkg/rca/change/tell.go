@@ -32,6 +32,8 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 	c.MissingWitness = ""
 
 	var witness string
+	var named *evidence.Edit
+
 	isDirect, isCompared := false, false
 
 	if p := a.problem; p != nil {
@@ -43,6 +45,13 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 
 	if len(suspects) > 0 && !a.isNewObject(suspects[0]) {
 		first := suspects[0]
+		named = first.edit
+
+		// The advice for the problem assumes that the deleted object is not needed.
+		if named.Operation == kube.Deleted {
+			c.NextSteps = nil
+		}
+
 		a.tellEdit(&c, suspects)
 
 		if witness == "" || first.edit.Entity != a.problem.Entity {
@@ -57,12 +66,10 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 			c.LacksWitness("Triflow does not read Secrets. Compare the credentials that the two sides use.")
 		case len(c.Candidates) > 0:
 			c.LacksWitness("The evidence does not decide between these fields. Revert them together, and apply them one at a time.")
+		case first.support == coincident && first.relation == migrating:
+			c.LacksWitness("Only timing connects this Job with the fault. Compare its logs with the failed statement.")
 		case first.support == coincident:
 			c.LacksWitness("Only timing connects this change with the fault. Check that it ends after the revert.")
-		}
-
-		if !isDirect {
-			c.NextSteps = append(c.NextSteps, a.otherSuspects(assessed, first.edit)...)
 		}
 	}
 
@@ -81,6 +88,14 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 		c.Witnesses = append(slices.Clip(c.Witnesses), result.Witness{Kind: result.StateWitness, Statement: witness})
 	}
 
+	// A comparison of instances clears the edits of other workloads, and direct evidence clears all.
+	if isCompared {
+		assessed = slices.DeleteFunc(slices.Clone(assessed), func(s assessment) bool { return s.edit.Entity != named.Entity })
+	}
+	if len(suspects) == 0 || !isDirect {
+		a.tellOtherSuspects(&c, assessed, named)
+	}
+
 	c.Tied = c.Tied && !isDirect
 	return c
 }
@@ -90,17 +105,19 @@ func (a *analysis) isNewObject(s assessment) bool {
 	return a.problem != nil && s.edit.Operation == kube.Created && s.edit.Object == a.problem.Object
 }
 
-// otherSuspects returns a step for each of the first changes that no evidence clears, other than that of an edit, which may
-// be nil.
-func (a *analysis) otherSuspects(assessed []assessment, named *evidence.Edit) (steps []knowledge.Step) {
+// tellOtherSuspects adds a step to c for each of the first changes that no evidence clears, other than that of an edit,
+// which may be nil. It reports whether there is one, in which case c is not confirmed.
+func (a *analysis) tellOtherSuspects(c *result.Cause, assessed []assessment, named *evidence.Edit) bool {
 	const maxSteps = 3
 
+	var steps []knowledge.Step
 	var told []*evidence.Edit
+
 	if named != nil {
 		told = append(told, named)
 	}
 
-	for _, other := range assessed {
+	for _, other := range a.bySupport(assessed) {
 		isTold := slices.ContainsFunc(told, func(e *evidence.Edit) bool { return isSameChange(e, other.edit) })
 		isSuspect := other.support > cleared && effectOf(other.edit.Edit, other.field) != none && a.precedesFault(other.edit)
 
@@ -109,7 +126,15 @@ func (a *analysis) otherSuspects(assessed []assessment, named *evidence.Edit) (s
 			steps = append(steps, signalsStep(fmt.Sprintf("Another change took effect at the same time, and may be the cause instead: %s.", other.edit.Edit)))
 		}
 	}
-	return steps
+
+	if len(steps) == 0 {
+		return false
+	}
+
+	c.NextSteps = slices.Concat(c.NextSteps, steps)
+	c.Confidence = min(c.Confidence, result.CircumstantialConfidence)
+	c.MissingWitness = cmp.Or(c.MissingWitness, steps[0].Text)
+	return true
 }
 
 // signalsStep returns a step that needs the signals and changes of the affected services.

@@ -152,7 +152,7 @@ func (a *analysis) firstEffects(e *evidence.Edit) (r evidence.Range, ok bool) {
 		// Containers that exit at once send no telemetry.
 		r.End = a.snapshot.Range.End
 		return r, a.problem != nil && slices.Contains(a.problem.Related, e.Object)
-	case a.problem != nil:
+	case a.problem != nil && a.problem.Entity == e.Entity:
 		r.End = e.At().Add(baseline.MaxRollout)
 	default:
 		r.End = e.At().Add(baseline.WarmUp)

@@ -333,17 +333,45 @@ func namesSetting(f kube.FieldChange, errorText string) bool {
 		return false
 	}
 
-	before, after := withoutComments(f.Before), withoutComments(f.After)
-
-	for line := range strings.Lines(before + after) {
-		isContext := strings.Contains(before, line) && strings.Contains(after, line)
+	for _, line := range changedLines(f) {
 		name := word.FindString(line)
 
-		if !isContext && name != "" && (strings.Contains(errorText, `"`+name+`"`) || strings.Contains(errorText, "'"+name+"'")) {
+		if name != "" && (strings.Contains(errorText, `"`+name+`"`) || strings.Contains(errorText, "'"+name+"'")) {
 			return true
 		}
 	}
 	return false
+}
+
+var headerName = regexp.MustCompile(`\b[a-z]+(-[a-z]+)+\b`)
+
+// namesHeader reports whether an error quotes the name of an HTTP header in a changed line.
+func namesHeader(f kube.FieldChange, errorText string) bool {
+	quoted := headerName.FindAllString(strings.ToLower(errorText), -1)
+
+	for _, line := range changedLines(f) {
+		line = strings.ToLower(line)
+
+		for _, name := range headerName.FindAllString(line, -1) {
+			isHeader := strings.HasPrefix(name, "x-") || strings.Contains(line, "header")
+			if isHeader && slices.Contains(quoted, name) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// changedLines returns the lines, other than comments, that only the old or only the new value of a field has.
+func changedLines(f kube.FieldChange) (lines []string) {
+	before, after := withoutComments(f.Before), withoutComments(f.After)
+
+	for line := range strings.Lines(before + after) {
+		if !strings.Contains(before, line) || !strings.Contains(after, line) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
 }
 
 var commentLine = regexp.MustCompile(`(?m)^[ \t]*((#|//|;|<!--).*)?\r?(\n|$)`)
