@@ -401,12 +401,13 @@ func (a *analysis) workedAfter(c *evidence.Change, errorText string) bool {
 	return math.Pow(1-share, successes) < maxChance
 }
 
-// wasScaledDownAtOnset reports whether the harm began as an edit removed replicas of a service.
+// wasScaledDownAtOnset reports whether the harm began as an edit removed replicas of a service. An autoscaler does
+// that all the time.
 func (a *analysis) wasScaledDownAtOnset(id string) bool {
 	onset := evidence.Range{Start: a.Fault.Range.Start.Add(-baseline.WarmUp), End: a.Fault.Range.Start.Add(baseline.Resolution)}
 
 	return slices.ContainsFunc(a.Snapshot.Edits, func(e evidence.Edit) bool {
-		return e.Entity == id && onset.Contains(e.At()) && e.RemovesReplicas()
+		return e.Entity == id && onset.Contains(e.At()) && e.RemovesReplicas() && e.Controller.Kind == ""
 	})
 }
 
