@@ -158,7 +158,7 @@ func addsChange(after, before *diagnosisv1.Incident) bool {
 	during.Start = during.Start.Add(-onsetTolerance)
 
 	for _, c := range after.GetChanges() {
-		if listsChange(before, c) {
+		if findChange(before, c) != nil {
 			continue
 		}
 		if c.GetImplicated() || during.Contains(evidence.TimeOf(c.GetTime().AsTime())) {
@@ -168,13 +168,13 @@ func addsChange(after, before *diagnosisv1.Incident) bool {
 	return false
 }
 
-// listsChange reports whether i has a change with the service, kind and time of c.
-func listsChange(i *diagnosisv1.Incident, c *diagnosisv1.Change) bool {
+// findChange returns the change of i with the service, kind and time of c, or nil.
+func findChange(i *diagnosisv1.Incident, c *diagnosisv1.Change) *diagnosisv1.Change {
 	at := c.GetTime().AsTime()
 	for _, o := range i.GetChanges() {
 		if o.GetServiceId() == c.GetServiceId() && o.GetKind() == c.GetKind() && o.GetTime().AsTime().Equal(at) {
-			return true
+			return o
 		}
 	}
-	return false
+	return nil
 }

@@ -174,7 +174,7 @@ func (t *track) priority(next *diagnosisv1.IncidentRecord) []int64 {
 	isShownOpen := report.IsOpen(i) && t.old.GetManualEnd() == 0 && i.GetDisposition() == nil
 
 	return []int64{
-		oneIf(isShownOpen == report.IsOpen(next.GetIncident())), oneIf(causeOf(t.old) == causeOf(next)), int64(i.GetSeverity()),
+		oneIf(isShownOpen == report.IsOpen(next.GetIncident())), oneIf(shareCause(t.old, next)), int64(i.GetSeverity()),
 		-int64(fault(t.old).Start.Sub(fault(next).Start).Abs()),
 	}
 }
@@ -217,7 +217,7 @@ func (t *track) hasCauseOf(next *diagnosisv1.IncidentRecord) bool {
 	// A chronic incident overlaps every later one.
 	isSameClass := t.old.GetIncident().GetChronic() == next.GetIncident().GetChronic()
 
-	return len(t.found) == 0 && isSameClass && causeOf(t.old) == causeOf(next) && t.overlaps(next)
+	return len(t.found) == 0 && isSameClass && shareCause(t.old, next) && t.overlaps(next)
 }
 
 // hasReported reports whether an open incident has already reported the start of a slowdown. Late spans can give its
@@ -232,7 +232,7 @@ func (t *track) hasReported(next *diagnosisv1.IncidentRecord) bool {
 	reported := fault(t.old)
 	reported.End = reported.End.Add(-onsetTolerance)
 
-	isSameFault := causeOf(t.old) == causeOf(next) && shareHarm(t.old, next)
+	isSameFault := shareCause(t.old, next) && shareHarm(t.old, next)
 
 	return report.IsOpen(t.old.GetIncident()) && isSameFault && reported.Contains(fault(next).Start)
 }
@@ -272,7 +272,7 @@ func (t *track) combined() *diagnosisv1.IncidentRecord {
 
 		return cmp.Or(
 			cmp.Compare(oneIf(report.IsOpen(y)), oneIf(report.IsOpen(x))), cmp.Compare(y.GetSeverity(), x.GetSeverity()),
-			cmp.Compare(oneIf(causeOf(b) == causeOf(t.old)), oneIf(causeOf(a) == causeOf(t.old))),
+			cmp.Compare(oneIf(shareCause(b, t.old)), oneIf(shareCause(a, t.old))),
 		)
 	})
 
@@ -344,7 +344,7 @@ func addSignals(record *diagnosisv1.IncidentRecord, signals []*diagnosisv1.Incid
 // predecessor returns the replayed incident whose ID a new one takes, or nil.
 func (st *step) predecessor(next *diagnosisv1.IncidentRecord) (best *diagnosisv1.IncidentRecord) {
 	for _, old := range st.Replayed {
-		if mayBeSame(old, next) && !st.isTaken(old.GetIncident().GetId()) && (best == nil || causeOf(old) == causeOf(next)) {
+		if mayBeSame(old, next) && !st.isTaken(old.GetIncident().GetId()) && (best == nil || shareCause(old, next)) {
 			best = old
 		}
 	}

@@ -5,8 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -67,4 +70,38 @@ func TestChangedCodePathDoesNotReopenAPage(t *testing.T) {
 
 	got := apply(live(125, ongoing("a", 100, 125)), live(220, ended("a", 100, 190)), later)
 	require.Equal(t, []string{"125 opened, 220 resolved: a"}, got)
+}
+
+func TestWorkloadThatGetsTheNameOfADependencyOpensOnce(t *testing.T) {
+	crashing := func(id string, to int) rca.Incident {
+		f := ongoing(id, 100, to)
+		f.Episodes = []symptom.Episode{{Kind: "crash_loop", Entity: id, Range: f.Window.Fault}}
+		f.Diagnosis.Causes[0].Object = kube.Object{Kind: "Deployment", Namespace: "shop", Name: "redis"}
+		f.Diagnosis.Causes[0].Problem = kube.CrashLoop
+
+		return f
+	}
+
+	got := apply(live(150, crashing("redis", 150)), live(220, crashing("redis@redis", 220)), live(240, crashing("redis@redis", 240)))
+	require.Equal(t, []string{"150 opened: redis@redis"}, got)
+}
+
+func TestRejectedChangeBecomesTheCauseOnlyEarlyOrIfConfirmed(t *testing.T) {
+	blaming := func(id string, verdict result.Verdict, to int) Pass {
+		deploy := evidence.Change{Time: seconds(90, 90).Start, Kind: evidence.Deploy, Entity: "api"}
+
+		f := explainedBy(id, ongoing("provider", 100, to))
+		f.Diagnosis.Verdict = verdict
+		f.Diagnosis.Changes = []result.Change{{Change: deploy, Implicated: id == "api"}}
+
+		return live(to, f)
+	}
+
+	revise := func(at int, verdict result.Verdict) string {
+		return apply(blaming("provider", result.Likely, at), blaming("api", verdict, at+5), blaming("api", verdict, at+20))[0]
+	}
+
+	require.Equal(t, "300 opened: provider", revise(300, result.Likely))
+	require.Contains(t, revise(300, result.Confirmed), ": api")
+	require.Contains(t, revise(130, result.Likely), ": api")
 }

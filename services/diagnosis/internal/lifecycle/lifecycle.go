@@ -180,7 +180,7 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 	switch {
 	case staysResolved && (report.IsOpen(after) || !st.isExplainable(old) || !st.hasNewEvidence(old, next)):
 		report.ContinueChart(kept.GetIncident(), after)
-	case !st.isExplainable(old), losesCause(after, before), showsOnlyBacklog(after, before):
+	case !st.isExplainable(old), losesCause(after, before), showsOnlyBacklog(after, before), blamesRejectedChange(after, before):
 		st.extend(kept, next)
 	case contradicts(after, before) && st.hold(kept):
 	default:
@@ -211,6 +211,24 @@ func showsOnlyBacklog(after, before *diagnosisv1.Incident) bool {
 	isDraining := after.GetImpact().GetHarm() == string(harm.Slow)
 
 	return was.GetServiceId() == is.GetServiceId() && isBacklog && isDraining
+}
+
+// blamesRejectedChange reports whether a cause would be replaced, without confirmation, by a change of another entity
+// that was rejected when the telemetry of the onset was complete. The sample of that time only shrinks afterward, and
+// loses the successful calls that cleared the change.
+func blamesRejectedChange(after, before *diagnosisv1.Incident) bool {
+	isSettled := report.Fault(before).Duration() > lastExport+onsetTolerance && before.GetVerdict() != diagnosisv1.Verdict_VERDICT_INCONCLUSIVE
+	if !isSettled || report.SameEntity(after, before) || after.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED {
+		return false
+	}
+
+	for _, c := range after.GetChanges() {
+		if earlier := findChange(before, c); c.GetImplicated() && earlier != nil && !earlier.GetImplicated() {
+			return true
+		}
+	}
+
+	return false
 }
 
 // contradicts reports whether the first cause changed other than by becoming more specific.

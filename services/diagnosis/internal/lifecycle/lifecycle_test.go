@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
 func seconds(from, to int) evidence.Range {
@@ -119,7 +120,7 @@ func apply(passes ...Pass) (incidents []string) {
 			words = append(words, fmt.Sprint(m.GetTime().GetSeconds(), " ", kind))
 		}
 
-		incidents = append(incidents, strings.Join(words, ", ")+": "+causeOf(record))
+		incidents = append(incidents, strings.Join(words, ", ")+": "+report.FirstCause(record.GetIncident()).GetServiceId())
 	}
 
 	slices.Sort(incidents)

@@ -113,8 +113,8 @@ func fault(record *diagnosisv1.IncidentRecord) evidence.Range {
 	return report.Fault(record.GetIncident())
 }
 
-func causeOf(record *diagnosisv1.IncidentRecord) string {
-	return report.FirstCause(record.GetIncident()).GetServiceId()
+func shareCause(a, b *diagnosisv1.IncidentRecord) bool {
+	return report.SameEntity(a.GetIncident(), b.GetIncident())
 }
 
 func toProto(r evidence.Range) *diagnosisv1.IncidentRecord_Range {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -464,7 +465,18 @@ func SameCause(a, b *diagnosisv1.Incident) bool {
 	// Any service of a faulty node can represent it.
 	isSameNode := x.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_BAD_NODE && x.GetNode() == y.GetNode()
 
-	return (x.GetServiceId() == y.GetServiceId() || isSameNode) && x.GetFaultType() == y.GetFaultType()
+	return (SameEntity(a, b) || isSameNode) && x.GetFaultType() == y.GetFaultType()
+}
+
+// SameEntity reports whether the first causes of two incidents name one entity. A workload without telemetry has the
+// name of a dependency while it is called, so the same problem of that workload counts too.
+func SameEntity(a, b *diagnosisv1.Incident) bool {
+	x, y := FirstCause(a), FirstCause(b)
+
+	isSameObject := proto.Equal(x.GetObject(), y.GetObject()) && a.GetCluster() == b.GetCluster()
+	isSameProblem := x.GetProblem() != "" && x.GetProblem() == y.GetProblem() && isSameObject
+
+	return x.GetServiceId() == y.GetServiceId() || isSameProblem
 }
 
 // KeepDetails gives the first cause of a revised incident the error text and the frame that it had before, unless it has
