@@ -80,6 +80,7 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 		return reason, nil
 	}
 	var reasons []string
+	isStated := map[string]bool{} // several playbooks can have one reason
 	fixMatched := false
 	for _, m := range pl.deps.Playbooks().Match(tenant.FromContext(ctx), incident, playbook.CauseOf(incident)) {
 		p := pl.draft(tenant.FromContext(ctx), incident, m)
@@ -102,7 +103,10 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 		case errors.As(err, &skipError{}) && !guard.IsFix(p) && m.Err == nil:
 			// A playbook that only collects evidence does not explain why there is no fix.
 		case errors.As(err, &skipError{}) || !guard.IsFix(p):
-			reasons = append(reasons, skipReason(p.GetPlaybook(), err))
+			if reason := skipReason(err); !isStated[reason] {
+				isStated[reason] = true
+				reasons = append(reasons, "playbook "+p.GetPlaybook()+" "+reason)
+			}
 		default:
 			return "", fmt.Errorf("playbook %s: %w", p.GetPlaybook(), err)
 		}
@@ -114,11 +118,11 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 }
 
 // skipReason describes why a matching playbook gave no plan.
-func skipReason(name string, err error) string {
+func skipReason(err error) string {
 	if _, detail, ok := strings.Cut(err.Error(), action.ErrNotApplicable.Error()+": "); ok {
-		return fmt.Sprintf("playbook %s does not apply, because %s", name, detail)
+		return "does not apply, because " + detail
 	}
-	return fmt.Sprintf("playbook %s was skipped (%v)", name, err)
+	return fmt.Sprintf("was skipped (%v)", err)
 }
 
 // ineligible returns why an incident gets no new plan from any playbook, or "".
