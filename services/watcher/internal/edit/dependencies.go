@@ -17,6 +17,8 @@ var (
 	settingPath = regexp.MustCompile(`^\.?data\.|\.env\[[^]]+\]\.value$|\.(args|command)\[\d+\]$`)
 	// hostName matches the words that may be host names. A scheme is none.
 	hostName = regexp.MustCompile(`\w[\w.-]*(://)?`)
+	// addressHint matches a setting, or a line of one, that may have an address.
+	addressHint = regexp.MustCompile(`(?i)://|:\d|\.svc\b|host|addr|server|service|ur[li]|endpoint|upstream|broker|\.(args|command)\[|\s-h\b`)
 )
 
 // setDependencies sets the dependencies of the targets of an edit of a workload or a ConfigMap. edited is its new version.
@@ -76,7 +78,7 @@ func namedWorkloads(state *cluster.State, objects []*object.Object) (found []kub
 	return found
 }
 
-// hostsIn returns the sorted words in the masked settings of o, other than those for telemetry.
+// hostsIn returns the sorted words in the masked settings of o that may have an address, other than those for telemetry.
 func hostsIn(o *object.Object) []string {
 	hosts := map[string]bool{}
 
@@ -86,8 +88,16 @@ func hostsIn(o *object.Object) []string {
 		}
 
 		text, _ := object.Reveal(leaf)
-		for _, host := range hostName.FindAllString(text, -1) {
-			hosts[host] = true
+		name := path[settingPath.FindStringIndex(path)[0]:]
+
+		for line := range strings.Lines(text) {
+			if !addressHint.MatchString(name + " " + line) {
+				continue
+			}
+
+			for _, host := range hostName.FindAllString(line, -1) {
+				hosts[host] = true
+			}
 		}
 	}
 	return slices.Sorted(maps.Keys(hosts))
