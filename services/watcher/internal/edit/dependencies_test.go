@@ -27,6 +27,7 @@ func TestDependenciesAreTheServicesThatSettingsName(t *testing.T) {
 		"public name":         {namespace: "shop", container: `args: [carts.shop.example]`},
 		"scheme":              {namespace: "shop", container: `args: ["carts://other"]`},
 		"image":               {namespace: "shop", container: `image: carts`},
+		"prose":               {namespace: "shop", container: `env: [{name: BANNER, value: fill your carts}]`},
 		"telemetry":           {namespace: "shop", container: `env: [{name: OTEL_SERVICE_NAME, value: carts}]`},
 	} {
 		t.Run(name, func(t *testing.T) {
