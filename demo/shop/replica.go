@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"runtime"
+	"strings"
 	"sync"
 	"time"
 
 	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
+	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/triflow/triflow/internal/ctxtime"
@@ -134,10 +137,30 @@ func (e internalError) Error() string { return string(e) }
 // fail simulates an application bug: it records an exception on the span and logs an error.
 func (r *replica) fail(ctx context.Context, err internalError) error {
 	span := trace.SpanFromContext(ctx)
-	span.RecordError(err, trace.WithStackTrace(true))
+	span.RecordError(err, trace.WithAttributes(semconv.ExceptionStacktrace(callerStack())))
 	span.SetStatus(codes.Error, err.Error())
 	r.log.ErrorContext(ctx, "request aborted, "+err.Error(), "exception.message", err.Error(), "exception.type", "shop.internalError")
 	return err
+}
+
+// callerStack returns the stack from the caller of fail, in the format of a panic. The stack of
+// trace.WithStackTrace would begin with the frames of the SDK.
+func callerStack() string {
+	const skippedFrames, maxFrames = 3, 16 // runtime.Callers, callerStack and fail
+
+	callers := make([]uintptr, maxFrames)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(skippedFrames, callers)])
+
+	var b strings.Builder
+
+	for {
+		frame, more := frames.Next()
+		fmt.Fprintf(&b, "%s(...)\n\t%s:%d\n", frame.Function, frame.File, frame.Line)
+
+		if !more {
+			return b.String()
+		}
+	}
 }
 
 // callWithRetries calls another service once with callTimeout. Under retry-storm, it first makes up
