@@ -44,7 +44,12 @@ func (srv *server) ListMetricMeanings(ctx context.Context, in *diagnosisv1.ListM
 
 	metrics := sent.GetMetrics()
 	if in.GetName() != "" {
-		metrics = []*evidencev1.Metric{findMetric(metrics, in.GetName())}
+		metric, err := findMetric(metrics, in.GetName())
+		if err != nil {
+			return nil, err
+		}
+
+		metrics = []*evidencev1.Metric{metric}
 	}
 
 	out := &diagnosisv1.ListMetricMeaningsResponse{}
@@ -63,12 +68,18 @@ func (srv *server) ListMetricMeanings(ctx context.Context, in *diagnosisv1.ListM
 	return out, nil
 }
 
-// findMetric returns the first metric with the given name, or else one that has only that name.
-func findMetric(metrics []*evidencev1.Metric, name string) *evidencev1.Metric {
+// findMetric returns the first metric with the given name, or else one that has only that name. It
+// rejects an unknown name that looks like a PromQL query.
+func findMetric(metrics []*evidencev1.Metric, name string) (*evidencev1.Metric, error) {
 	for _, m := range metrics {
 		if m.GetName() == name {
-			return m
+			return m, nil
 		}
 	}
-	return &evidencev1.Metric{Name: name}
+
+	if strings.ContainsAny(name, "(){}[]<>=+* ") {
+		const hint = "run PromQL queries on the Metrics page or with /prometheus/api/v1/query"
+		return nil, rpc.InvalidArgument("name", fmt.Sprintf("must be the name of a metric, got %q; %s", name, hint))
+	}
+	return &evidencev1.Metric{Name: name}, nil
 }
