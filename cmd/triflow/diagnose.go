@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	"github.com/triflow/triflow/services/diagnosis"
@@ -132,7 +133,7 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 		if err != nil {
 			return fmt.Errorf("diagnose: %w", err)
 		}
-		return c.Write(out, resp.Msg, incidentcmd.FormatDiagnosis(resp.Msg))
+		return c.WriteDiagnosis(ctx, out, assemblyv1connect.NewAssemblyServiceClient(httpClient, offline.GatewayURL), resp.Msg)
 	}
 
 	incidents, err := offline.Incidents(ctx, client)
@@ -173,7 +174,7 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident,
 		sections = append(sections, incidentcmd.FormatIncident(i))
 	}
 
-	sections = append(sections, caveats.Text())
+	sections = append(sections, caveats.Text(), caveats.Gaps.Summary())
 	return c.Write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, cli.Join("\n", sections...))
 }
 

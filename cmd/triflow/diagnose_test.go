@@ -124,7 +124,8 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	})
 	t.Run("healthy", func(t *testing.T) {
 		out, warnings := diagnose(t, checkoutRecording(t, 300, false))
-		require.Equal(t, "No incidents.\n", out)
+		require.Regexp(t, `^No incidents\.\n\nInstrumentation gaps.*\n +1\. +No version: web\.`, out)
+		require.NotContains(t, out, "undetected")
 		require.Empty(t, warnings)
 	})
 }
@@ -155,13 +156,17 @@ func TestAnalysisShowsProgress(t *testing.T) {
 
 func TestDiagnoseWithoutFilesAsksTheServer(t *testing.T) {
 	server := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
-		in, _ := request.(*diagnosisv1.DiagnoseRequest)
+		in, ok := request.(*diagnosisv1.DiagnoseRequest)
+		if !ok {
+			return nil
+		}
 		return connect.NewResponse(&diagnosisv1.DiagnoseResponse{Diagnosis: &diagnosisv1.Incident{Title: in.GetService() + " is down"}})
 	})
 
 	code, stdout, stderr := triflow("diagnose", "--server", server, "--service", "cart")
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "cart is down")
+	require.Contains(t, stdout, "Instrumentation was not checked")
 }
 
 func TestDiagnoseWithFilesIgnoresTheServerVariable(t *testing.T) {

@@ -36,6 +36,7 @@ func metricQueryMethods() []string {
 // PeerService, so that no two of them wait for each other's slots.
 func recordQueryMethods() []string {
 	return []string{
+		assemblyv1.AssemblyService_CheckInstrumentation_FullMethodName,
 		assemblyv1.AssemblyService_CompareTraces_FullMethodName,
 		assemblyv1.AssemblyService_GetBottlenecks_FullMethodName,
 		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/instrumentation"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/storage/search"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -42,10 +43,38 @@ func (a API) listIncidents(ctx context.Context, in listArguments) (string, error
 	if err != nil {
 		return "", err
 	}
-	if len(out.GetIncidents()) == 0 {
-		err = a.checkService(ctx, in.Service)
+
+	text := formatPage(out.GetIncidents(), p.nextToken(out.GetNextPageToken()), formatIncident)
+	if len(out.GetIncidents()) > 0 {
+		return text, nil
 	}
-	return formatPage(out.GetIncidents(), p.nextToken(out.GetNextPageToken()), formatIncident), err
+
+	if err := a.checkService(ctx, in.Service); err != nil {
+		return "", err
+	}
+	return text + a.describeUndetected(ctx, &assemblyv1.CheckInstrumentationRequest{Service: in.Service, StartTime: p.start, EndTime: p.end}), nil
+}
+
+// describeUndetected returns the reasons why a fault may have opened no incident, each after a line break.
+func (a API) describeUndetected(ctx context.Context, req *assemblyv1.CheckInstrumentationRequest) string {
+	out, err := a.Assembly.CheckInstrumentation(ctx, req)
+	if err != nil {
+		return "\nInstrumentation was not checked: " + quote(err.Error())
+	}
+
+	if len(out.GetServices()) == 0 {
+		return "\nFaults may go undetected: no matching service sent telemetry in the time range (by default, the last 15 minutes)."
+	}
+
+	var b strings.Builder
+
+	for _, gap := range out.GetGaps() {
+		if instrumentation.LimitsDetection(gap) {
+			b.WriteString("\nFaults may go undetected:" + field("gap", gap.GetTitle()) + field("services", strings.Join(gap.GetServiceIds(), "; ")))
+			b.WriteString(field("evidence", gap.GetEvidence()) + field("fix", gap.GetFix()))
+		}
+	}
+	return b.String()
 }
 
 func formatIncident(i *diagnosisv1.Incident) string {
@@ -96,6 +125,10 @@ func (a API) diagnose(ctx context.Context, in diagnoseArguments) (string, error)
 	text := incidentreport.Markdown(out.GetDiagnosis())
 	for _, i := range out.GetConcurrent() {
 		text += "\nIndependent fault in the same range: " + quote(i.GetTitle())
+	}
+
+	if len(out.GetDiagnosis().GetCauses()) == 0 {
+		text += a.describeUndetected(ctx, &assemblyv1.CheckInstrumentationRequest{Service: in.Service, StartTime: start, EndTime: end})
 	}
 	return text, nil
 }

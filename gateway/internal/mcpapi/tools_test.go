@@ -273,3 +273,26 @@ func TestQueryMetricsExplainsInvalidQueries(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestEmptyIncidentListSaysWhatMayGoUndetected(t *testing.T) {
+	gaps := &assemblyv1.CheckInstrumentationResponse{
+		Services: []*assemblyv1.ServiceInstrumentation{{ServiceId: "payment"}},
+		Gaps: []*assemblyv1.InstrumentationGap{
+			{Title: "No traces", ServiceIds: []string{"payment"}, Questions: []assemblyv1.Question{assemblyv1.Question_QUESTION_WHO}},
+			{Title: "No logs", ServiceIds: []string{"payment"}, Questions: []assemblyv1.Question{assemblyv1.Question_QUESTION_HOW}},
+		},
+	}
+
+	for want, result := range map[string]any{
+		`gap="No traces" services="payment"`: gaps,
+		"no matching service sent telemetry": nil,
+		"Instrumentation was not checked":    status.Error(codes.Unavailable, "down"),
+	} {
+		api, _ := newTestAPI(map[string]any{assemblyv1.AssemblyService_CheckInstrumentation_FullMethodName: result})
+
+		text, err := api.listIncidents(t.Context(), listArguments{})
+		require.NoError(t, err)
+		require.Contains(t, text, want)
+		require.NotContains(t, text, "No logs")
+	}
+}

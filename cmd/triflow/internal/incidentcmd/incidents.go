@@ -2,6 +2,7 @@
 package incidentcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,10 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/gaptext"
 	"github.com/triflow/triflow/cmd/triflow/internal/remediationcmd"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -58,7 +61,12 @@ func (c listIncidentsCmd) Run(ctx context.Context, k *kong.Context) error {
 	if len(all.GetIncidents()) == 0 {
 		warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
 	}
-	return c.Write(k.Stdout, all, FormatIncidents(all.GetIncidents()))
+
+	var gaps gaptext.Report
+	if len(all.GetIncidents()) == 0 && !c.JSON() {
+		gaps = gaptext.Check(ctx, c.Assembly(), &assemblyv1.CheckInstrumentationRequest{Service: c.Service, StartTime: req.GetStartTime()})
+	}
+	return c.Write(k.Stdout, all, cli.Join("\n", FormatIncidents(all.GetIncidents()), gaps.Undetected()))
 }
 
 // warnUnknownService explains an empty result if no retained telemetry matches the service filter.
@@ -213,5 +221,16 @@ func (c DiagnoseRange) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("diagnose: %w", err)
 	}
-	return c.Write(out, resp.Msg, FormatDiagnosis(resp.Msg))
+	return c.WriteDiagnosis(ctx, out, c.Assembly(), resp.Msg)
+}
+
+// WriteDiagnosis prints a diagnosis. The text form ends with the instrumentation gaps up to its end.
+func (c DiagnoseRange) WriteDiagnosis(ctx context.Context, out io.Writer, assembly assemblyv1connect.AssemblyServiceClient, resp *diagnosisv1.DiagnoseResponse) error {
+	var gaps gaptext.Report
+
+	if !c.JSON() {
+		end := cmp.Or(resp.GetDiagnosis().GetEndTime(), c.Request().GetEndTime())
+		gaps = gaptext.Check(ctx, assembly, &assemblyv1.CheckInstrumentationRequest{Service: c.Service, EndTime: end})
+	}
+	return c.Write(out, resp, cli.Join("\n", FormatDiagnosis(resp), gaps.Summary()))
 }

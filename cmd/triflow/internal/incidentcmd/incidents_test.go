@@ -189,3 +189,8 @@ func TestChangesIncludeThoseThatWereNotReported(t *testing.T) {
 		1970-01-01T00:14:00Z api deploy 2
 		1970-01-01T00:10:00Z cart [shop] deploy first seen in telemetry; 1 -> 2`), strings.Fields(out))
 }
+
+func TestEmptyListSaysThatThereWasNoTelemetry(t *testing.T) {
+	out := runAgainst(t, "incidents", func(proto.Message) connect.AnyResponse { return connect.NewResponse(new(emptypb.Empty)) })
+	require.Contains(t, out, "no matching service sent telemetry in the last 15 minutes")
+}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/gaptext"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
@@ -41,6 +42,8 @@ type Caveats struct {
 	NoBaseline string
 	// Failures has the operations that fail outright and belong to no incident, most failures first.
 	Failures []Failure
+	// Gaps has the defects of the instrumentation. Text omits them.
+	Gaps gaptext.Report
 }
 
 // Failure counts the requests of an operation, or the calls to a service, in the whole recording.
@@ -63,7 +66,9 @@ func FindCaveats(ctx context.Context, client *http.Client, service string, incid
 		return Caveats{NoBaseline: "the files contain no telemetry that can be analyzed"}, nil
 	}
 
-	var c Caveats
+	check := &assemblyv1.CheckInstrumentationRequest{Service: service, StartTime: timestamppb.New(start), EndTime: timestamppb.New(end)}
+	c := Caveats{Gaps: gaptext.Check(ctx, assembly, check)}
+
 	if len(incidents) == 0 {
 		c.NoBaseline, err = checkBaseline(ctx, diagnosisv1connect.NewDiagnosisServiceClient(client, GatewayURL), start, end)
 		if err != nil {
@@ -235,7 +240,7 @@ func (c Caveats) Warnings() []string {
 		warnings = append(warnings, fmt.Sprintf("%s: %s: %d of %d failed, with no baseline to compare with",
 			cli.ServiceLabel(f.ServiceID), f.Operation, f.Failed, f.Requests))
 	}
-	return warnings
+	return append(warnings, c.Gaps.Warnings()...)
 }
 
 func (c Caveats) listed() []Failure { return c.Failures[:min(len(c.Failures), maxListedFailures)] }

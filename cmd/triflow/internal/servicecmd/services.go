@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/gaptext"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -39,7 +41,7 @@ func (f rangeFlags) bounds() (window *durationpb.Duration, start, end *timestamp
 // Services prints service statistics.
 type Services struct {
 	rangeFlags
-	Service string `arg:"" optional:"" help:"ID or name of a service whose operations, versions, instances and calls are shown."`
+	Service string `arg:"" optional:"" help:"ID or name of a service whose operations, versions, instances, calls and instrumentation gaps are shown."`
 }
 
 // Run prints all services, or the details of one.
@@ -104,7 +106,17 @@ func (c Services) describe(ctx context.Context, out io.Writer) error {
 		version := cmp.Or(i.GetVersion(), "-")
 		t.Row(redCells(i.GetRed(), id, version)...)
 	}
-	return c.Write(out, s, t.Format("")+"\n"+formatEdges(slices.Concat(s.GetCallers(), s.GetCallees())))
+
+	var gaps gaptext.Report
+
+	if !c.JSON() && s.GetService().GetKind() == assemblyv1.NodeKind_NODE_KIND_SERVICE {
+		check := &assemblyv1.CheckInstrumentationRequest{Service: entity.ExactFilter(s.GetService().GetId())}
+		check.Window, check.StartTime, check.EndTime = c.bounds()
+		gaps = gaptext.Check(ctx, c.Assembly(), check)
+	}
+
+	edges := formatEdges(slices.Concat(s.GetCallers(), s.GetCallees()))
+	return c.Write(out, s, cli.Join("\n", t.Format(""), edges, gaps.Details()))
 }
 
 // Graph prints the service graph.

@@ -5940,7 +5940,7 @@ var File_triflow_assembly_v1_assembly_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a!triflow/assembly/v1/compare.proto\x1a\x1ftriflow/assembly/v1/clock.proto\x1a triflow/assembly/v1/entity.proto\"\xed\x02\n" +
+	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a!triflow/assembly/v1/compare.proto\x1a\x1ftriflow/assembly/v1/clock.proto\x1a triflow/assembly/v1/entity.proto\x1a)triflow/assembly/v1/instrumentation.proto\"\xed\x02\n" +
 	"\x03Red\x12\x12\n" +
 	"\x04rate\x18\x01 \x01(\x01R\x04rate\x12\x1f\n" +
 	"\verror_ratio\x18\x02 \x01(\x01R\n" +
@@ -6489,14 +6489,15 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x17FLOW_KIND_MESSAGE_QUEUE\x10\x02\x12\x1d\n" +
 	"\x19FLOW_KIND_BACKGROUND_TASK\x10\x03\x12\x13\n" +
 	"\x0fFLOW_KIND_BATCH\x10\x04\x12\x19\n" +
-	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xa0\x15\n" +
+	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xbf\x16\n" +
 	"\x0fAssemblyService\x12}\n" +
 	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x81\x01\n" +
 	"\n" +
 	"GetService\x12&.triflow.assembly.v1.GetServiceRequest\x1a'.triflow.assembly.v1.GetServiceResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/services/{service}\x12n\n" +
 	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12y\n" +
 	"\vListCharges\x12'.triflow.assembly.v1.ListChargesRequest\x1a(.triflow.assembly.v1.ListChargesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/charges\x12}\n" +
-	"\fListEntities\x12(.triflow.assembly.v1.ListEntitiesRequest\x1a).triflow.assembly.v1.ListEntitiesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/entities\x12{\n" +
+	"\fListEntities\x12(.triflow.assembly.v1.ListEntitiesRequest\x1a).triflow.assembly.v1.ListEntitiesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/entities\x12\x9c\x01\n" +
+	"\x14CheckInstrumentation\x120.triflow.assembly.v1.CheckInstrumentationRequest\x1a1.triflow.assembly.v1.CheckInstrumentationResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/instrumentation\x12{\n" +
 	"\fSearchTraces\x12(.triflow.assembly.v1.SearchTracesRequest\x1a).triflow.assembly.v1.SearchTracesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/traces\x12x\n" +
 	"\tTailSpans\x12%.triflow.assembly.v1.TailSpansRequest\x1a&.triflow.assembly.v1.TailSpansResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/tail-spans0\x01\x12z\n" +
 	"\bGetTrace\x12$.triflow.assembly.v1.GetTraceRequest\x1a%.triflow.assembly.v1.GetTraceResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/traces/{trace_id}\x12\x9d\x01\n" +
@@ -6529,97 +6530,99 @@ func file_triflow_assembly_v1_assembly_proto_rawDescGZIP() []byte {
 var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
 var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
-	(NodeKind)(0),                     // 0: triflow.assembly.v1.NodeKind
-	(ChargePart)(0),                   // 1: triflow.assembly.v1.ChargePart
-	(TraceState)(0),                   // 2: triflow.assembly.v1.TraceState
-	(TracePhase)(0),                   // 3: triflow.assembly.v1.TracePhase
-	(StatusFilter)(0),                 // 4: triflow.assembly.v1.StatusFilter
-	(FindingKind)(0),                  // 5: triflow.assembly.v1.FindingKind
-	(SpanPlace)(0),                    // 6: triflow.assembly.v1.SpanPlace
-	(ControlPattern)(0),               // 7: triflow.assembly.v1.ControlPattern
-	(CriticalPathStatus)(0),           // 8: triflow.assembly.v1.CriticalPathStatus
-	(SpanRelation)(0),                 // 9: triflow.assembly.v1.SpanRelation
-	(SectionShape)(0),                 // 10: triflow.assembly.v1.SectionShape
-	(FlameFormat)(0),                  // 11: triflow.assembly.v1.FlameFormat
-	(ControlState)(0),                 // 12: triflow.assembly.v1.ControlState
-	(ControlEvent)(0),                 // 13: triflow.assembly.v1.ControlEvent
-	(FlowKind)(0),                     // 14: triflow.assembly.v1.FlowKind
-	(*Red)(nil),                       // 15: triflow.assembly.v1.Red
-	(*DurationStats)(nil),             // 16: triflow.assembly.v1.DurationStats
-	(*Service)(nil),                   // 17: triflow.assembly.v1.Service
-	(*ServiceInstance)(nil),           // 18: triflow.assembly.v1.ServiceInstance
-	(*ServiceVersion)(nil),            // 19: triflow.assembly.v1.ServiceVersion
-	(*Operation)(nil),                 // 20: triflow.assembly.v1.Operation
-	(*Edge)(nil),                      // 21: triflow.assembly.v1.Edge
-	(*ListServicesRequest)(nil),       // 22: triflow.assembly.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),      // 23: triflow.assembly.v1.ListServicesResponse
-	(*GetServiceRequest)(nil),         // 24: triflow.assembly.v1.GetServiceRequest
-	(*GetServiceResponse)(nil),        // 25: triflow.assembly.v1.GetServiceResponse
-	(*GetGraphRequest)(nil),           // 26: triflow.assembly.v1.GetGraphRequest
-	(*GetGraphResponse)(nil),          // 27: triflow.assembly.v1.GetGraphResponse
-	(*ListChargesRequest)(nil),        // 28: triflow.assembly.v1.ListChargesRequest
-	(*ListChargesResponse)(nil),       // 29: triflow.assembly.v1.ListChargesResponse
-	(*EntryOperation)(nil),            // 30: triflow.assembly.v1.EntryOperation
-	(*Charge)(nil),                    // 31: triflow.assembly.v1.Charge
-	(*TraceSummary)(nil),              // 32: triflow.assembly.v1.TraceSummary
-	(*SearchTracesRequest)(nil),       // 33: triflow.assembly.v1.SearchTracesRequest
-	(*SearchTracesResponse)(nil),      // 34: triflow.assembly.v1.SearchTracesResponse
-	(*TailSpansRequest)(nil),          // 35: triflow.assembly.v1.TailSpansRequest
-	(*TailSpansResponse)(nil),         // 36: triflow.assembly.v1.TailSpansResponse
-	(*SpanSummary)(nil),               // 37: triflow.assembly.v1.SpanSummary
-	(*GetTraceRequest)(nil),           // 38: triflow.assembly.v1.GetTraceRequest
-	(*Finding)(nil),                   // 39: triflow.assembly.v1.Finding
-	(*SpanNote)(nil),                  // 40: triflow.assembly.v1.SpanNote
-	(*Cycle)(nil),                     // 41: triflow.assembly.v1.Cycle
-	(*ControlAnomaly)(nil),            // 42: triflow.assembly.v1.ControlAnomaly
-	(*GetTraceResponse)(nil),          // 43: triflow.assembly.v1.GetTraceResponse
-	(*GetCriticalPathRequest)(nil),    // 44: triflow.assembly.v1.GetCriticalPathRequest
-	(*Segment)(nil),                   // 45: triflow.assembly.v1.Segment
-	(*PathShare)(nil),                 // 46: triflow.assembly.v1.PathShare
-	(*GetCriticalPathResponse)(nil),   // 47: triflow.assembly.v1.GetCriticalPathResponse
-	(*GetExecutionOrderRequest)(nil),  // 48: triflow.assembly.v1.GetExecutionOrderRequest
-	(*Section)(nil),                   // 49: triflow.assembly.v1.Section
-	(*ServiceLoad)(nil),               // 50: triflow.assembly.v1.ServiceLoad
-	(*OperationLoad)(nil),             // 51: triflow.assembly.v1.OperationLoad
-	(*GetExecutionOrderResponse)(nil), // 52: triflow.assembly.v1.GetExecutionOrderResponse
-	(*GetFlameGraphRequest)(nil),      // 53: triflow.assembly.v1.GetFlameGraphRequest
-	(*FlameFrame)(nil),                // 54: triflow.assembly.v1.FlameFrame
-	(*GetFlameGraphResponse)(nil),     // 55: triflow.assembly.v1.GetFlameGraphResponse
-	(*CompareTracesRequest)(nil),      // 56: triflow.assembly.v1.CompareTracesRequest
-	(*GetBottlenecksRequest)(nil),     // 57: triflow.assembly.v1.GetBottlenecksRequest
-	(*ListStatementsRequest)(nil),     // 58: triflow.assembly.v1.ListStatementsRequest
-	(*ListStatementsResponse)(nil),    // 59: triflow.assembly.v1.ListStatementsResponse
-	(*Statement)(nil),                 // 60: triflow.assembly.v1.Statement
-	(*GetControlFlowRequest)(nil),     // 61: triflow.assembly.v1.GetControlFlowRequest
-	(*GetControlFlowResponse)(nil),    // 62: triflow.assembly.v1.GetControlFlowResponse
-	(*ControlFlow)(nil),               // 63: triflow.assembly.v1.ControlFlow
-	(*ControlTransition)(nil),         // 64: triflow.assembly.v1.ControlTransition
-	(*ListControlFaultsRequest)(nil),  // 65: triflow.assembly.v1.ListControlFaultsRequest
-	(*ListControlFaultsResponse)(nil), // 66: triflow.assembly.v1.ListControlFaultsResponse
-	(*ControlFault)(nil),              // 67: triflow.assembly.v1.ControlFault
-	(*ListQualityRequest)(nil),        // 68: triflow.assembly.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),       // 69: triflow.assembly.v1.ListQualityResponse
-	(*TraceQuality)(nil),              // 70: triflow.assembly.v1.TraceQuality
-	(*GetLedgerRequest)(nil),          // 71: triflow.assembly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),         // 72: triflow.assembly.v1.GetLedgerResponse
-	(*DroppedCount)(nil),              // 73: triflow.assembly.v1.DroppedCount
-	nil,                               // 74: triflow.assembly.v1.SpanSummary.AttributesEntry
-	nil,                               // 75: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	(*durationpb.Duration)(nil),       // 76: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 77: google.protobuf.Timestamp
-	(v1.Span_SpanKind)(0),             // 78: opentelemetry.proto.trace.v1.Span.SpanKind
-	(*ClockOffset)(nil),               // 79: triflow.assembly.v1.ClockOffset
-	(*v1.Status)(nil),                 // 80: opentelemetry.proto.trace.v1.Status
-	(*v1.ResourceSpans)(nil),          // 81: opentelemetry.proto.trace.v1.ResourceSpans
-	(*TraceSet)(nil),                  // 82: triflow.assembly.v1.TraceSet
-	(*ListEntitiesRequest)(nil),       // 83: triflow.assembly.v1.ListEntitiesRequest
-	(*CompareTwoTracesRequest)(nil),   // 84: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),   // 85: triflow.assembly.v1.ListClockOffsetsRequest
-	(*ListEntitiesResponse)(nil),      // 86: triflow.assembly.v1.ListEntitiesResponse
-	(*CompareTracesResponse)(nil),     // 87: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),  // 88: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),    // 89: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),  // 90: triflow.assembly.v1.ListClockOffsetsResponse
+	(NodeKind)(0),                        // 0: triflow.assembly.v1.NodeKind
+	(ChargePart)(0),                      // 1: triflow.assembly.v1.ChargePart
+	(TraceState)(0),                      // 2: triflow.assembly.v1.TraceState
+	(TracePhase)(0),                      // 3: triflow.assembly.v1.TracePhase
+	(StatusFilter)(0),                    // 4: triflow.assembly.v1.StatusFilter
+	(FindingKind)(0),                     // 5: triflow.assembly.v1.FindingKind
+	(SpanPlace)(0),                       // 6: triflow.assembly.v1.SpanPlace
+	(ControlPattern)(0),                  // 7: triflow.assembly.v1.ControlPattern
+	(CriticalPathStatus)(0),              // 8: triflow.assembly.v1.CriticalPathStatus
+	(SpanRelation)(0),                    // 9: triflow.assembly.v1.SpanRelation
+	(SectionShape)(0),                    // 10: triflow.assembly.v1.SectionShape
+	(FlameFormat)(0),                     // 11: triflow.assembly.v1.FlameFormat
+	(ControlState)(0),                    // 12: triflow.assembly.v1.ControlState
+	(ControlEvent)(0),                    // 13: triflow.assembly.v1.ControlEvent
+	(FlowKind)(0),                        // 14: triflow.assembly.v1.FlowKind
+	(*Red)(nil),                          // 15: triflow.assembly.v1.Red
+	(*DurationStats)(nil),                // 16: triflow.assembly.v1.DurationStats
+	(*Service)(nil),                      // 17: triflow.assembly.v1.Service
+	(*ServiceInstance)(nil),              // 18: triflow.assembly.v1.ServiceInstance
+	(*ServiceVersion)(nil),               // 19: triflow.assembly.v1.ServiceVersion
+	(*Operation)(nil),                    // 20: triflow.assembly.v1.Operation
+	(*Edge)(nil),                         // 21: triflow.assembly.v1.Edge
+	(*ListServicesRequest)(nil),          // 22: triflow.assembly.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),         // 23: triflow.assembly.v1.ListServicesResponse
+	(*GetServiceRequest)(nil),            // 24: triflow.assembly.v1.GetServiceRequest
+	(*GetServiceResponse)(nil),           // 25: triflow.assembly.v1.GetServiceResponse
+	(*GetGraphRequest)(nil),              // 26: triflow.assembly.v1.GetGraphRequest
+	(*GetGraphResponse)(nil),             // 27: triflow.assembly.v1.GetGraphResponse
+	(*ListChargesRequest)(nil),           // 28: triflow.assembly.v1.ListChargesRequest
+	(*ListChargesResponse)(nil),          // 29: triflow.assembly.v1.ListChargesResponse
+	(*EntryOperation)(nil),               // 30: triflow.assembly.v1.EntryOperation
+	(*Charge)(nil),                       // 31: triflow.assembly.v1.Charge
+	(*TraceSummary)(nil),                 // 32: triflow.assembly.v1.TraceSummary
+	(*SearchTracesRequest)(nil),          // 33: triflow.assembly.v1.SearchTracesRequest
+	(*SearchTracesResponse)(nil),         // 34: triflow.assembly.v1.SearchTracesResponse
+	(*TailSpansRequest)(nil),             // 35: triflow.assembly.v1.TailSpansRequest
+	(*TailSpansResponse)(nil),            // 36: triflow.assembly.v1.TailSpansResponse
+	(*SpanSummary)(nil),                  // 37: triflow.assembly.v1.SpanSummary
+	(*GetTraceRequest)(nil),              // 38: triflow.assembly.v1.GetTraceRequest
+	(*Finding)(nil),                      // 39: triflow.assembly.v1.Finding
+	(*SpanNote)(nil),                     // 40: triflow.assembly.v1.SpanNote
+	(*Cycle)(nil),                        // 41: triflow.assembly.v1.Cycle
+	(*ControlAnomaly)(nil),               // 42: triflow.assembly.v1.ControlAnomaly
+	(*GetTraceResponse)(nil),             // 43: triflow.assembly.v1.GetTraceResponse
+	(*GetCriticalPathRequest)(nil),       // 44: triflow.assembly.v1.GetCriticalPathRequest
+	(*Segment)(nil),                      // 45: triflow.assembly.v1.Segment
+	(*PathShare)(nil),                    // 46: triflow.assembly.v1.PathShare
+	(*GetCriticalPathResponse)(nil),      // 47: triflow.assembly.v1.GetCriticalPathResponse
+	(*GetExecutionOrderRequest)(nil),     // 48: triflow.assembly.v1.GetExecutionOrderRequest
+	(*Section)(nil),                      // 49: triflow.assembly.v1.Section
+	(*ServiceLoad)(nil),                  // 50: triflow.assembly.v1.ServiceLoad
+	(*OperationLoad)(nil),                // 51: triflow.assembly.v1.OperationLoad
+	(*GetExecutionOrderResponse)(nil),    // 52: triflow.assembly.v1.GetExecutionOrderResponse
+	(*GetFlameGraphRequest)(nil),         // 53: triflow.assembly.v1.GetFlameGraphRequest
+	(*FlameFrame)(nil),                   // 54: triflow.assembly.v1.FlameFrame
+	(*GetFlameGraphResponse)(nil),        // 55: triflow.assembly.v1.GetFlameGraphResponse
+	(*CompareTracesRequest)(nil),         // 56: triflow.assembly.v1.CompareTracesRequest
+	(*GetBottlenecksRequest)(nil),        // 57: triflow.assembly.v1.GetBottlenecksRequest
+	(*ListStatementsRequest)(nil),        // 58: triflow.assembly.v1.ListStatementsRequest
+	(*ListStatementsResponse)(nil),       // 59: triflow.assembly.v1.ListStatementsResponse
+	(*Statement)(nil),                    // 60: triflow.assembly.v1.Statement
+	(*GetControlFlowRequest)(nil),        // 61: triflow.assembly.v1.GetControlFlowRequest
+	(*GetControlFlowResponse)(nil),       // 62: triflow.assembly.v1.GetControlFlowResponse
+	(*ControlFlow)(nil),                  // 63: triflow.assembly.v1.ControlFlow
+	(*ControlTransition)(nil),            // 64: triflow.assembly.v1.ControlTransition
+	(*ListControlFaultsRequest)(nil),     // 65: triflow.assembly.v1.ListControlFaultsRequest
+	(*ListControlFaultsResponse)(nil),    // 66: triflow.assembly.v1.ListControlFaultsResponse
+	(*ControlFault)(nil),                 // 67: triflow.assembly.v1.ControlFault
+	(*ListQualityRequest)(nil),           // 68: triflow.assembly.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),          // 69: triflow.assembly.v1.ListQualityResponse
+	(*TraceQuality)(nil),                 // 70: triflow.assembly.v1.TraceQuality
+	(*GetLedgerRequest)(nil),             // 71: triflow.assembly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),            // 72: triflow.assembly.v1.GetLedgerResponse
+	(*DroppedCount)(nil),                 // 73: triflow.assembly.v1.DroppedCount
+	nil,                                  // 74: triflow.assembly.v1.SpanSummary.AttributesEntry
+	nil,                                  // 75: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	(*durationpb.Duration)(nil),          // 76: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),        // 77: google.protobuf.Timestamp
+	(v1.Span_SpanKind)(0),                // 78: opentelemetry.proto.trace.v1.Span.SpanKind
+	(*ClockOffset)(nil),                  // 79: triflow.assembly.v1.ClockOffset
+	(*v1.Status)(nil),                    // 80: opentelemetry.proto.trace.v1.Status
+	(*v1.ResourceSpans)(nil),             // 81: opentelemetry.proto.trace.v1.ResourceSpans
+	(*TraceSet)(nil),                     // 82: triflow.assembly.v1.TraceSet
+	(*ListEntitiesRequest)(nil),          // 83: triflow.assembly.v1.ListEntitiesRequest
+	(*CheckInstrumentationRequest)(nil),  // 84: triflow.assembly.v1.CheckInstrumentationRequest
+	(*CompareTwoTracesRequest)(nil),      // 85: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),      // 86: triflow.assembly.v1.ListClockOffsetsRequest
+	(*ListEntitiesResponse)(nil),         // 87: triflow.assembly.v1.ListEntitiesResponse
+	(*CheckInstrumentationResponse)(nil), // 88: triflow.assembly.v1.CheckInstrumentationResponse
+	(*CompareTracesResponse)(nil),        // 89: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),     // 90: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),       // 91: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),     // 92: triflow.assembly.v1.ListClockOffsetsResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	76,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
@@ -6756,43 +6759,45 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	26,  // 131: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
 	28,  // 132: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
 	83,  // 133: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
-	33,  // 134: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	35,  // 135: triflow.assembly.v1.AssemblyService.TailSpans:input_type -> triflow.assembly.v1.TailSpansRequest
-	38,  // 136: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	44,  // 137: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	48,  // 138: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	53,  // 139: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	56,  // 140: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	84,  // 141: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	57,  // 142: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	58,  // 143: triflow.assembly.v1.AssemblyService.ListStatements:input_type -> triflow.assembly.v1.ListStatementsRequest
-	61,  // 144: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	65,  // 145: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	85,  // 146: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	68,  // 147: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	71,  // 148: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	23,  // 149: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	25,  // 150: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	27,  // 151: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	29,  // 152: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
-	86,  // 153: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	34,  // 154: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	36,  // 155: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
-	43,  // 156: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	47,  // 157: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	52,  // 158: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	55,  // 159: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	87,  // 160: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	88,  // 161: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	89,  // 162: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	59,  // 163: triflow.assembly.v1.AssemblyService.ListStatements:output_type -> triflow.assembly.v1.ListStatementsResponse
-	62,  // 164: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	66,  // 165: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	90,  // 166: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	69,  // 167: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	72,  // 168: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	149, // [149:169] is the sub-list for method output_type
-	129, // [129:149] is the sub-list for method input_type
+	84,  // 134: triflow.assembly.v1.AssemblyService.CheckInstrumentation:input_type -> triflow.assembly.v1.CheckInstrumentationRequest
+	33,  // 135: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	35,  // 136: triflow.assembly.v1.AssemblyService.TailSpans:input_type -> triflow.assembly.v1.TailSpansRequest
+	38,  // 137: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	44,  // 138: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	48,  // 139: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	53,  // 140: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	56,  // 141: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	85,  // 142: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	57,  // 143: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	58,  // 144: triflow.assembly.v1.AssemblyService.ListStatements:input_type -> triflow.assembly.v1.ListStatementsRequest
+	61,  // 145: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	65,  // 146: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	86,  // 147: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	68,  // 148: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	71,  // 149: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	23,  // 150: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	25,  // 151: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	27,  // 152: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	29,  // 153: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
+	87,  // 154: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	88,  // 155: triflow.assembly.v1.AssemblyService.CheckInstrumentation:output_type -> triflow.assembly.v1.CheckInstrumentationResponse
+	34,  // 156: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	36,  // 157: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
+	43,  // 158: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	47,  // 159: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	52,  // 160: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	55,  // 161: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	89,  // 162: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	90,  // 163: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	91,  // 164: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	59,  // 165: triflow.assembly.v1.AssemblyService.ListStatements:output_type -> triflow.assembly.v1.ListStatementsResponse
+	62,  // 166: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	66,  // 167: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	92,  // 168: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	69,  // 169: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	72,  // 170: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	150, // [150:171] is the sub-list for method output_type
+	129, // [129:150] is the sub-list for method input_type
 	129, // [129:129] is the sub-list for extension type_name
 	129, // [129:129] is the sub-list for extension extendee
 	0,   // [0:129] is the sub-list for field type_name
@@ -6806,6 +6811,7 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 	file_triflow_assembly_v1_compare_proto_init()
 	file_triflow_assembly_v1_clock_proto_init()
 	file_triflow_assembly_v1_entity_proto_init()
+	file_triflow_assembly_v1_instrumentation_proto_init()
 	file_triflow_assembly_v1_assembly_proto_msgTypes[25].OneofWrappers = []any{}
 	file_triflow_assembly_v1_assembly_proto_msgTypes[33].OneofWrappers = []any{}
 	file_triflow_assembly_v1_assembly_proto_msgTypes[42].OneofWrappers = []any{}

@@ -228,6 +228,41 @@ func local_request_AssemblyService_ListEntities_0(ctx context.Context, marshaler
 	return msg, metadata, err
 }
 
+var filter_AssemblyService_CheckInstrumentation_0 = &utilities.DoubleArray{Encoding: map[string]int{}, Base: []int(nil), Check: []int(nil)}
+
+func request_AssemblyService_CheckInstrumentation_0(ctx context.Context, marshaler runtime.Marshaler, client AssemblyServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq CheckInstrumentationRequest
+		metadata runtime.ServerMetadata
+	)
+	if err := req.ParseForm(); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if err := runtime.PopulateQueryParameters(&protoReq, req.Form, filter_AssemblyService_CheckInstrumentation_0); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if req.Body != nil {
+		_, _ = io.Copy(io.Discard, req.Body)
+	}
+	msg, err := client.CheckInstrumentation(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
+	return msg, metadata, err
+}
+
+func local_request_AssemblyService_CheckInstrumentation_0(ctx context.Context, marshaler runtime.Marshaler, server AssemblyServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq CheckInstrumentationRequest
+		metadata runtime.ServerMetadata
+	)
+	if err := req.ParseForm(); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if err := runtime.PopulateQueryParameters(&protoReq, req.Form, filter_AssemblyService_CheckInstrumentation_0); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	msg, err := server.CheckInstrumentation(ctx, &protoReq)
+	return msg, metadata, err
+}
+
 var filter_AssemblyService_SearchTraces_0 = &utilities.DoubleArray{Encoding: map[string]int{}, Base: []int(nil), Check: []int(nil)}
 
 func request_AssemblyService_SearchTraces_0(ctx context.Context, marshaler runtime.Marshaler, client AssemblyServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
@@ -918,6 +953,26 @@ func RegisterAssemblyServiceHandlerServer(ctx context.Context, mux *runtime.Serv
 		}
 		forward_AssemblyService_ListEntities_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
+	mux.Handle(http.MethodGet, pattern_AssemblyService_CheckInstrumentation_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		var stream runtime.ServerTransportStream
+		ctx = grpc.NewContextWithServerTransportStream(ctx, &stream)
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.assembly.v1.AssemblyService/CheckInstrumentation", runtime.WithHTTPPathPattern("/api/v1/instrumentation"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := local_request_AssemblyService_CheckInstrumentation_0(annotatedContext, inboundMarshaler, server, req, pathParams)
+		md.HeaderMD, md.TrailerMD = metadata.Join(md.HeaderMD, stream.Header()), metadata.Join(md.TrailerMD, stream.Trailer())
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_AssemblyService_CheckInstrumentation_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
 	mux.Handle(http.MethodGet, pattern_AssemblyService_SearchTraces_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
@@ -1330,6 +1385,23 @@ func RegisterAssemblyServiceHandlerClient(ctx context.Context, mux *runtime.Serv
 		}
 		forward_AssemblyService_ListEntities_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
+	mux.Handle(http.MethodGet, pattern_AssemblyService_CheckInstrumentation_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.assembly.v1.AssemblyService/CheckInstrumentation", runtime.WithHTTPPathPattern("/api/v1/instrumentation"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := request_AssemblyService_CheckInstrumentation_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_AssemblyService_CheckInstrumentation_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
 	mux.Handle(http.MethodGet, pattern_AssemblyService_SearchTraces_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
@@ -1589,47 +1661,49 @@ func RegisterAssemblyServiceHandlerClient(ctx context.Context, mux *runtime.Serv
 }
 
 var (
-	pattern_AssemblyService_ListServices_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "services"}, ""))
-	pattern_AssemblyService_GetService_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "services", "service"}, ""))
-	pattern_AssemblyService_GetGraph_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "graph"}, ""))
-	pattern_AssemblyService_ListCharges_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "charges"}, ""))
-	pattern_AssemblyService_ListEntities_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "entities"}, ""))
-	pattern_AssemblyService_SearchTraces_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "traces"}, ""))
-	pattern_AssemblyService_TailSpans_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "tail-spans"}, ""))
-	pattern_AssemblyService_GetTrace_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "traces", "trace_id"}, ""))
-	pattern_AssemblyService_GetCriticalPath_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "critical-path"}, ""))
-	pattern_AssemblyService_GetExecutionOrder_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "order"}, ""))
-	pattern_AssemblyService_GetFlameGraph_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "flame-graph"}, ""))
-	pattern_AssemblyService_GetFlameGraph_1     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "flame-graph"}, ""))
-	pattern_AssemblyService_CompareTraces_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "comparison"}, ""))
-	pattern_AssemblyService_CompareTwoTraces_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "comparison"}, ""))
-	pattern_AssemblyService_GetBottlenecks_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "bottlenecks"}, ""))
-	pattern_AssemblyService_ListStatements_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "statements"}, ""))
-	pattern_AssemblyService_GetControlFlow_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "control"}, ""))
-	pattern_AssemblyService_ListControlFaults_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "control", "faults"}, ""))
-	pattern_AssemblyService_ListClockOffsets_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "clocks"}, ""))
-	pattern_AssemblyService_GetLedger_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "ledger"}, ""))
+	pattern_AssemblyService_ListServices_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "services"}, ""))
+	pattern_AssemblyService_GetService_0           = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "services", "service"}, ""))
+	pattern_AssemblyService_GetGraph_0             = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "graph"}, ""))
+	pattern_AssemblyService_ListCharges_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "charges"}, ""))
+	pattern_AssemblyService_ListEntities_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "entities"}, ""))
+	pattern_AssemblyService_CheckInstrumentation_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "instrumentation"}, ""))
+	pattern_AssemblyService_SearchTraces_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "traces"}, ""))
+	pattern_AssemblyService_TailSpans_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "tail-spans"}, ""))
+	pattern_AssemblyService_GetTrace_0             = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "traces", "trace_id"}, ""))
+	pattern_AssemblyService_GetCriticalPath_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "critical-path"}, ""))
+	pattern_AssemblyService_GetExecutionOrder_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "order"}, ""))
+	pattern_AssemblyService_GetFlameGraph_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "flame-graph"}, ""))
+	pattern_AssemblyService_GetFlameGraph_1        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "flame-graph"}, ""))
+	pattern_AssemblyService_CompareTraces_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "comparison"}, ""))
+	pattern_AssemblyService_CompareTwoTraces_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "comparison"}, ""))
+	pattern_AssemblyService_GetBottlenecks_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "bottlenecks"}, ""))
+	pattern_AssemblyService_ListStatements_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "statements"}, ""))
+	pattern_AssemblyService_GetControlFlow_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "traces", "trace_id", "control"}, ""))
+	pattern_AssemblyService_ListControlFaults_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "control", "faults"}, ""))
+	pattern_AssemblyService_ListClockOffsets_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "clocks"}, ""))
+	pattern_AssemblyService_GetLedger_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "ledger"}, ""))
 )
 
 var (
-	forward_AssemblyService_ListServices_0      = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetService_0        = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetGraph_0          = runtime.ForwardResponseMessage
-	forward_AssemblyService_ListCharges_0       = runtime.ForwardResponseMessage
-	forward_AssemblyService_ListEntities_0      = runtime.ForwardResponseMessage
-	forward_AssemblyService_SearchTraces_0      = runtime.ForwardResponseMessage
-	forward_AssemblyService_TailSpans_0         = runtime.ForwardResponseStream
-	forward_AssemblyService_GetTrace_0          = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetCriticalPath_0   = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetExecutionOrder_0 = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetFlameGraph_0     = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetFlameGraph_1     = runtime.ForwardResponseMessage
-	forward_AssemblyService_CompareTraces_0     = runtime.ForwardResponseMessage
-	forward_AssemblyService_CompareTwoTraces_0  = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetBottlenecks_0    = runtime.ForwardResponseMessage
-	forward_AssemblyService_ListStatements_0    = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetControlFlow_0    = runtime.ForwardResponseMessage
-	forward_AssemblyService_ListControlFaults_0 = runtime.ForwardResponseMessage
-	forward_AssemblyService_ListClockOffsets_0  = runtime.ForwardResponseMessage
-	forward_AssemblyService_GetLedger_0         = runtime.ForwardResponseMessage
+	forward_AssemblyService_ListServices_0         = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetService_0           = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetGraph_0             = runtime.ForwardResponseMessage
+	forward_AssemblyService_ListCharges_0          = runtime.ForwardResponseMessage
+	forward_AssemblyService_ListEntities_0         = runtime.ForwardResponseMessage
+	forward_AssemblyService_CheckInstrumentation_0 = runtime.ForwardResponseMessage
+	forward_AssemblyService_SearchTraces_0         = runtime.ForwardResponseMessage
+	forward_AssemblyService_TailSpans_0            = runtime.ForwardResponseStream
+	forward_AssemblyService_GetTrace_0             = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetCriticalPath_0      = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetExecutionOrder_0    = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetFlameGraph_0        = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetFlameGraph_1        = runtime.ForwardResponseMessage
+	forward_AssemblyService_CompareTraces_0        = runtime.ForwardResponseMessage
+	forward_AssemblyService_CompareTwoTraces_0     = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetBottlenecks_0       = runtime.ForwardResponseMessage
+	forward_AssemblyService_ListStatements_0       = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetControlFlow_0       = runtime.ForwardResponseMessage
+	forward_AssemblyService_ListControlFaults_0    = runtime.ForwardResponseMessage
+	forward_AssemblyService_ListClockOffsets_0     = runtime.ForwardResponseMessage
+	forward_AssemblyService_GetLedger_0            = runtime.ForwardResponseMessage
 )

@@ -21,26 +21,27 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	AssemblyService_ListServices_FullMethodName      = "/triflow.assembly.v1.AssemblyService/ListServices"
-	AssemblyService_GetService_FullMethodName        = "/triflow.assembly.v1.AssemblyService/GetService"
-	AssemblyService_GetGraph_FullMethodName          = "/triflow.assembly.v1.AssemblyService/GetGraph"
-	AssemblyService_ListCharges_FullMethodName       = "/triflow.assembly.v1.AssemblyService/ListCharges"
-	AssemblyService_ListEntities_FullMethodName      = "/triflow.assembly.v1.AssemblyService/ListEntities"
-	AssemblyService_SearchTraces_FullMethodName      = "/triflow.assembly.v1.AssemblyService/SearchTraces"
-	AssemblyService_TailSpans_FullMethodName         = "/triflow.assembly.v1.AssemblyService/TailSpans"
-	AssemblyService_GetTrace_FullMethodName          = "/triflow.assembly.v1.AssemblyService/GetTrace"
-	AssemblyService_GetCriticalPath_FullMethodName   = "/triflow.assembly.v1.AssemblyService/GetCriticalPath"
-	AssemblyService_GetExecutionOrder_FullMethodName = "/triflow.assembly.v1.AssemblyService/GetExecutionOrder"
-	AssemblyService_GetFlameGraph_FullMethodName     = "/triflow.assembly.v1.AssemblyService/GetFlameGraph"
-	AssemblyService_CompareTraces_FullMethodName     = "/triflow.assembly.v1.AssemblyService/CompareTraces"
-	AssemblyService_CompareTwoTraces_FullMethodName  = "/triflow.assembly.v1.AssemblyService/CompareTwoTraces"
-	AssemblyService_GetBottlenecks_FullMethodName    = "/triflow.assembly.v1.AssemblyService/GetBottlenecks"
-	AssemblyService_ListStatements_FullMethodName    = "/triflow.assembly.v1.AssemblyService/ListStatements"
-	AssemblyService_GetControlFlow_FullMethodName    = "/triflow.assembly.v1.AssemblyService/GetControlFlow"
-	AssemblyService_ListControlFaults_FullMethodName = "/triflow.assembly.v1.AssemblyService/ListControlFaults"
-	AssemblyService_ListClockOffsets_FullMethodName  = "/triflow.assembly.v1.AssemblyService/ListClockOffsets"
-	AssemblyService_ListQuality_FullMethodName       = "/triflow.assembly.v1.AssemblyService/ListQuality"
-	AssemblyService_GetLedger_FullMethodName         = "/triflow.assembly.v1.AssemblyService/GetLedger"
+	AssemblyService_ListServices_FullMethodName         = "/triflow.assembly.v1.AssemblyService/ListServices"
+	AssemblyService_GetService_FullMethodName           = "/triflow.assembly.v1.AssemblyService/GetService"
+	AssemblyService_GetGraph_FullMethodName             = "/triflow.assembly.v1.AssemblyService/GetGraph"
+	AssemblyService_ListCharges_FullMethodName          = "/triflow.assembly.v1.AssemblyService/ListCharges"
+	AssemblyService_ListEntities_FullMethodName         = "/triflow.assembly.v1.AssemblyService/ListEntities"
+	AssemblyService_CheckInstrumentation_FullMethodName = "/triflow.assembly.v1.AssemblyService/CheckInstrumentation"
+	AssemblyService_SearchTraces_FullMethodName         = "/triflow.assembly.v1.AssemblyService/SearchTraces"
+	AssemblyService_TailSpans_FullMethodName            = "/triflow.assembly.v1.AssemblyService/TailSpans"
+	AssemblyService_GetTrace_FullMethodName             = "/triflow.assembly.v1.AssemblyService/GetTrace"
+	AssemblyService_GetCriticalPath_FullMethodName      = "/triflow.assembly.v1.AssemblyService/GetCriticalPath"
+	AssemblyService_GetExecutionOrder_FullMethodName    = "/triflow.assembly.v1.AssemblyService/GetExecutionOrder"
+	AssemblyService_GetFlameGraph_FullMethodName        = "/triflow.assembly.v1.AssemblyService/GetFlameGraph"
+	AssemblyService_CompareTraces_FullMethodName        = "/triflow.assembly.v1.AssemblyService/CompareTraces"
+	AssemblyService_CompareTwoTraces_FullMethodName     = "/triflow.assembly.v1.AssemblyService/CompareTwoTraces"
+	AssemblyService_GetBottlenecks_FullMethodName       = "/triflow.assembly.v1.AssemblyService/GetBottlenecks"
+	AssemblyService_ListStatements_FullMethodName       = "/triflow.assembly.v1.AssemblyService/ListStatements"
+	AssemblyService_GetControlFlow_FullMethodName       = "/triflow.assembly.v1.AssemblyService/GetControlFlow"
+	AssemblyService_ListControlFaults_FullMethodName    = "/triflow.assembly.v1.AssemblyService/ListControlFaults"
+	AssemblyService_ListClockOffsets_FullMethodName     = "/triflow.assembly.v1.AssemblyService/ListClockOffsets"
+	AssemblyService_ListQuality_FullMethodName          = "/triflow.assembly.v1.AssemblyService/ListQuality"
+	AssemblyService_GetLedger_FullMethodName            = "/triflow.assembly.v1.AssemblyService/GetLedger"
 )
 
 // AssemblyServiceClient is the client API for AssemblyService service.
@@ -71,6 +72,9 @@ type AssemblyServiceClient interface {
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(ctx context.Context, in *ListEntitiesRequest, opts ...grpc.CallOption) (*ListEntitiesResponse, error)
+	// CheckInstrumentation reports which questions of a diagnosis the telemetry of each service can
+	// answer, and the gaps in it. It examines a bounded sample of traces. Errors: same as ListServices.
+	CheckInstrumentation(ctx context.Context, in *CheckInstrumentationRequest, opts ...grpc.CallOption) (*CheckInstrumentationResponse, error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -178,6 +182,16 @@ func (c *assemblyServiceClient) ListEntities(ctx context.Context, in *ListEntiti
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListEntitiesResponse)
 	err := c.cc.Invoke(ctx, AssemblyService_ListEntities_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *assemblyServiceClient) CheckInstrumentation(ctx context.Context, in *CheckInstrumentationRequest, opts ...grpc.CallOption) (*CheckInstrumentationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckInstrumentationResponse)
+	err := c.cc.Invoke(ctx, AssemblyService_CheckInstrumentation_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -371,6 +385,9 @@ type AssemblyServiceServer interface {
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(context.Context, *ListEntitiesRequest) (*ListEntitiesResponse, error)
+	// CheckInstrumentation reports which questions of a diagnosis the telemetry of each service can
+	// answer, and the gaps in it. It examines a bounded sample of traces. Errors: same as ListServices.
+	CheckInstrumentation(context.Context, *CheckInstrumentationRequest) (*CheckInstrumentationResponse, error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -448,6 +465,9 @@ func (UnimplementedAssemblyServiceServer) ListCharges(context.Context, *ListChar
 }
 func (UnimplementedAssemblyServiceServer) ListEntities(context.Context, *ListEntitiesRequest) (*ListEntitiesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListEntities not implemented")
+}
+func (UnimplementedAssemblyServiceServer) CheckInstrumentation(context.Context, *CheckInstrumentationRequest) (*CheckInstrumentationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckInstrumentation not implemented")
 }
 func (UnimplementedAssemblyServiceServer) SearchTraces(context.Context, *SearchTracesRequest) (*SearchTracesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchTraces not implemented")
@@ -601,6 +621,24 @@ func _AssemblyService_ListEntities_Handler(srv interface{}, ctx context.Context,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AssemblyServiceServer).ListEntities(ctx, req.(*ListEntitiesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AssemblyService_CheckInstrumentation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckInstrumentationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AssemblyServiceServer).CheckInstrumentation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AssemblyService_CheckInstrumentation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AssemblyServiceServer).CheckInstrumentation(ctx, req.(*CheckInstrumentationRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -894,6 +932,10 @@ var AssemblyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListEntities",
 			Handler:    _AssemblyService_ListEntities_Handler,
+		},
+		{
+			MethodName: "CheckInstrumentation",
+			Handler:    _AssemblyService_CheckInstrumentation_Handler,
 		},
 		{
 			MethodName: "SearchTraces",

@@ -49,6 +49,9 @@ const (
 	// AssemblyServiceListEntitiesProcedure is the fully-qualified name of the AssemblyService's
 	// ListEntities RPC.
 	AssemblyServiceListEntitiesProcedure = "/triflow.assembly.v1.AssemblyService/ListEntities"
+	// AssemblyServiceCheckInstrumentationProcedure is the fully-qualified name of the AssemblyService's
+	// CheckInstrumentation RPC.
+	AssemblyServiceCheckInstrumentationProcedure = "/triflow.assembly.v1.AssemblyService/CheckInstrumentation"
 	// AssemblyServiceSearchTracesProcedure is the fully-qualified name of the AssemblyService's
 	// SearchTraces RPC.
 	AssemblyServiceSearchTracesProcedure = "/triflow.assembly.v1.AssemblyService/SearchTraces"
@@ -114,6 +117,9 @@ type AssemblyServiceClient interface {
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error)
+	// CheckInstrumentation reports which questions of a diagnosis the telemetry of each service can
+	// answer, and the gaps in it. It examines a bounded sample of traces. Errors: same as ListServices.
+	CheckInstrumentation(context.Context, *connect.Request[v1.CheckInstrumentationRequest]) (*connect.Response[v1.CheckInstrumentationResponse], error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -208,6 +214,12 @@ func NewAssemblyServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			httpClient,
 			baseURL+AssemblyServiceListEntitiesProcedure,
 			connect.WithSchema(assemblyServiceMethods.ByName("ListEntities")),
+			connect.WithClientOptions(opts...),
+		),
+		checkInstrumentation: connect.NewClient[v1.CheckInstrumentationRequest, v1.CheckInstrumentationResponse](
+			httpClient,
+			baseURL+AssemblyServiceCheckInstrumentationProcedure,
+			connect.WithSchema(assemblyServiceMethods.ByName("CheckInstrumentation")),
 			connect.WithClientOptions(opts...),
 		),
 		searchTraces: connect.NewClient[v1.SearchTracesRequest, v1.SearchTracesResponse](
@@ -305,26 +317,27 @@ func NewAssemblyServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 
 // assemblyServiceClient implements AssemblyServiceClient.
 type assemblyServiceClient struct {
-	listServices      *connect.Client[v1.ListServicesRequest, v1.ListServicesResponse]
-	getService        *connect.Client[v1.GetServiceRequest, v1.GetServiceResponse]
-	getGraph          *connect.Client[v1.GetGraphRequest, v1.GetGraphResponse]
-	listCharges       *connect.Client[v1.ListChargesRequest, v1.ListChargesResponse]
-	listEntities      *connect.Client[v1.ListEntitiesRequest, v1.ListEntitiesResponse]
-	searchTraces      *connect.Client[v1.SearchTracesRequest, v1.SearchTracesResponse]
-	tailSpans         *connect.Client[v1.TailSpansRequest, v1.TailSpansResponse]
-	getTrace          *connect.Client[v1.GetTraceRequest, v1.GetTraceResponse]
-	getCriticalPath   *connect.Client[v1.GetCriticalPathRequest, v1.GetCriticalPathResponse]
-	getExecutionOrder *connect.Client[v1.GetExecutionOrderRequest, v1.GetExecutionOrderResponse]
-	getFlameGraph     *connect.Client[v1.GetFlameGraphRequest, v1.GetFlameGraphResponse]
-	compareTraces     *connect.Client[v1.CompareTracesRequest, v1.CompareTracesResponse]
-	compareTwoTraces  *connect.Client[v1.CompareTwoTracesRequest, v1.CompareTwoTracesResponse]
-	getBottlenecks    *connect.Client[v1.GetBottlenecksRequest, v1.GetBottlenecksResponse]
-	listStatements    *connect.Client[v1.ListStatementsRequest, v1.ListStatementsResponse]
-	getControlFlow    *connect.Client[v1.GetControlFlowRequest, v1.GetControlFlowResponse]
-	listControlFaults *connect.Client[v1.ListControlFaultsRequest, v1.ListControlFaultsResponse]
-	listClockOffsets  *connect.Client[v1.ListClockOffsetsRequest, v1.ListClockOffsetsResponse]
-	listQuality       *connect.Client[v1.ListQualityRequest, v1.ListQualityResponse]
-	getLedger         *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
+	listServices         *connect.Client[v1.ListServicesRequest, v1.ListServicesResponse]
+	getService           *connect.Client[v1.GetServiceRequest, v1.GetServiceResponse]
+	getGraph             *connect.Client[v1.GetGraphRequest, v1.GetGraphResponse]
+	listCharges          *connect.Client[v1.ListChargesRequest, v1.ListChargesResponse]
+	listEntities         *connect.Client[v1.ListEntitiesRequest, v1.ListEntitiesResponse]
+	checkInstrumentation *connect.Client[v1.CheckInstrumentationRequest, v1.CheckInstrumentationResponse]
+	searchTraces         *connect.Client[v1.SearchTracesRequest, v1.SearchTracesResponse]
+	tailSpans            *connect.Client[v1.TailSpansRequest, v1.TailSpansResponse]
+	getTrace             *connect.Client[v1.GetTraceRequest, v1.GetTraceResponse]
+	getCriticalPath      *connect.Client[v1.GetCriticalPathRequest, v1.GetCriticalPathResponse]
+	getExecutionOrder    *connect.Client[v1.GetExecutionOrderRequest, v1.GetExecutionOrderResponse]
+	getFlameGraph        *connect.Client[v1.GetFlameGraphRequest, v1.GetFlameGraphResponse]
+	compareTraces        *connect.Client[v1.CompareTracesRequest, v1.CompareTracesResponse]
+	compareTwoTraces     *connect.Client[v1.CompareTwoTracesRequest, v1.CompareTwoTracesResponse]
+	getBottlenecks       *connect.Client[v1.GetBottlenecksRequest, v1.GetBottlenecksResponse]
+	listStatements       *connect.Client[v1.ListStatementsRequest, v1.ListStatementsResponse]
+	getControlFlow       *connect.Client[v1.GetControlFlowRequest, v1.GetControlFlowResponse]
+	listControlFaults    *connect.Client[v1.ListControlFaultsRequest, v1.ListControlFaultsResponse]
+	listClockOffsets     *connect.Client[v1.ListClockOffsetsRequest, v1.ListClockOffsetsResponse]
+	listQuality          *connect.Client[v1.ListQualityRequest, v1.ListQualityResponse]
+	getLedger            *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
 }
 
 // ListServices calls triflow.assembly.v1.AssemblyService.ListServices.
@@ -350,6 +363,11 @@ func (c *assemblyServiceClient) ListCharges(ctx context.Context, req *connect.Re
 // ListEntities calls triflow.assembly.v1.AssemblyService.ListEntities.
 func (c *assemblyServiceClient) ListEntities(ctx context.Context, req *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error) {
 	return c.listEntities.CallUnary(ctx, req)
+}
+
+// CheckInstrumentation calls triflow.assembly.v1.AssemblyService.CheckInstrumentation.
+func (c *assemblyServiceClient) CheckInstrumentation(ctx context.Context, req *connect.Request[v1.CheckInstrumentationRequest]) (*connect.Response[v1.CheckInstrumentationResponse], error) {
+	return c.checkInstrumentation.CallUnary(ctx, req)
 }
 
 // SearchTraces calls triflow.assembly.v1.AssemblyService.SearchTraces.
@@ -445,6 +463,9 @@ type AssemblyServiceHandler interface {
 	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
 	// metrics. Errors: same as ListServices.
 	ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error)
+	// CheckInstrumentation reports which questions of a diagnosis the telemetry of each service can
+	// answer, and the gaps in it. It examines a bounded sample of traces. Errors: same as ListServices.
+	CheckInstrumentation(context.Context, *connect.Request[v1.CheckInstrumentationRequest]) (*connect.Response[v1.CheckInstrumentationResponse], error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -535,6 +556,12 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 		AssemblyServiceListEntitiesProcedure,
 		svc.ListEntities,
 		connect.WithSchema(assemblyServiceMethods.ByName("ListEntities")),
+		connect.WithHandlerOptions(opts...),
+	)
+	assemblyServiceCheckInstrumentationHandler := connect.NewUnaryHandler(
+		AssemblyServiceCheckInstrumentationProcedure,
+		svc.CheckInstrumentation,
+		connect.WithSchema(assemblyServiceMethods.ByName("CheckInstrumentation")),
 		connect.WithHandlerOptions(opts...),
 	)
 	assemblyServiceSearchTracesHandler := connect.NewUnaryHandler(
@@ -639,6 +666,8 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 			assemblyServiceListChargesHandler.ServeHTTP(w, r)
 		case AssemblyServiceListEntitiesProcedure:
 			assemblyServiceListEntitiesHandler.ServeHTTP(w, r)
+		case AssemblyServiceCheckInstrumentationProcedure:
+			assemblyServiceCheckInstrumentationHandler.ServeHTTP(w, r)
 		case AssemblyServiceSearchTracesProcedure:
 			assemblyServiceSearchTracesHandler.ServeHTTP(w, r)
 		case AssemblyServiceTailSpansProcedure:
@@ -696,6 +725,10 @@ func (UnimplementedAssemblyServiceHandler) ListCharges(context.Context, *connect
 
 func (UnimplementedAssemblyServiceHandler) ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.ListEntities is not implemented"))
+}
+
+func (UnimplementedAssemblyServiceHandler) CheckInstrumentation(context.Context, *connect.Request[v1.CheckInstrumentationRequest]) (*connect.Response[v1.CheckInstrumentationResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.CheckInstrumentation is not implemented"))
 }
 
 func (UnimplementedAssemblyServiceHandler) SearchTraces(context.Context, *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error) {

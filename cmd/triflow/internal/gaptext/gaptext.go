@@ -1,0 +1,139 @@
+// Package gaptext fetches and formats the instrumentation gaps that several commands append to their result.
+package gaptext
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/instrumentation"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
+)
+
+// maxNamed limits the services that are named for a gap, and maxDetailed the gaps that a summary explains.
+const maxNamed, maxDetailed = 4, 3
+
+// Report is the result of a check. The zero value prints nothing.
+type Report struct {
+	result *assemblyv1.CheckInstrumentationResponse
+	// unchecked says why there is no result.
+	unchecked string
+}
+
+// Check asks the server. An error becomes part of the report, so that a command still prints its own result.
+func Check(ctx context.Context, client assemblyv1connect.AssemblyServiceClient, req *assemblyv1.CheckInstrumentationRequest) Report {
+	resp, err := client.CheckInstrumentation(ctx, connect.NewRequest(req))
+
+	switch {
+	case err != nil:
+		return Report{unchecked: cli.SingleLine(err.Error())}
+	case len(resp.Msg.GetServices()) > 0:
+		return Report{result: resp.Msg}
+	case req.GetWindow() == nil && req.GetStartTime() == nil && req.GetEndTime() == nil:
+		return Report{unchecked: "no matching service sent telemetry in the last 15 minutes"}
+	}
+	return Report{unchecked: "no matching service sent telemetry in the time range"}
+}
+
+// Summary lists the gaps of all services and explains the first few. It returns "" if there are none.
+func (r Report) Summary() string {
+	return r.format("Instrumentation gaps, largest effect first", r.result.GetGaps(), maxDetailed)
+}
+
+// Undetected is like Summary for the gaps that can keep an incident from opening.
+func (r Report) Undetected() string {
+	var gaps []*assemblyv1.InstrumentationGap
+
+	for _, gap := range r.result.GetGaps() {
+		if instrumentation.LimitsDetection(gap) {
+			gaps = append(gaps, gap)
+		}
+	}
+	return r.format("Instrumentation gaps that limit detection", gaps, maxDetailed)
+}
+
+// Details lists the five questions and explains all gaps. It is meant for a report on one service.
+func (r Report) Details() string {
+	var questions cli.Table
+
+	for _, s := range r.result.GetServices() {
+		for _, q := range s.GetQuestions() {
+			questions.Row(instrumentation.QuestionText(q.GetQuestion()), incidentreport.EnumWord(q.GetAnswerable()))
+		}
+	}
+
+	gaps := r.format("Instrumentation gaps, largest effect first", r.result.GetGaps(), len(r.result.GetGaps()))
+	return cli.Join("\n", cli.Section("The telemetry can answer", questions), gaps)
+}
+
+// Warnings returns one line for each gap.
+func (r Report) Warnings() (lines []string) {
+	if r.unchecked != "" {
+		return []string{"instrumentation was not checked: " + r.unchecked}
+	}
+
+	for _, gap := range r.result.GetGaps() {
+		lines = append(lines, "instrumentation: "+heading(gap))
+	}
+	return lines
+}
+
+func (r Report) format(title string, gaps []*assemblyv1.InstrumentationGap, detailed int) string {
+	if r.unchecked != "" {
+		return "Instrumentation was not checked: " + r.unchecked + ".\n"
+	}
+
+	var t cli.Table
+
+	for i, gap := range gaps {
+		t.Row(fmt.Sprintf("%d.", i+1), heading(gap))
+
+		if i < detailed {
+			t.Field("", evidence(gap), gap.GetFix())
+		}
+	}
+	return cli.Section(title, t)
+}
+
+func heading(gap *assemblyv1.InstrumentationGap) string {
+	text := gap.GetTitle()
+	if gap.GetScoreRule() != "" {
+		text += " (" + gap.GetScoreRule() + ")"
+	}
+
+	text += ": " + serviceNames(gap.GetServiceIds()) + "."
+	if instrumentation.LimitsDetection(gap) {
+		text += " Faults may go undetected."
+	}
+
+	text += " Limits:"
+	for _, q := range gap.GetQuestions() {
+		text += " " + instrumentation.QuestionText(q)
+	}
+	return text
+}
+
+func evidence(gap *assemblyv1.InstrumentationGap) string {
+	if gap.GetExample() == "" {
+		return gap.GetEvidence()
+	}
+	return fmt.Sprintf("%s Example: %q", gap.GetEvidence(), gap.GetExample())
+}
+
+func serviceNames(ids []string) string {
+	var names []string
+	for _, id := range ids[:min(len(ids), maxNamed)] {
+		names = append(names, cli.ServiceLabel(id))
+	}
+
+	text := strings.Join(names, ", ")
+	if omitted := len(ids) - len(names); omitted > 0 {
+		text += fmt.Sprintf(" and %d more", omitted)
+	}
+	return text
+}
