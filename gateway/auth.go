@@ -193,7 +193,7 @@ func (a authorizer) getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest
 // isPublic reports whether a route is served without authentication: the web UI's static files,
 // sign-in and the health checks.
 func isPublic(pattern string) bool {
-	return slices.Contains([]string{"/", sessionRoutes, "/healthz", "/readyz"}, pattern)
+	return slices.Contains([]string{"/", sessionRoutes, "/healthz", "/readyz", healthRoute}, pattern)
 }
 
 // authenticate sets the caller and tenant of every request to a non-public route.

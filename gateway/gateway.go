@@ -194,6 +194,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)
 	}
+	mountHealth(mux, deps.Admin)
 	mountReflection(mux)
 	if deps.Access.RequiresToken() {
 		mountSessions(mux, deps.Access, deps.Log)

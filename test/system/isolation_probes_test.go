@@ -45,6 +45,8 @@ var methodProbes = map[string]probe{
 	"AnomalyService/QueryMetrics":    {request: `{"name":"queue.depth","start_time":"$START","end_time":"$END"}`},
 	"AnomalyService/QuerySeries":     {request: `{"name":"service.latency.p90","start_time":"$START","end_time":"$END"}`},
 
+	"AssemblyService/CheckInstrumentation": {request: byRange},
+
 	"AssemblyService/CompareTraces":     {request: `{"selected":{"status":"STATUS_FILTER_ERROR"},"baseline":{"status":"STATUS_FILTER_OK","start_time":"$START"},"max_traces":30}`},
 	"AssemblyService/CompareTwoTraces":  {request: `{"trace_id":"$TRACE","other_trace_id":"$TRACE"}`},
 	"AssemblyService/GetBottlenecks":    {request: `{"max_traces":5}`},
@@ -75,6 +77,7 @@ var methodProbes = map[string]probe{
 	"MemoryService/ListProcesses": {kind: probeCluster},
 	"LiveService/Watch":           {kind: probeWatch, want: "$INCIDENT"},
 
+	"Health/Check":                          {kind: probeStatic, want: "SERVING"},
 	"ServerReflection/ServerReflectionInfo": {kind: probeStatic, request: `{"list_services":"*"}`, want: "AssemblyService"},
 
 	"DiagnosisService/AcknowledgeIncident": {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
