@@ -7,6 +7,10 @@ import { millis } from "./model/time";
 export const maxTailRecords = 500;
 const reconnectMillis = 3000;
 
+// Spans arrive by the hundreds, so each update replaces most rows. These two limits bound the work of the browser.
+export const maxTailSpans = 100;
+const renderMillis = 1000;
+
 /** The state of a live tail of logs. */
 export interface Tail {
   /** Newest first. Undefined until the first response. */
@@ -54,7 +58,7 @@ export function useSpanTail(query: string): SpanTail {
 
 /**
  * Reduces the responses of a stream to a state, which is empty at first and whenever the key changes. It opens no stream
- * while the key is undefined. It reconnects after an interruption.
+ * while the key is undefined. It reconnects after an interruption. It renders at most once in renderMillis.
  */
 function useStream<State extends { error?: ApiError }, Response>(
   key: string | undefined,
@@ -68,13 +72,29 @@ function useStream<State extends { error?: ApiError }, Response>(
     const controller = new AbortController();
     const { signal } = controller;
 
+    let latest: Partial<State> = {};
+    let isThrottled = false;
+
+    const update = (next: Partial<State>) => {
+      latest = next;
+      if (isThrottled || signal.aborted) return;
+
+      setState(next);
+      isThrottled = true;
+
+      setTimeout(() => {
+        isThrottled = false;
+        if (latest !== next) update(latest);
+      }, renderMillis);
+    };
+
     const follow = async () => {
       try {
-        for await (const response of open(signal)) setState((s) => reduce(s, response));
+        for await (const response of open(signal)) update(reduce(latest, response));
       } catch (caught) {
         if (signal.aborted) return;
         const error = toApiError(caught);
-        setState((s) => ({ ...s, error }));
+        update({ ...latest, error });
         if (error.fields.length > 0) return;
       }
 
@@ -99,5 +119,5 @@ export const spanKey = (s: SpanSummary): string => `${s.traceId}-${s.spanId}-${s
 /** Adds spans, which are in order of arrival. A sender that retries repeats some. */
 function mergeSpans(added: SpanSummary[], spans: SpanSummary[] = []): SpanSummary[] {
   const byKey = new Map([...added.toReversed(), ...spans].map((s) => [spanKey(s), s]));
-  return [...byKey.values()].slice(0, maxTailRecords);
+  return [...byKey.values()].slice(0, maxTailSpans);
 }

@@ -13,7 +13,7 @@ import { durationMillis, formatDuration, formatTimestamp, millis } from "../mode
 import { spanKindLabel } from "../model/trace";
 import type { PageRange } from "../range";
 import { href, setQuery, useRoute, withQuery } from "../router";
-import { maxTailRecords, type SpanTail, spanKey, useSpanTail } from "../tail";
+import { maxTailSpans, type SpanTail, spanKey, useSpanTail } from "../tail";
 import { SearchBar, useSearchText } from "./search";
 
 /** Spans as they arrive, before sampling. The range is used only to complete the query. */
@@ -30,7 +30,7 @@ export function SpanTailView({ range }: { range: PageRange }) {
   );
 }
 
-/** Expanding a span pauses the list. */
+/** Focusing or expanding a span pauses the list, so that its row stays in place. */
 function LiveSpans({ tail }: { tail: SpanTail }) {
   const [paused, setPaused] = useState<SpanSummary[]>();
   const expandedKey = useRoute().query.get("show");
@@ -43,7 +43,7 @@ function LiveSpans({ tail }: { tail: SpanTail }) {
     setPaused(paused ? undefined : rows);
   };
 
-  const notes = [paused ? "Paused" : `The newest ${maxTailRecords} spans, before sampling`];
+  const notes = [paused ? "Paused" : `The newest ${maxTailSpans} spans, before sampling`];
   if (tail.dropped) notes.push(`${pluralize(tail.dropped, "span")} skipped because they arrive too fast`);
   const missing = tail.missingReplicas ?? [];
 
@@ -67,7 +67,11 @@ function LiveSpans({ tail }: { tail: SpanTail }) {
       )}
       {!rows && !tail.error && <Loading />}
       {rows?.length === 0 && <Empty title="Waiting for matching spans">One span must satisfy the whole query.</Empty>}
-      {rows && rows.length > 0 && <SpanTable rows={rows} expandedKey={expandedKey} />}
+      {rows && rows.length > 0 && (
+        <div onFocusIn={() => setPaused(rows)}>
+          <SpanTable rows={rows} expandedKey={expandedKey} />
+        </div>
+      )}
     </Section>
   );
 }
