@@ -2,12 +2,11 @@
 
 import { live as client } from "./api";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
+import type { StreamState } from "./model/freshness";
 import { createStore } from "./store";
 
-export type LiveState = "connecting" | "live" | "polling";
-
 /** The state of the notification stream, shown in the sidebar. */
-export const liveState = createStore<LiveState>("connecting");
+export const liveState = createStore<StreamState>("connecting");
 
 type Listener = (kind: ChangeKind, id: string) => void;
 
@@ -15,6 +14,9 @@ const listeners = new Set<Listener>();
 
 const pollMillis = 5000;
 const maxBackoffMillis = 30_000;
+
+/** The server sends a message every 5 s. A stream that misses three is broken. */
+const maxSilenceMillis = 17_000;
 
 /** Calls the listener on every change until the returned function is called. */
 export function onChange(listener: Listener): () => void {
@@ -35,8 +37,15 @@ export function startLive(): void {
   }, pollMillis);
 
   const watch = async () => {
+    const controller = new AbortController();
+    const abortLater = () => setTimeout(() => controller.abort(), maxSilenceMillis);
+    let silence = abortLater();
+
     try {
-      for await (const change of client.watch({})) {
+      for await (const change of client.watch({}, { signal: controller.signal })) {
+        clearTimeout(silence);
+        silence = abortLater();
+
         liveState.set("live");
         backoff = 1000;
         notifyChange(change.kind, change.id);
@@ -45,6 +54,7 @@ export function startLive(): void {
       // Fall back to polling. If the server is down, the next request displays the error.
     }
 
+    clearTimeout(silence);
     liveState.set("polling");
     setTimeout(watch, backoff);
     backoff = Math.min(backoff * 2, maxBackoffMillis);

@@ -2,6 +2,13 @@ import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { type ApiError, toApiError } from "./api";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { onChange } from "./live";
+import { createStore } from "./store";
+
+/** The number of queries on the page whose refresh has failed or is overdue. */
+export const staleQueries = createStore(0);
+
+/** A request is overdue after the first time. After the second, the next refresh replaces it. */
+const [overdueMillis, abandonMillis] = [15_000, 60_000];
 
 /** The state of a query. After a failed refresh, error is set and data holds the last successful response. */
 export interface QueryResult<T> {
@@ -32,29 +39,34 @@ export function useQuery<T>(
   const latest = useRef(fetchData);
   latest.current = fetchData;
   const running = useRef<AbortController>(undefined);
-  const busy = useRef(false);
+  // The request in flight, and whether another must follow it.
+  const pending = useRef<{ start: number; isOutdated: boolean }>(undefined);
+  const [isOverdue, setOverdue] = useState(false);
+  const isBusy = () => pending.current !== undefined && Date.now() - pending.current.start < abandonMillis;
 
   const start = useCallback(() => {
     running.current?.abort();
     if (!key) return;
     const controller = new AbortController();
     running.current = controller;
-    busy.current = true;
 
-    const done = () => {
-      if (running.current === controller) busy.current = false;
+    const request = { start: Date.now(), isOutdated: false };
+    pending.current = request;
+    const timer = setTimeout(() => setOverdue(true), overdueMillis);
+
+    const finish = (next: Parameters<typeof setState>[0]) => {
+      clearTimeout(timer);
+      if (controller.signal.aborted) return;
+
+      pending.current = undefined;
+      setOverdue(false);
+      setState(next);
+      if (request.isOutdated) start();
     };
 
     latest.current(controller.signal).then(
-      (data) => {
-        done();
-        if (!controller.signal.aborted) setState({ key, data });
-      },
-      (caught) => {
-        done();
-        if (controller.signal.aborted) return;
-        setState((s) => ({ key, data: s.key === key ? s.data : undefined, error: toApiError(caught) }));
-      },
+      (data) => finish({ key, data }),
+      (caught) => finish((s) => ({ key, data: s.key === key ? s.data : undefined, error: toApiError(caught) })),
     );
   }, [key]);
 
@@ -69,10 +81,16 @@ export function useQuery<T>(
     // Debounce bursts of notifications.
     let timer: ReturnType<typeof setTimeout> | undefined;
 
+    // Aborting the request in flight would starve one that is slower than the notifications.
+    const refresh = () => {
+      if (pending.current && isBusy()) pending.current.isOutdated = true;
+      else start();
+    };
+
     const stop = onChange((kind) => {
       if (kind !== refreshOn && kind !== ChangeKind.RESYNC) return;
       clearTimeout(timer);
-      timer = setTimeout(start, 150);
+      timer = setTimeout(refresh, 150);
     });
 
     return () => {
@@ -84,15 +102,33 @@ export function useQuery<T>(
   useEffect(() => {
     if (!intervalMillis) return;
 
-    const timer = setInterval(() => {
+    const refresh = () => {
       // Do not abort a request that takes longer than the interval.
-      if (!document.hidden && !busy.current) start();
-    }, intervalMillis);
+      if (!document.hidden && !isBusy()) start();
+    };
 
-    return () => clearInterval(timer);
+    const timer = setInterval(refresh, intervalMillis);
+    document.addEventListener("visibilitychange", refresh);
+
+    return () => {
+      clearInterval(timer);
+      document.removeEventListener("visibilitychange", refresh);
+    };
   }, [start, intervalMillis]);
 
   const current = state.key === key ? state : { key };
+
+  // An error such as "not found" is a current answer, unless older data is still shown.
+  const hasFailed = current.error !== undefined && (current.error.retryable || current.data !== undefined);
+  const isRefreshed = key !== "" && (refreshOn !== undefined || Boolean(intervalMillis));
+  const isStale = isRefreshed && (hasFailed || isOverdue);
+
+  useEffect(() => {
+    if (!isStale) return;
+
+    staleQueries.set(staleQueries.get() + 1);
+    return () => staleQueries.set(staleQueries.get() - 1);
+  }, [isStale]);
 
   return {
     data: current.data,
