@@ -192,6 +192,22 @@ export function shopHandlers(): Handlers {
       statements: [{ text: "SELECT id FROM carts WHERE owner = ?", calls: 20, failedCalls: 1, seconds: 3 }],
       traces: { traces: 20 },
     }),
+    "AssemblyService/CheckInstrumentation": () => {
+      const gap = {
+        rule: "span-names",
+        scoreRule: "SPA-003",
+        title: "Span names contain IDs",
+        serviceIds: ["cart"],
+        questions: [1, 3],
+        evidence: "40 of 50 sampled requests have an ID in their name.",
+        example: "PUT /items/17",
+        exampleTraceId: traceId,
+        fix: "Name spans after the route.",
+      };
+
+      const questions = [4, 1, 2, 1, 3].map((answerable, i) => ({ question: i + 1, answerable }));
+      return { services: [{ serviceId: "cart", sampledSpans: 90n, questions, gaps: [gap] }], gaps: [gap] };
+    },
     "AssemblyService/ListEntities": () => ({
       entities: [
         {

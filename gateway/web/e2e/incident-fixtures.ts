@@ -12,6 +12,7 @@ import {
   type SubmitFeedbackRequest,
   Verdict,
 } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
+import { timestamp } from "../src/model/time";
 import type { Handlers } from "./server";
 
 /** at converts seconds since the start of the fixtures to a timestamp. */
@@ -138,7 +139,10 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
   let mute: object | undefined;
 
   return {
-    "DiagnosisService/ListIncidents": () => ({ incidents: [{ ...incident, mute }] }),
+    "DiagnosisService/ListIncidents": () => ({
+      incidents: [{ ...incident, mute }],
+      analyzedTime: timestamp(Date.now()),
+    }),
     "DiagnosisService/GetIncident": () => ({ incident: { ...incident, feedback, mute } }),
     "DiagnosisService/GetIncidentReport": () => ({ markdown: "# cart is slow\n\n100 % → café\n" }),
     "DiagnosisService/ListMutes": () => ({ mutes: mute ? [mute] : [] }),

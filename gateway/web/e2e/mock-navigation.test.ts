@@ -37,7 +37,9 @@ test("six places fit on a phone and have shortcuts", async () => {
 });
 
 test.each([
-  ["/traces?view=control&service=cart", "/control-flow?service=cart", "Control flow"],
+  ["/traces?view=control&service=cart", "/instrumentation?service=cart", "Services"],
+  ["/control-flow", "/instrumentation", "Services"],
+  ["/entities", "/", "Services"],
   ["/ingestion?view=tenants", "/tenants", "Tenants"],
   ["/sampling?view=cluster", "/cluster", "Cluster"],
 ])("redirects %s", async (from, to, name) => {
@@ -160,4 +162,58 @@ test("the address and the links of every page have the tenant", async () => {
 
   const [unscoped] = await Promise.all([page.waitForRequest(/GetService$/), page.goto("/services/cart")]);
   expect(unscoped.headers()["x-scope-orgid"]).toBeUndefined();
+});
+
+test("links to Tenants and Cluster only if there are several", async () => {
+  const page = await open("/settings");
+  const links = page.getByRole("navigation", { name: "Settings" }).getByRole("link", { name: /Tenants|Cluster/ });
+  await links.nth(1).waitFor();
+
+  mock.handlers["IngestionService/ListTenants"] = () => ({ tenants: [{ name: "default", accepted: 1n }] });
+  mock.handlers["SamplingService/GetCluster"] = () => ({ voters: [{ nodeId: "a" }] });
+  await Promise.all([page.waitForResponse(/GetCluster/), page.reload()]);
+  await page.getByRole("status").getByText("Live").waitFor();
+  expect(await links.count()).toBe(0);
+});
+
+test("leads from an empty list of incidents to the gaps and pods of a service", async () => {
+  const page = await open("/incidents", { ...shopHandlers(), "DiagnosisService/ListIncidents": () => ({}) });
+  await page.getByRole("link", { name: "Span names contain IDs" }).click();
+  await page.getByRole("row", { name: "cart No Yes Partly Yes Unknown" }).getByRole("link").click();
+  await page.getByRole("region", { name: "Instrumentation" }).getByText("Name spans after the route.").waitFor();
+
+  await page.getByRole("heading", { name: "Pods" }).click();
+  await page.getByRole("row", { name: /cart-0 host node-1/ }).waitFor();
+});
+
+test.each<[string, string, Handlers]>([
+  ["Past data", "/incidents?from=now-2h&to=now-1h", {}],
+  ["No new data", "/incidents", { "AssemblyService/ListEntities": () => ({}) }],
+  [
+    "Delayed",
+    "/incidents",
+    { "DiagnosisService/ListIncidents": () => ({ analyzedTime: timestamp(Date.now() - 300_000) }) },
+  ],
+])("says %s instead of Live", async (label, path, handlers) => {
+  const page = await open(path, { ...shopHandlers(), ...handlers });
+  await page.getByRole("status").getByText(label).waitFor();
+});
+
+test("is not live while the stream is silent or a request hangs", async () => {
+  mock.handlers = shopHandlers();
+  const { page } = await openPage(browser, mock.url);
+  const status = page.getByRole("status");
+
+  await page.clock.install();
+  await page.goto("/incidents/i1");
+  await status.getByText("Live").waitFor();
+
+  await page.route(/\/Watch$/, () => undefined);
+  await page.clock.fastForward(20_000);
+  await status.getByText("Polling").waitFor();
+
+  await page.route(/\/GetIncident$/, () => undefined);
+  await page.waitForRequest(/\/GetIncident$/);
+  await page.clock.fastForward(20_000);
+  await status.getByText("Out of date").waitFor();
 });

@@ -10,10 +10,9 @@ const paths = [
   "/services/cart",
   "/map",
   "/changes",
-  "/entities?from=2026-01-02T09:00:00Z&to=2026-01-02T11:00:00Z",
+  "/instrumentation?from=2026-01-02T09:00:00Z&to=2026-01-02T11:00:00Z",
   "/traces",
   ...["comparison", "bottlenecks", "flame"].map((view) => `/traces?q=status=error&view=${view}`),
-  "/control-flow",
   `/traces/${traceId}?span=${"03".repeat(8)}`,
   ...["flame", "order", "diff", `diff&with=${"1".repeat(32)}`].map((view) => `/traces/${traceId}?view=${view}`),
   "/logs",
@@ -177,7 +176,7 @@ test("flame graph supports keyboard navigation, zoom and export", async () => {
   expect(errors).toEqual([]);
 });
 
-test("shows the completeness of a trace in the list, and its phase in the details", async () => {
+test("shows the completeness of a trace in the list and in the details", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/traces");
@@ -185,7 +184,6 @@ test("shows the completeness of a trace in the list, and its phase in the detail
   await page.getByText("some live traces are not shown").waitFor();
   await page.getByRole("link", { name: /GET \/cart cart-db/ }).click();
   await page.getByText("1 span has a missing parent").waitFor();
-  await page.getByText(/^late spans added, \d/).waitFor();
   await page.getByText("at least 1 missing, 75 % received").waitFor();
 });
 
@@ -281,7 +279,7 @@ test("labels and explains long-lived operations", async () => {
 test("links control flow faults to traces and shows their state", async () => {
   mock.handlers = shopHandlers();
   const { page, errors } = await openPage(browser, mock.url);
-  await page.goto("/settings");
+  await page.goto("/services/cart");
   await page.getByRole("link", { name: "Control flow" }).click();
   const row = page.getByRole("table", { name: "Control faults" }).getByRole("row", { name: /frontend → cart/ });
   await row.getByText("context dropped").waitFor();

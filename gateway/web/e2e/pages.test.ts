@@ -49,7 +49,7 @@ test("every page loads without errors, is accessible in both themes and works by
     service: "/services/checkout",
     dependency: "/services/bank.example?from=0",
     map: "/map?from=now-1h&to=now-1s",
-    entities: "/entities",
+    instrumentation: "/instrumentation",
     changes: "/changes",
     traces: "/traces?q=status=error",
     comparison: "/traces?q=status=error&view=comparison",
@@ -164,6 +164,11 @@ test("the query bar completes, searches and locates errors", async () => {
     );
     await rows(table).first().waitFor();
   }
+});
+
+test("the instrumentation of the demo has no defects", async () => {
+  await page.goto("/instrumentation?service=checkout");
+  await page.getByRole("row", { name: /checkout.* Yes Yes Yes Yes$/ }).waitFor();
 });
 
 test("the live tail adds records until it is paused", async () => {

@@ -5,13 +5,13 @@ import { CurrentTenant, CurrentUser, SignIn } from "./components/auth";
 import { Help } from "./components/help";
 import { Icon } from "./components/icons";
 import { lazy } from "./components/lazy";
+import { LiveIndicator } from "./components/live-indicator";
 import { Page } from "./components/page";
 import { ReadinessWarning } from "./components/readiness";
 import { Empty } from "./components/states";
 import { IncidentState } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { moveRow, useKeys } from "./keys";
-import { liveState } from "./live";
 import { incidentsPlace, locate, places } from "./navigation";
 import { AnomaliesPage } from "./pages/anomalies";
 import { ChangesPage } from "./pages/changes";
@@ -67,8 +67,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <ServicePage key={second} name={second!} />;
       case "map":
         return <MapPage />;
-      case "entities":
-        return <EntitiesPage />;
+      case "instrumentation":
+        return <InstrumentationPage />;
       case "changes":
         return <ChangesPage />;
       case "traces":
@@ -101,8 +101,6 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <NotificationsPage />;
       case "playbooks":
         return <PlaybooksPage />;
-      case "control-flow":
-        return <ControlFlowPage />;
       case "tenants":
         return <TenantsPage />;
       case "cluster":
@@ -160,10 +158,10 @@ const RemediationPage = lazy(
 
 const MetricsPage = lazy("metrics", async () => (await import("./pages/metrics")).MetricsPage, pageFallback("Metrics"));
 
-const EntitiesPage = lazy(
-  "entities",
-  async () => (await import("./pages/entities")).EntitiesPage,
-  pageFallback("Entities"),
+const InstrumentationPage = lazy(
+  "instrumentation",
+  async () => (await import("./pages/instrumentation")).InstrumentationPage,
+  pageFallback("Instrumentation"),
 );
 
 const IngestionPage = lazy(
@@ -194,12 +192,6 @@ const PlaybooksPage = lazy(
   "playbooks",
   async () => (await import("./pages/settings")).PlaybooksPage,
   pageFallback("Playbooks"),
-);
-
-const ControlFlowPage = lazy(
-  "control flow",
-  async () => (await import("./pages/settings")).ControlFlowPage,
-  pageFallback("Control flow"),
 );
 
 const TenantsPage = lazy(
@@ -302,23 +294,6 @@ function Count({ value, tone, label }: { value: number; tone: "bad" | "warn"; la
     <span class={`sidebar-count is-${tone}`} title={`${value} ${label}`}>
       {value}
       <span class="sr-only"> {label}</span>
-    </span>
-  );
-}
-
-function LiveIndicator() {
-  const state = useStore(liveState);
-
-  const text = {
-    connecting: ["Connecting", "Connecting to live updates"],
-    live: ["Live", "Receiving live updates"],
-    polling: ["Polling", "Live updates are unavailable. Refreshing every 5 s."],
-  }[state];
-
-  return (
-    <span class={`live is-${state}`} role="status" title={text[1]}>
-      <span class="live-dot" aria-hidden="true" />
-      {text[0]}
     </span>
   );
 }

@@ -5,8 +5,8 @@ import type { IconName } from "./components/icons";
 export interface PlacePage {
   path: string;
   label: string;
-  /** Whether the page shows state that all tenants share. */
-  needsClusterAccess?: boolean;
+  /** The page has a link only if there are several of these. */
+  needs?: "tenants" | "voters";
 }
 
 /** An entry of the sidebar. It opens its first page. */
@@ -41,11 +41,10 @@ export const settingsPlace: Place = {
     { path: "/settings", label: "Notifications" },
     { path: "/playbooks", label: "Playbooks" },
     { path: "/ingestion", label: "Ingestion" },
-    { path: "/control-flow", label: "Control flow" },
     { path: "/sampling", label: "Sampling" },
-    { path: "/tenants", label: "Tenants" },
-    { path: "/cluster", label: "Cluster", needsClusterAccess: true },
     { path: "/system", label: "System" },
+    { path: "/tenants", label: "Tenants", needs: "tenants" },
+    { path: "/cluster", label: "Cluster", needs: "voters" },
   ],
 };
 
@@ -58,8 +57,8 @@ export const places: Place[] = [
     pages: [
       { path: "/", label: "Services" },
       { path: "/map", label: "Map" },
-      { path: "/entities", label: "Entities" },
       { path: "/changes", label: "Changes" },
+      { path: "/instrumentation", label: "Instrumentation" },
     ],
     otherPaths: ["/services"],
   },

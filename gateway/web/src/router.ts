@@ -12,9 +12,12 @@ export interface Route {
   query: URLSearchParams;
 }
 
-/** The paths of the pages that used to be a view of another page. */
+/** The current paths of former pages and views. */
 const movedViews = new Map([
-  ["/traces?view=control", "/control-flow"],
+  ["/services", "/"],
+  ["/entities", "/"],
+  ["/control-flow", "/instrumentation"],
+  ["/traces?view=control", "/instrumentation"],
   ["/ingestion?view=tenants", "/tenants"],
   ["/sampling?view=cluster", "/cluster"],
 ]);
@@ -24,11 +27,12 @@ const route = createStore(parseLocation());
 
 function redirectMovedView(): void {
   const url = new URL(location.href);
-  const isServiceList = /^\/services\/?$/.test(url.pathname);
-  const path = isServiceList ? "/" : movedViews.get(`${url.pathname}?view=${url.searchParams.get("view")}`);
+  const page = url.pathname.replace(/\/$/, "");
+  const path = movedViews.get(page) ?? movedViews.get(`${page}?view=${url.searchParams.get("view")}`);
   if (!path) return;
 
-  url.pathname = path;
+  const service = url.searchParams.get("service");
+  url.pathname = page === "/entities" && service ? `/services/${encodeURIComponent(service)}` : path;
   url.searchParams.delete("view");
   history.replaceState(null, "", url);
 }

@@ -108,9 +108,9 @@ export function useReadOnly(): boolean {
   return Boolean(role && !role.split(", ").includes("operate"));
 }
 
-/** Shows the tenant, unless "default" is the only one. If authentication is disabled, clicking selects another. */
-export function CurrentTenant() {
-  const { role, tenant, clusterAccess } = useCaller() ?? {};
+/** Reports whether the caller knows of a tenant other than the default one. */
+export function useIsMultiTenant(): boolean {
+  const { tenant, clusterAccess } = useCaller() ?? {};
 
   const known = useQuery(
     clusterAccess ? "tenant names" : "",
@@ -121,7 +121,13 @@ export function CurrentTenant() {
   // The list always has the entry "(other)", for the tenants beyond the limit.
   const hasOthers = known.data?.tenants.some((t) => t.name !== tenant && t.accepted > 0n);
   const isOnlyTenant = tenant === "default" && !hasOthers;
-  if (!tenant || isOnlyTenant) return null;
+  return Boolean(tenant) && !isOnlyTenant;
+}
+
+/** Shows the tenant, unless "default" is the only one. If authentication is disabled, clicking selects another. */
+export function CurrentTenant() {
+  const { role, tenant } = useCaller() ?? {};
+  if (!useIsMultiTenant()) return null;
 
   if (role) return <span class="sidebar-tenant muted">Tenant: {tenant}</span>;
   return <SwitchTenantButton class="button sidebar-tenant">Tenant: {tenant}</SwitchTenantButton>;

@@ -1,29 +1,20 @@
 import type { TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
-import { phaseLabels, traceLabels } from "../model/labels";
+import { traceLabels } from "../model/labels";
 import { serviceLabel } from "../model/service";
-import { durationMillis, formatDuration, formatTime, millis } from "../model/time";
+import { durationMillis, formatDuration, millis } from "../model/time";
 import { Stat, TimeOfDay } from "./page";
 import { Status, StatusIcon } from "./status";
 import { Table } from "./table";
 
-/** A trace's completeness and lifecycle phase. */
-export function TraceStateStats({ summary: s }: { summary: TraceSummary | undefined }) {
+/** A trace's completeness. */
+export function TraceStateStat({ summary: s }: { summary: TraceSummary | undefined }) {
   const [tone, label] = traceLabels[s?.state ?? 0];
-  const [phase, description] = phaseLabels[s?.phase ?? 0];
-  const flushTime = s?.settleTime && formatTime(millis(s.settleTime));
+  const notes = [s?.incompleteReason, s?.provisional && "provisional sampling decision"];
 
   return (
-    <>
-      <Stat label="State" note={s?.incompleteReason}>
-        <Status tone={tone}>{label}</Status>
-      </Stat>
-      <Stat
-        label="Phase"
-        note={[description, flushTime, s?.provisional && "provisional decision"].filter(Boolean).join(", ")}
-      >
-        {phase}
-      </Stat>
-    </>
+    <Stat label="State" note={notes.filter(Boolean).join(", ")}>
+      <Status tone={tone}>{label}</Status>
+    </Stat>
   );
 }
 

@@ -1,6 +1,6 @@
 // Display labels for API enums.
 
-import { FindingKind, NodeKind, TracePhase, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
+import { FindingKind, NodeKind, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
 import {
   CauseKind,
   ChangeKind,
@@ -107,14 +107,6 @@ export const completenessLabels: Record<Completeness, string> = {
   [Completeness.NO_ROOT]: "root span missing",
   [Completeness.NO_PARENT]: "parent spans missing",
   [Completeness.NO_ROOT_NO_PARENT]: "root and parent spans missing",
-};
-
-/** Label and description of each lifecycle phase. */
-export const phaseLabels: Record<TracePhase, [string, string]> = {
-  [TracePhase.UNSPECIFIED]: ["Unknown", ""],
-  [TracePhase.OPEN]: ["Live", "waiting for spans"],
-  [TracePhase.SETTLED]: ["Flushed", "sampled and stored"],
-  [TracePhase.AMENDED]: ["Amended", "late spans added"],
 };
 
 export const nodeLabels: Record<NodeKind, string> = {

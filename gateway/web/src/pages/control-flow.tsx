@@ -12,7 +12,6 @@ import { formatTime, millis } from "../model/time";
 import { useQuery } from "../query";
 import type { PageRange } from "../range";
 import { setQuery, useRoute } from "../router";
-import { FilterChip } from "./filters";
 
 const patterns = [ControlPattern.LOST_SIGNAL, ControlPattern.LOOP, ControlPattern.CONFLICT].map((pattern) => ({
   pattern,
@@ -20,10 +19,9 @@ const patterns = [ControlPattern.LOST_SIGNAL, ControlPattern.LOOP, ControlPatter
 }));
 
 /** Lists control flow faults, grouped by location. */
-export function ControlFaults({ range }: { range: PageRange }) {
+export function ControlFaults({ service, range }: { service: string; range: PageRange }) {
   const { query } = useRoute();
   const selected = patterns.find((p) => p.name === query.get("pattern"));
-  const service = query.get("service") ?? "";
 
   const pages = usePages(
     `control faults ${selected?.name} ${service}`,
@@ -36,33 +34,34 @@ export function ControlFaults({ range }: { range: PageRange }) {
   );
 
   return (
-    <>
-      <form class="filters" onSubmit={(e) => e.preventDefault()}>
-        <label class="field">
-          Pattern
+    <Section
+      title="Control flow faults"
+      flush
+      note="Across all traces, newest first"
+      actions={
+        <label class="select">
+          <span class="sr-only">Pattern</span>
           <select value={selected?.name ?? ""} onChange={(e) => setQuery({ pattern: e.currentTarget.value })}>
-            <option value="">Any</option>
+            <option value="">All patterns</option>
             {patterns.map((p) => (
               <option key={p.name} value={p.name}>
-                {patternLabels[p.pattern][1]}: {patternLabels[p.pattern][2]}
+                {patternLabels[p.pattern][1]}
               </option>
             ))}
           </select>
         </label>
-        {service && <FilterChip name="service" value={service} query="service" />}
-      </form>
-      <Section title="Control flow" flush note="Faults across all traces, newest first">
-        <QueryView query={pages} rows={8}>
-          {(data) =>
-            data.first.rows.length === 0 ? (
-              <Empty title="No control flow faults">No lost signals, loops or sampling conflicts were detected.</Empty>
-            ) : (
-              <Paged {...data}>{(rows) => <ControlFaultTable rows={rows} />}</Paged>
-            )
-          }
-        </QueryView>
-      </Section>
-    </>
+      }
+    >
+      <QueryView query={pages} rows={8}>
+        {(data) =>
+          data.first.rows.length === 0 ? (
+            <Empty title="No control flow faults">No lost signals, loops or sampling conflicts were detected.</Empty>
+          ) : (
+            <Paged {...data}>{(rows) => <ControlFaultTable rows={rows} />}</Paged>
+          )
+        }
+      </QueryView>
+    </Section>
   );
 }
 

@@ -3,7 +3,7 @@ import { assembly, isNotFound } from "../api";
 import { RelativeTime, Section, Stat } from "../components/page";
 import { Empty, QueryView, Search } from "../components/states";
 import { Status } from "../components/status";
-import { TraceStateStats } from "../components/traces";
+import { TraceStateStat } from "../components/traces";
 import type { TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
 import type { Decision } from "../gen/triflow/sampling/v1/sampling_pb";
 import { Completeness, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -60,7 +60,7 @@ export function DecisionLookup() {
             </Empty>
             {summary && (
               <dl class="stats">
-                <TraceStateStats summary={summary} />
+                <TraceStateStat summary={summary} />
               </dl>
             )}
           </>
@@ -90,7 +90,7 @@ function DecisionDetail({ decision: d, summary }: { decision: Decision; summary:
         <p class="muted">Initially dropped, then kept because of a late error or a provisional decision.</p>
       )}
       <dl class="stats">
-        {summary ? <TraceStateStats summary={summary} /> : <DecisionCompleteness completeness={d.completeness} />}
+        {summary ? <TraceStateStat summary={summary} /> : <DecisionCompleteness completeness={d.completeness} />}
         {d.reason && (
           <>
             <Stat label="Policy" note={d.policy ? "\u00a0" : "no policy matched"}>

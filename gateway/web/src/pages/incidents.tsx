@@ -9,13 +9,14 @@ import { type Incident, IncidentState, type Severity } from "../gen/triflow/diag
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { causeLabel, dispositionLabel, incidentDuration } from "../model/incident";
 import { incidentSeverityLabels, verdictLabels } from "../model/labels";
-import { allTime } from "../model/range";
+import { allTime, last } from "../model/range";
 import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { useTimeRange } from "../range";
 import { setQuery, useRoute } from "../router";
 import { ServiceSelect } from "./filters";
+import { Undetected } from "./gaps";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
 const states: Record<string, IncidentState> = { open: IncidentState.OPEN, resolved: IncidentState.RESOLVED };
@@ -77,6 +78,7 @@ export function IncidentsPage() {
                 title={`No ${selected && `${selected} `}incidents${service && ` of ${serviceLabel(service)}`}${range.selected ? " in this time range" : ""}`}
               >
                 An incident opens when traces, metrics or logs show a fault, or when a service stops reporting.
+                <Undetected service={service} range={range.selected ? range : last("15m")} />
                 <SearchAllTime range={range} />
               </Empty>
             ) : (

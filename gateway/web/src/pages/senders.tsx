@@ -3,9 +3,9 @@ import { OptionalNumber, RelativeTime, Section } from "../components/page";
 import { Paged } from "../components/paged";
 import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
-import { type Column, Table } from "../components/table";
+import { Table } from "../components/table";
 import type { Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
-import { formatCount, formatPercent } from "../model/number";
+import { formatCount } from "../model/number";
 import {
   batchesText,
   parseSignal,
@@ -98,14 +98,6 @@ function Filters() {
   );
 }
 
-const percentColumn = (title: string, value: (s: Sender) => number | undefined): Column<Sender> => ({
-  title,
-  alignRight: true,
-  hideMedium: true,
-  width: "86px",
-  cell: (s) => <OptionalNumber value={value(s)} format={formatPercent} />,
-});
-
 function SenderTable({ rows }: { rows: Sender[] }) {
   return (
     <Table
@@ -161,8 +153,6 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           ),
         },
         { title: "Lag", alignRight: true, width: "100px", hideSmall: true, cell: (s) => <Lag sender={s} /> },
-        percentColumn("Complete", (s) => s.quality?.completeness),
-        percentColumn("Accurate", (s) => s.quality?.accuracy),
         {
           title: "Delay",
           alignRight: true,
@@ -170,7 +160,6 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           width: "84px",
           cell: (s) => <OptionalNumber value={s.quality?.timelinessSeconds} format={(v) => formatDuration(v * 1000)} />,
         },
-        percentColumn("Consistent", (s) => s.quality?.consistency),
         {
           title: "Last batch",
           alignRight: true,

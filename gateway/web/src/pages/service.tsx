@@ -35,7 +35,9 @@ import { href } from "../router";
 import { type ChangeList, useChanges } from "./change-sources";
 import { ChangeTable } from "./changes";
 import { Charges } from "./charges";
+import { ServiceGaps } from "./gaps";
 import { IncidentTable } from "./incidents";
+import { Infrastructure } from "./infrastructure";
 import { useMetricChart } from "./metric-chart";
 import { Statements } from "./statements";
 
@@ -111,7 +113,6 @@ function WithoutSpans({ id, data, range }: { id: string; data?: GetServiceRespon
           <>
             <a href={href("/logs", { q: condition("service", id) })}>Logs</a>
             <a href={href("/explore", { service: id })}>Metrics</a>
-            <a href={href("/entities", { service: id })}>Entities</a>
           </>
         }
       >
@@ -123,7 +124,9 @@ function WithoutSpans({ id, data, range }: { id: string; data?: GetServiceRespon
       </Section>
       <Incidents id={id} query={incidents} range={range} />
       <Changes id={id} query={changes} />
+      {data && <ServiceGaps id={id} range={range} />}
       {data && <Instances instances={data.instances} />}
+      <Infrastructure service={id} range={range} />
     </>
   );
 }
@@ -176,6 +179,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
       </dl>
       <Charts id={id} data={data} range={range} changes={changes.data?.changes} incidents={incidents.data} />
       <Incidents id={id} query={incidents} range={range} />
+      {data.service?.kind === NodeKind.SERVICE && <ServiceGaps id={id} range={range} />}
       <Changes id={id} query={changes} note="Marked on the charts by dashed lines" />
       {data.service?.kind === NodeKind.DATABASE && <Statements id={id} callers={ownCondition(data)} range={range} />}
       <Section
@@ -189,7 +193,6 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
           <>
             <a href={href("/traces", { q: own })}>Traces</a>
             <a href={href("/logs", { q: ownCondition(data) })}>Logs</a>
-            <a href={href("/entities", { service: id })}>Entities</a>
           </>
         }
       >
@@ -238,6 +241,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
         peer={(e) => e.serverId}
         emptyTitle="No dependencies in this time range"
       />
+      {data.service?.kind === NodeKind.SERVICE && <Infrastructure service={id} range={range} />}
     </>
   );
 }

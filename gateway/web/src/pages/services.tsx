@@ -23,6 +23,7 @@ import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
 import { GettingStarted } from "./getting-started";
 import { IncidentBadges } from "./incidents";
+import { Infrastructure } from "./infrastructure";
 import { byImportance, Causes, Graph, stateOf, useMap } from "./map";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
@@ -100,6 +101,7 @@ export function ServicesPage() {
         </QueryView>
       </Section>
       {data && traced.size > 0 && <Graph data={data} />}
+      <Infrastructure range={range} />
     </Page>
   );
 }

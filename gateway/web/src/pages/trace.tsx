@@ -6,7 +6,7 @@ import { Operation } from "../components/operation";
 import { CopyButton, Page, Section, Stat, Tabs } from "../components/page";
 import { QueryView } from "../components/states";
 import { Table } from "../components/table";
-import { TraceStateStats } from "../components/traces";
+import { TraceStateStat } from "../components/traces";
 import { Waterfall } from "../components/waterfall";
 import {
   CriticalPathStatus,
@@ -178,7 +178,7 @@ function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPath
     <>
       <dl class="stats">
         <Stat label="Duration">{formatDuration(durationMillis(s?.duration))}</Stat>
-        <TraceStateStats summary={s} />
+        <TraceStateStat summary={s} />
         <Stat
           label="Spans"
           note={
