@@ -78,13 +78,6 @@ var rules = []rule{
 		fix:      "Set OTEL_SERVICE_NAME to a different name for each service.",
 	},
 	{
-		name: "traces", title: "No traces",
-		effects:  effects{who: partly, where: partly, how: partly, whichRequests: no, whatChanged: unknown},
-		count:    func(f *facts) count { return when(!f.HasTraces) },
-		evidence: "Only metrics or logs were received.",
-		fix:      "Add an OpenTelemetry SDK or agent with OTEL_TRACES_EXPORTER=otlp. For a third-party server, trace its callers.",
-	},
-	{
 		name: "propagation", title: "Calls lose the trace context",
 		effects:  effects{who: partly, where: no, whichRequests: partly},
 		count:    func(f *facts) count { return f.lostCalls },
@@ -155,6 +148,14 @@ var rules = []rule{
 		minShare: some, minAffected: several,
 		evidence: "calls do not identify their target.",
 		fix:      "Set server.address and server.port on client spans.",
+	},
+	{
+		// Such a service is often a third-party server, so the defects of traced services come first.
+		name: "traces", title: "No traces",
+		effects:  effects{who: partly, where: partly, how: partly, whichRequests: no, whatChanged: unknown},
+		count:    func(f *facts) count { return when(!f.HasTraces) },
+		evidence: "Only metrics or logs were received.",
+		fix:      "Add an OpenTelemetry SDK or agent with OTEL_TRACES_EXPORTER=otlp. For a third-party server, trace its callers.",
 	},
 	{
 		name: "traffic", title: "Too little traffic",
