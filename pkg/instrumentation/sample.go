@@ -16,7 +16,7 @@ const (
 	Other Kind = iota
 	// Request is a server span.
 	Request
-	// Job is a consumer span, or an internal span that starts a trace.
+	// Job is a consumer span, or an internal span with which the work of a service starts.
 	Job
 	// Call is a client span of a request to a service or an external API.
 	Call

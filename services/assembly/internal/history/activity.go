@@ -49,6 +49,11 @@ func (rd *Reader) Activity(ctx context.Context, filter string, r Range) (Activit
 			continue
 		}
 
+		// Logs without any service name, such as Kubernetes events, do not come from an SDK.
+		if entity.ServiceName(id) == entity.UnknownService && !e.signals[string(entity.Traces)] {
+			continue
+		}
+
 		first := e.first - step // the start of the first window
 		start := max(first, in.start)
 

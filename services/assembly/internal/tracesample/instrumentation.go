@@ -73,7 +73,8 @@ func instrumentationSpan(tv *model.TraceView, i int32, converted *evidencev1.Spa
 
 func instrumentationKind(t *tree.Tree, i int32, class *spanclass.Class) instrumentation.Kind {
 	kind := t.Spans[i].Kind
-	isInternalRoot := kind <= tree.Internal && class.Role != spanclass.Connect && t.Spans[i].Parent.IsZero()
+	startsService := t.Spans[i].Parent.IsZero() || t.Parent[i] != tree.None && t.LocalRoot(i)
+	isInternalRoot := kind <= tree.Internal && class.Role != spanclass.Connect && startsService
 	isCall := kind == tree.Client && class.Role == spanclass.Call && class.Purpose == spanclass.Work
 
 	// Of the nested spans of one call, the innermost has the address.
