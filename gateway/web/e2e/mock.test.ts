@@ -302,7 +302,7 @@ test("shows a sender's rejections and unknown statistics", async () => {
       .getByRole("row", { name: /mailer/ })
       .getByText("unknown")
       .count(),
-  ).toBe(5);
+  ).toBe(2);
   await senders.getByRole("link", { name: /cart/ }).click();
   const sample = page.getByRole("region", { name: "Latest rejected item" });
   await sample.getByText("resource_spans[0].scope_spans[0].spans[3].span_id").waitFor();
@@ -400,7 +400,7 @@ test("looks up sampling decisions", async () => {
   await lookup.getByText("root span missing at decision time").waitFor();
   await lookUp("f".repeat(32));
   await lookup.getByText("No decision found").waitFor();
-  await lookup.getByText("waiting for spans").waitFor();
+  await lookup.getByText("Live", { exact: true }).waitFor();
   await lookUp("checkout");
   await lookup.getByText("Invalid trace ID").waitFor();
 });
