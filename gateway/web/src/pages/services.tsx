@@ -21,6 +21,7 @@ import { durationMillis, formatDuration, formatTimestamp, millis, timestamp } fr
 import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
+import { Undetected } from "./gaps";
 import { GettingStarted } from "./getting-started";
 import { IncidentBadges } from "./incidents";
 import { Infrastructure } from "./infrastructure";
@@ -209,9 +210,12 @@ function OpenIncidents({ hasServices }: { hasServices: boolean }) {
       {({ incidents }) =>
         incidents.length === 0 ? (
           hasServices && (
-            <p class="all-clear">
-              <StatusIcon tone="good" /> No open incidents
-            </p>
+            <>
+              <p class="all-clear">
+                <StatusIcon tone="good" /> No open incidents
+              </p>
+              <Undetected service="" range={last("15m")} />
+            </>
           )
         ) : (
           <div class="alerts">
