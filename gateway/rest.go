@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/utilities"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/route"
+	"github.com/triflow/triflow/internal/reltime"
 	"github.com/triflow/triflow/pkg/rpc"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
@@ -125,6 +127,8 @@ type strictQuery struct{ lenient runtime.DefaultQueryParser }
 
 // Parse implements runtime.QueryParameterParser.
 func (q strictQuery) Parse(m proto.Message, values url.Values, filter *utilities.DoubleArray) error {
+	now := time.Now()
+
 	for name, texts := range values {
 		field := fieldAt(m.ProtoReflect().Descriptor(), strings.Split(name, "."))
 		if field == nil {
@@ -132,13 +136,30 @@ func (q strictQuery) Parse(m proto.Message, values url.Values, filter *utilities
 		}
 
 		for i, text := range texts {
-			texts[i] = expandEnum(field.Enum(), text)
+			if isTimestamp(field) {
+				texts[i] = expandTime(text, now)
+			} else {
+				texts[i] = expandEnum(field.Enum(), text)
+			}
 		}
 		if err := q.lenient.Parse(m, url.Values{name: texts}, filter); err != nil {
 			return fmt.Errorf("%s: %q, want %s", name, strings.Join(texts, ","), expectedValue(field, err))
 		}
 	}
 	return nil
+}
+
+func isTimestamp(f protoreflect.FieldDescriptor) bool {
+	return f.Message() != nil && f.Message().FullName() == "google.protobuf.Timestamp"
+}
+
+// expandTime returns a time such as "now-2h" in RFC 3339 format, and invalid text unchanged.
+func expandTime(text string, now time.Time) string {
+	t, err := reltime.Parse(text, now)
+	if err != nil {
+		return text
+	}
+	return t.UTC().Format(time.RFC3339Nano)
 }
 
 // expandEnum returns the full name for a short one such as "open", and other text unchanged. enum may be nil.
@@ -178,8 +199,8 @@ func expectedValue(f protoreflect.FieldDescriptor, err error) string {
 			}
 		}
 		return "one of " + strings.Join(names, ", ")
-	case f.Message() != nil && f.Message().FullName() == "google.protobuf.Timestamp":
-		return "a time such as 2026-01-02T15:04:05Z"
+	case isTimestamp(f):
+		return "a time such as 2026-01-02T15:04:05Z or now-2h"
 	case f.Message() != nil && f.Message().FullName() == "google.protobuf.Duration":
 		return "seconds such as 0.25s"
 	default:

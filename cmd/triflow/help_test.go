@@ -92,7 +92,7 @@ func TestUsageErrorsNameTheFullCommand(t *testing.T) {
 		"plans --state failed approve 1":               {"unknown flag --state", "plans approve --help"},
 		"plans approve 1 --server host:8080":           {"--server must be a URL", "plans approve --help"},
 		"plans aprove 1":                               {`unknown command "aprove", expected one of list, show, approve`, "plans --help"},
-		"diagnose --start monday":                      {"expected an RFC 3339 time such as", "diagnose --help"},
+		"diagnose --start monday":                      {"a relative time such as now-10m", "diagnose --help"},
 		"diagnose --server host:8080":                  {"--server must be a URL", "diagnose --help"},
 		"diagnose --tenant shop a.json":                {"--tenant cannot be combined with files", "diagnose --help"},
 		"diagnose --diagnosis-knowledge-files main.go": {"requires files", "diagnose --help"},

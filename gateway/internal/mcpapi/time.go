@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/common/model"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/internal/reltime"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rpc"
 )
@@ -35,24 +35,15 @@ func parseRange(startText, endText string, now time.Time) (start, end *timestamp
 	return start, end, violations.Err()
 }
 
-// parseTime parses an RFC 3339 time, "now", or "now-" and a Prometheus duration. It returns nil for "".
+// parseTime parses an absolute or relative time. It returns nil for "".
 func parseTime(text string, now time.Time) (*timestamppb.Timestamp, error) {
-	switch text {
-	case "":
+	if text == "" {
 		return nil, nil
-	case "now":
-		return timestamppb.New(now), nil
 	}
 
-	if offset, isRelative := strings.CutPrefix(text, "now-"); isRelative {
-		if d, err := model.ParseDuration(offset); err == nil {
-			return timestamppb.New(now.Add(-time.Duration(d))), nil
-		}
-	}
-
-	t, err := time.Parse(time.RFC3339, text)
+	t, err := reltime.Parse(text, now)
 	if err != nil {
-		return nil, fmt.Errorf("must be now, a relative time such as now-10m or now-1h30m, or an RFC 3339 time such as 2026-01-02T15:04:05Z, got %s", quote(text))
+		return nil, fmt.Errorf("%w, got %s", err, quote(text))
 	}
 	return timestamppb.New(t), nil
 }

@@ -77,7 +77,7 @@ func TestTimesAreRelativeOrRFC3339(t *testing.T) {
 		require.Equal(t, testTime().Add(-age), start.AsTime(), text)
 	}
 
-	for _, text := range []string{"10m", "now-", "now-10", "now+1m", "now--1m", "yesterday", "2026-01-02", "now-999999y"} {
+	for _, text := range []string{"10m", "now-", "now-10", "now*1m", "now--1m", "yesterday", "2026-01-02", "now-999999y"} {
 		_, _, err := parseRange("", text, testTime())
 		require.ErrorContains(t, err, "end: must be now, a relative time", text)
 	}

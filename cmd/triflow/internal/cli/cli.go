@@ -19,6 +19,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
 
+	"github.com/triflow/triflow/internal/reltime"
 	"github.com/triflow/triflow/pkg/config/settings"
 )
 
@@ -37,7 +38,7 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		kong.Name("triflow"), kong.DefaultEnvars("TRIFLOW"), kong.Embed(new(helpFlags)),
 		kong.Writers(stdout, stderr), kong.Exit(func(code int) { exitCode = code }),
 		kong.ConfigureHelp(helpOptions()), kong.Help(printShortHelp),
-		settings.Units(), kong.TypeMapper(reflect.TypeFor[time.Time](), kong.MapperFunc(decodeTime)),
+		settings.Units(), kong.TypeMapper(reflect.TypeFor[time.Time](), timeMapper{now: time.Now()}),
 		kong.BindTo(stdout, (*io.Writer)(nil)))...)
 	if err != nil {
 		fmt.Fprintln(stderr, "triflow:", err)
@@ -116,16 +117,19 @@ func busyPortHint(ctx *kong.Context, err error) string {
 	return fmt.Sprintf("%s, or set %s to another address.", hint, strings.Join(names, " or "))
 }
 
-// decodeTime replaces Kong's mapper, whose errors consist of a Go time layout.
-func decodeTime(ctx *kong.DecodeContext, target reflect.Value) error {
+// timeMapper decodes absolute and relative times. All flags of a command line share one value of now.
+type timeMapper struct{ now time.Time }
+
+// Decode implements kong.Mapper.
+func (m timeMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	var text string
 	if err := ctx.Scan.PopValueInto("time", &text); err != nil {
 		return err
 	}
 
-	t, err := time.Parse(time.RFC3339, text)
+	t, err := reltime.Parse(text, m.now)
 	if err != nil {
-		return fmt.Errorf("expected an RFC 3339 time such as 2026-01-02T15:04:05Z, got %q", text)
+		return fmt.Errorf("%w, got %q", err, text)
 	}
 	target.Set(reflect.ValueOf(t))
 	return nil

@@ -65,7 +65,7 @@ type reportChangeCmd struct {
 	Version         string    `env:"-" help:"Version after a deploy."`
 	PreviousVersion string    `help:"Version before a deploy."`
 	Description     string    `help:"What changed, such as the name and value of a flag."`
-	Time            time.Time `placeholder:"TIME" help:"Time of the change in RFC 3339 format. Defaults to now."`
+	Time            time.Time `placeholder:"TIME" help:"Time of the change (RFC 3339 or now-2h). Defaults to now."`
 }
 
 // Run reports the change and prints it as stored.

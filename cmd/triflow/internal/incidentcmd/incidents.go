@@ -206,8 +206,8 @@ type DiagnoseRange struct {
 	cli.ClientFlags
 	cli.OutputFlags
 	Service string    `help:"Name or ID of an affected service. Defaults to all services."`
-	Start   time.Time `placeholder:"TIME" help:"Start of the fault in RFC 3339 format. Defaults to 5 minutes before the end."`
-	End     time.Time `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to the end of the data."`
+	Start   time.Time `placeholder:"TIME" help:"Start of the fault (RFC 3339 or now-2h). Defaults to 5 minutes before the end."`
+	End     time.Time `placeholder:"TIME" help:"End of the time range (RFC 3339 or now-2h). Defaults to the end of the data."`
 }
 
 // Request returns the request that the flags describe.

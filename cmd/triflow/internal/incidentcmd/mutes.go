@@ -42,7 +42,7 @@ type createMuteCmd struct {
 	Namespace   string        `env:"-" help:"Kubernetes namespace or service.namespace."`
 	Environment string        `env:"-" help:"Value of deployment.environment.name."`
 	For         time.Duration `env:"-" required:"" xor:"end" help:"Duration of the mute, at most 30d."`
-	Until       time.Time     `env:"-" required:"" xor:"end" placeholder:"TIME" help:"End of the mute in RFC 3339 format."`
+	Until       time.Time     `env:"-" required:"" xor:"end" placeholder:"TIME" help:"End of the mute (RFC 3339 or now+2h)."`
 	Reason      string        `env:"-" required:"" help:"Reason for the mute, which incidents show."`
 }
 

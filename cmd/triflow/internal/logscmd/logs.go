@@ -81,8 +81,8 @@ func compareTemplates(a, b *drain.Template) int {
 type Sequences struct {
 	cli.ClientFlags
 	Service     string    `help:"Include only the records of the service with this name or ID."`
-	Start       time.Time `help:"Start of the time range (RFC 3339)."`
-	End         time.Time `help:"End of the time range (RFC 3339)."`
+	Start       time.Time `help:"Start of the time range (RFC 3339 or now-2h)."`
+	End         time.Time `help:"End of the time range (RFC 3339 or now-2h)."`
 	GroupBy     string    `enum:"trace,session" default:"trace" help:"Group records by trace or session."`
 	MinSupport  int32     `help:"Minimum number of sequences that contain a pattern. Without either minimum, 2."`
 	MinShare    float64   `help:"Minimum fraction of sequences that contain a pattern. Without either minimum, 0.05."`

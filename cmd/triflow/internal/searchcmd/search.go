@@ -45,7 +45,7 @@ type Flags struct {
 	cli.OutputFlags
 	Query []string      `arg:"" optional:"" help:"Conditions, as in the web UI. Quote them for the shell, and write NOT instead of a leading minus sign."`
 	Since time.Duration `default:"1h" help:"Length of the time range."`
-	End   time.Time     `help:"End of the time range (RFC 3339). Defaults to now."`
+	End   time.Time     `help:"End of the time range (RFC 3339 or now-2h). Defaults to now."`
 	Limit int           `default:"50" help:"Maximum number of results."`
 }
 

@@ -26,8 +26,8 @@ type rangeFlags struct {
 	cli.ClientFlags
 	cli.OutputFlags
 	Window time.Duration `placeholder:"DURATION" help:"Length of the time range, such as 1h or 7d. Defaults to one minute for statistics and to all retained data for entities."`
-	Start  time.Time     `placeholder:"TIME" help:"Start of the time range in RFC 3339 format, instead of --window."`
-	End    time.Time     `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to now."`
+	Start  time.Time     `placeholder:"TIME" help:"Start of the time range (RFC 3339 or now-2h), instead of --window."`
+	End    time.Time     `placeholder:"TIME" help:"End of the time range (RFC 3339 or now-2h). Defaults to now."`
 }
 
 // bounds returns the flags as request fields, which are nil if unset.

@@ -20,7 +20,7 @@ type Statements struct {
 	cli.OutputFlags
 	Dependency string    `arg:"" help:"ID or name of the database, such as postgresql@db."`
 	Caller     string    `placeholder:"SERVICE" help:"Read only the traces that pass through this service."`
-	End        time.Time `placeholder:"TIME" help:"Read the latest traces before this time, in RFC 3339 format. Defaults to now."`
+	End        time.Time `placeholder:"TIME" help:"Read the latest traces before this time (RFC 3339 or now-2h). Defaults to now."`
 }
 
 // Run prints one row per statement.
