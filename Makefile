@@ -312,7 +312,7 @@ testbed-packages: $(TESTBED)/node/node_modules/.package-lock.json
 	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES='redis-server $(INITDB):postgresql'
 
 # Debian 12 lacks these packages or has versions that are too old.
-CONDA_PACKAGES := consul=1.7.3 etcd=3.4.16 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 kubernetes-server=1.34.3 tilt=0.36.3
+CONDA_PACKAGES := consul=1.7.3 etcd=3.4.16 jaeger-all-in-one=1.31.0 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 kubernetes-server=1.34.3 tilt=0.36.3
 .PHONY: conda-packages
 conda-packages:
 	@grep -qsxF '$(CONDA_PACKAGES)' $(CONDA)/installed && exit 0; \

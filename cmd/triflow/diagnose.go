@@ -2,17 +2,23 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/backend"
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
@@ -28,53 +34,78 @@ import (
 // TRIFLOW_SERVER is irrelevant.
 type diagnoseRange = incidentcmd.DiagnoseRange
 
-// diagnoseCmd finds incidents and their causes in files or, without files, on a server.
+// diagnoseCmd finds incidents and their causes in files, in backends or on a server.
 type diagnoseCmd struct {
 	diagnoseRange
-	Paths     []string         `arg:"" optional:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf, optionally gzip or zstd), directories of them, or one evidence bundle."`
+	backendFlags
+	Open      bool             `env:"-" help:"Show the result for files or a backend in the web UI, until Ctrl-C."`
+	Paths     []string         `arg:"" optional:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf), JSON exports of the backends, directories of them, or one evidence bundle. Files may use gzip or zstd."`
 	Diagnosis diagnosis.Config `embed:"" prefix:"diagnosis-"`
 }
 
 // Help returns the long help text.
 func (*diagnoseCmd) Help() string {
-	return `Without files, the server explains the time range, whether or not it has an incident.
+	return `By default, the server explains the time range, whether or not it has an incident.
 
-With files, no server is needed. The command prints the incidents that involve --service, and the messages that they would have caused. With --start or --end, it explains that time range instead.`
+With files, no server is needed. The command prints the incidents that involve --service, and the messages that they would have caused. With --start or --end, it explains that time range instead.
+
+With a backend, it reads from --start to --end and a baseline before, and prints the incidents of that range. --token-file, --tenant and --ca-file then apply to the backend, and count only on the command line.`
+}
+
+// explicitFlags returns the names of the flags on the command line.
+func explicitFlags(k *kong.Context) map[string]bool {
+	names := map[string]bool{}
+	for _, p := range k.Path {
+		if p.Flag != nil && !p.Resolved {
+			names[p.Flag.Name] = true
+		}
+	}
+	return names
 }
 
 // Validate rejects the flags that would be ignored. It allows them in the environment and the
 // configuration file, which other commands share.
 func (c *diagnoseCmd) Validate(k *kong.Context) error {
+	explicit := explicitFlags(k)
+	endpoints := c.selected(explicit)
 	hasFiles := len(c.Paths) > 0
-	for _, p := range k.Path {
-		if p.Flag == nil || p.Resolved {
-			continue
-		}
+	usesServer := !hasFiles && len(endpoints) == 0
+	remoteFlags := []string{"server", "token-file", "tenant", "ca-file", "jaeger", "tempo", "clickhouse", "prometheus"}
 
-		name := p.Flag.Name
-		if hasFiles && slices.Contains([]string{"server", "token-file", "tenant", "ca-file"}, name) {
+	for _, name := range slices.Sorted(maps.Keys(explicit)) {
+		if hasFiles && slices.Contains(remoteFlags, name) {
 			return fmt.Errorf("--%s cannot be combined with files", name)
 		}
-		if !hasFiles && strings.HasPrefix(name, "diagnosis-") {
-			return fmt.Errorf("--%s requires files", name)
+		if usesServer && (name == "open" || strings.HasPrefix(name, "diagnosis-")) {
+			return fmt.Errorf("--%s requires files or a backend", name)
 		}
 	}
 
-	if hasFiles {
+	switch {
+	case hasFiles:
 		return nil
+	case usesServer:
+		return c.ClientFlags.Validate()
+	case explicit["server"]:
+		return errors.New("--server cannot be combined with a backend")
+	case len(endpoints) > 1 && endpoints[1].Kind != backend.Prometheus:
+		return errors.New("only one of --jaeger, --tempo and --clickhouse may be set")
 	}
-	return c.ClientFlags.Validate()
+
+	_, err := backendRange(c.Start, c.End, time.Now())
+	return err
 }
 
 // Run prints the result to standard output and warnings to standard error.
 func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
-	if len(c.Paths) == 0 {
+	explicit := explicitFlags(k)
+	if len(c.Paths) == 0 && len(c.selected(explicit)) == 0 {
 		return c.diagnoseRange.Run(ctx, out)
 	}
 
 	progress := offline.NewProgress(k.Stderr)
 
-	in, err := offline.Read(ctx, c.Paths, progress)
+	in, err := c.readInput(ctx, explicit, progress)
 	if err != nil {
 		return err
 	}
@@ -88,7 +119,13 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		return nil
 	}
 	// Print after the cleanup, because a write to a closed pipe terminates the process.
-	var result bytes.Buffer
+	var result, notes bytes.Buffer
+
+	printResult := func() error {
+		_, err := result.WriteTo(out)
+		_, _ = notes.WriteTo(k.Stderr)
+		return err
+	}
 
 	inputEnd := make(chan struct{})
 	err = runOffline(ctx, c.Diagnosis, inputEnd, k.Stderr, func(ctx context.Context, client *http.Client) error {
@@ -102,15 +139,81 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if err := offline.AwaitAnalysis(ctx, client, progress); err != nil {
 			return err
 		}
-		return c.analyzeStored(ctx, &result, k.Stderr, client)
+
+		incidents, err := offline.Incidents(ctx, diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL))
+		if err != nil {
+			return err
+		}
+		if err := c.analyzeStored(ctx, &result, &notes, client, incidents); err != nil {
+			return err
+		}
+		if warning := in.SamplingWarning(c.faults(incidents, in.Extent())); warning != "" {
+			cli.Warn(&notes, warning)
+		}
+		if !c.Open {
+			return nil
+		}
+
+		signal.Ignore(syscall.SIGPIPE) // the cleanup is still to come
+		if err := printResult(); err != nil {
+			return err
+		}
+		return openUI(ctx, client, resultPage(c.matching(incidents), in.Extent()), k.Stderr)
 	})
-	_, writeErr := result.WriteTo(out)
-	return errors.Join(err, writeErr)
+	return errors.Join(err, printResult())
+}
+
+func (c *diagnoseCmd) readInput(ctx context.Context, explicit map[string]bool, progress *offline.Progress) (*offline.Input, error) {
+	if len(c.Paths) > 0 {
+		return offline.Read(ctx, c.Paths, progress)
+	}
+
+	endpoints := c.selected(explicit)
+	if err := addCredentials(endpoints, c.ClientFlags, explicit); err != nil {
+		return nil, err
+	}
+
+	r, err := backendRange(c.Start, c.End, time.Now())
+	if err != nil {
+		return nil, err
+	}
+
+	c.Start, c.End = r.Start, r.End
+	return offline.Fetch(ctx, endpoints, r, progress)
+}
+
+// matching returns the incidents that involve --service and overlap the time range.
+func (c *diagnoseCmd) matching(all []*diagnosisv1.Incident) (incidents []*diagnosisv1.Incident) {
+	matchesService := func(id string) bool { return entity.MatchService(c.Service, id) }
+
+	for _, i := range all {
+		isEarlier := i.GetEndTime() != nil && i.GetEndTime().AsTime().Before(c.Start)
+		isLater := !c.End.IsZero() && !i.GetStartTime().AsTime().Before(c.End)
+		if !isEarlier && !isLater && slices.ContainsFunc(i.GetServiceIds(), matchesService) {
+			incidents = append(incidents, i)
+		}
+	}
+	return incidents
+}
+
+// faults returns the time ranges of the matching incidents, and the one that the user named.
+func (c *diagnoseCmd) faults(all []*diagnosisv1.Incident, data backend.Range) (ranges []backend.Range) {
+	for _, i := range c.matching(all) {
+		ranges = append(ranges, backend.Range{Start: i.GetStartTime().AsTime(), End: i.GetLastTime().AsTime()})
+	}
+	if !c.Start.IsZero() {
+		ranges = append(ranges, backend.Range{Start: c.Start, End: cmp.Or(c.End, data.End)})
+	}
+	return ranges
 }
 
 func (c *diagnoseCmd) hasRange() bool { return !c.Start.IsZero() || !c.End.IsZero() }
 
 func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
+	if c.Open {
+		return errors.New("--open cannot be combined with a bundle, which has no raw telemetry")
+	}
+
 	if c.hasRange() {
 		resp, err := diagnosis.DiagnoseBundle(c.Diagnosis, bundle, c.Request())
 		if err != nil {
@@ -126,19 +229,24 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 	return c.writeIncidents(out, incidents, offline.Caveats{})
 }
 
-func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client) error {
+func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident) error {
 	client := diagnosisv1connect.NewDiagnosisServiceClient(httpClient, offline.GatewayURL)
-	if c.hasRange() {
+
+	// For a backend, the JSON is always a list of incidents.
+	hasFiles := len(c.Paths) > 0
+	explainsRange := hasFiles && c.hasRange()
+	if !hasFiles && !c.JSON() && len(c.matching(incidents)) == 0 {
+		fmt.Fprint(out, "No incident would have been opened. Compared with the time before --start:\n\n")
+
+		explainsRange = true
+	}
+
+	if explainsRange {
 		resp, err := client.Diagnose(ctx, connect.NewRequest(c.Request()))
 		if err != nil {
 			return fmt.Errorf("diagnose: %w", err)
 		}
 		return c.WriteDiagnosis(ctx, out, assemblyv1connect.NewAssemblyServiceClient(httpClient, offline.GatewayURL), resp.Msg)
-	}
-
-	incidents, err := offline.Incidents(ctx, client)
-	if err != nil {
-		return err
 	}
 
 	caveats, err := offline.FindCaveats(ctx, httpClient, c.Service, incidents)
@@ -151,16 +259,10 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 	return c.writeIncidents(out, incidents, caveats)
 }
 
-// writeIncidents prints a table of the incidents that involve --service, their messages, their details and
+// writeIncidents prints a table of the matching incidents, their messages, their details and
 // the caveats.
 func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident, caveats offline.Caveats) error {
-	matchesService := func(id string) bool { return entity.MatchService(c.Service, id) }
-	var incidents []*diagnosisv1.Incident
-	for _, i := range all {
-		if slices.ContainsFunc(i.GetServiceIds(), matchesService) {
-			incidents = append(incidents, i)
-		}
-	}
+	incidents := c.matching(all)
 
 	// "No incidents" would read as an all-clear, so a caveat replaces it.
 	var sections []string

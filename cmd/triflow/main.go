@@ -30,7 +30,7 @@ type commands struct {
 	Config kong.ConfigFlag `help:"YAML configuration file. Flags and environment variables override it." placeholder:"FILE" env:"TRIFLOW_CONFIG"`
 
 	Incidents incidentcmd.Incidents `cmd:"" group:"incidents" help:"List, inspect, acknowledge and resolve incidents."`
-	Diagnose  diagnoseCmd           `cmd:"" group:"incidents" help:"Find root causes in a time range of a server, or in files."`
+	Diagnose  diagnoseCmd           `cmd:"" group:"incidents" help:"Find root causes in a time range of a server or a backend, or in files."`
 	Plans     remediationcmd.Plans  `cmd:"" group:"incidents" help:"Review, approve and reject remediation plans."`
 	Alerts    incidentcmd.Alerts    `cmd:"" group:"incidents" help:"List the alerts of Alertmanager with their diagnoses."`
 	Mutes     incidentcmd.Mutes     `cmd:"" group:"incidents" help:"Hold notifications and plans for a time."`

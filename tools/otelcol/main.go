@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 
+	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/clickhouseexporter"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/k8seventsreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/prometheusreceiver"
 	"go.opentelemetry.io/collector/component"
@@ -37,7 +38,7 @@ func main() {
 
 func factories() (otelcol.Factories, error) {
 	receivers, receiverErr := otelcol.MakeFactoryMap(otlpreceiver.NewFactory(), prometheusreceiver.NewFactory(), k8seventsreceiver.NewFactory())
-	exporters, exporterErr := otelcol.MakeFactoryMap(otlpexporter.NewFactory(), debugexporter.NewFactory())
+	exporters, exporterErr := otelcol.MakeFactoryMap(otlpexporter.NewFactory(), debugexporter.NewFactory(), clickhouseexporter.NewFactory())
 	// The standard telemetry factory would add the Kubernetes and AWS clients to the build.
 	logsOnly := telemetry.NewFactory(func() component.Config { return &struct{}{} }, telemetry.WithCreateLogger(newLogger))
 	return otelcol.Factories{Receivers: receivers, Exporters: exporters, Telemetry: logsOnly}, errors.Join(receiverErr, exporterErr)

@@ -24,8 +24,13 @@ type Request struct {
 // Read passes the requests of a file to visit, which may retain them. The file may mix signals. Read omits
 // requests without items. It stops at the first error, so visit may have received a part of a corrupt file.
 func Read(file io.Reader, visit func(Request) error) error {
+	return Walk(file, Requests(visit))
+}
+
+// Requests returns the Visitor of Read. Its JSON function returns ErrNotOTLP for other documents.
+func Requests(visit func(Request) error) Visitor {
 	r := reader{visit: visit}
-	return Walk(file, Visitor{JSON: r.addJSON, Protobuf: func(b []byte) error { return r.add(protobufSignal(b), b, nil) }})
+	return Visitor{JSON: r.addJSON, Protobuf: func(b []byte) error { return r.add(protobufSignal(b), b, nil) }}
 }
 
 type reader struct{ visit func(Request) error }

@@ -218,3 +218,11 @@ func (t *Table) Describe(name string) []string {
 	}
 	return nil
 }
+
+// Class returns the class of the named metric, regardless of labels, and whether the table lists it.
+func (t *Table) Class(name string) (Class, bool) {
+	if r, _ := t.lookup(Normalize(name)); r != nil {
+		return r.Class, true
+	}
+	return Unknown, false
+}

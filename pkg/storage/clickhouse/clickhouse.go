@@ -43,7 +43,7 @@ func Open(cfg Config) (*DB, error) {
 		return nil, nil
 	}
 
-	options, err := parseURL(string(cfg.URL))
+	options, err := ParseURL(string(cfg.URL))
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,8 @@ func Open(cfg Config) (*DB, error) {
 	return &DB{Conn: conn, database: database, cluster: cfg.Cluster}, nil
 }
 
-func parseURL(text string) (*clickhouse.Options, error) {
+// ParseURL returns the driver options of a DSN. Errors do not contain its password.
+func ParseURL(text string) (*clickhouse.Options, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || !slices.Contains([]string{"http", "https", "clickhouse", "tcp"}, u.Scheme) {
 		return nil, errors.New("clickhouse must be a URL with a host and the scheme http, https, clickhouse or tcp")

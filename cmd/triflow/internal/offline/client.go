@@ -42,6 +42,9 @@ func Send(ctx context.Context, client *http.Client, in *Input, progress *Progres
 
 	err = in.requests.merge(func(r otlpfile.Request) error {
 		at := time.Unix(0, int64(r.FirstUnixNano()))
+		if err := in.observe(r, at); err != nil {
+			return fmt.Errorf("read %s: %w", r.Signal, err)
+		}
 		if err := s.send(ctx, r, at); err != nil {
 			return fmt.Errorf("ingest %s: %w", r.Signal, err)
 		}

@@ -1,8 +1,9 @@
-// Package offline reads telemetry files and sends them to services in the same process.
+// Package offline reads telemetry from files or backends and sends it to services in the same process.
 package offline
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/backend"
+	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/otlpfile"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -35,6 +40,37 @@ type Input struct {
 	Warnings []string
 
 	requests *sorter
+	// exports is shared by all files, because the exports of two services contain the same traces.
+	exports *convert.Writer
+	// invalid counts the rejected items of the current file or backend.
+	invalid        int
+	invalidExample string
+
+	// Send fills these.
+	extents  [otlp.SignalMetrics + 1]backend.Range
+	sampling *samplingCheck
+}
+
+func newInput() *Input {
+	in := &Input{requests: &sorter{maxBufferBytes: sortBufferBytes}, sampling: newSamplingCheck()}
+	in.exports = convert.NewWriter(in.addConverted)
+	return in
+}
+
+// Fetch reads a time range and its baseline from backends. The caller must close the result.
+func Fetch(ctx context.Context, endpoints []backend.Endpoint, r backend.Range, progress *Progress) (*Input, error) {
+	defer progress.clear()
+
+	in := newInput()
+
+	warnings, err := backend.Fetch(ctx, endpoints, r, backend.Output{Request: in.addConverted, Progress: progress.fetching})
+	if err != nil {
+		return nil, errors.Join(err, in.Close())
+	}
+
+	in.Warnings = warnings
+	in.warnOfInvalidItems("backend")
+	return in, nil
 }
 
 // Read reads files, and directories recursively. In a directory it skips files that are clearly not
@@ -49,7 +85,7 @@ func Read(ctx context.Context, paths []string, progress *Progress) (*Input, erro
 		return nil, err
 	}
 
-	in := &Input{requests: &sorter{maxBufferBytes: sortBufferBytes}}
+	in := newInput()
 	if err := in.addFiles(ctx, files, progress); err != nil {
 		return nil, errors.Join(err, in.Close())
 	}
@@ -67,6 +103,26 @@ func Read(ctx context.Context, paths []string, progress *Progress) (*Input, erro
 
 // Close removes the temporary file.
 func (in *Input) Close() error { return in.requests.close() }
+
+// Extent returns the approximate time range of the spans, or else of the metrics or logs. It is valid
+// after Send.
+func (in *Input) Extent() backend.Range {
+	return cmp.Or(in.extents[otlp.SignalTraces], in.extents[otlp.SignalMetrics], in.extents[otlp.SignalLogs])
+}
+
+// SamplingWarning says why the traces appear to be a biased sample, or returns "". faults has the time
+// ranges of the known faults. It is valid after Send.
+func (in *Input) SamplingWarning(faults []backend.Range) string { return in.sampling.warning(faults) }
+
+// observe must be called in the order of at, which is the time of r.
+func (in *Input) observe(r otlpfile.Request, at time.Time) error {
+	if at.UnixNano() != 0 {
+		extent := &in.extents[r.Signal]
+		extent.Start = cmp.Or(extent.Start, at)
+		extent.End = at.Add(eventtime.Step)
+	}
+	return in.sampling.observe(r)
+}
 
 // inputFile is a file to read.
 type inputFile struct {
@@ -172,7 +228,7 @@ func (in *Input) addFile(f inputFile, onRead func(n int) error) error {
 	case err == nil:
 		return nil
 	case f.inDirectory && in.requests.count == earlier && isOtherFile(f.path, err):
-		in.Warnings = append(in.Warnings, fmt.Sprintf("skipped %s, which is not OTLP", f.path))
+		in.Warnings = append(in.Warnings, fmt.Sprintf("skipped %s, which is not telemetry", f.path))
 		return nil
 	}
 	return fmt.Errorf("%s: %w", f.path, err)
@@ -180,7 +236,7 @@ func (in *Input) addFile(f inputFile, onRead func(n int) error) error {
 
 // isOtherFile reports whether a file whose first message failed with err is clearly not telemetry.
 func isOtherFile(path string, err error) bool {
-	return !hasTelemetryExtension(path) || errors.Is(err, otlpfile.ErrNotOTLP) && isOneDocument(path)
+	return !hasTelemetryExtension(path) || errors.Is(err, convert.ErrUnknownFormat) && isOneDocument(path)
 }
 
 // isOneDocument reports whether a file consists of one uncompressed JSON document.
@@ -224,29 +280,50 @@ func (in *Input) addBundle(path string, content io.Reader) error {
 }
 
 func (in *Input) addRequests(path string, content io.Reader) error {
-	invalid := 0
-	example := ""
-
-	err := otlpfile.Read(content, func(r otlpfile.Request) error {
-		for _, rejection := range r.Rejected {
-			invalid += rejection.Items
-			if example == "" {
-				example = rejection.Path + ": " + rejection.Text
-			}
+	visitor := otlpfile.Requests(in.addRequest)
+	addOTLP := visitor.JSON
+	visitor.JSON = func(text []byte) error {
+		if err := addOTLP(text); !errors.Is(err, otlpfile.ErrNotOTLP) {
+			return err
 		}
-		return in.addRequest(r)
-	})
-	if err != nil {
+		return in.exports.WriteJSON(text)
+	}
+
+	// Flush even after an error, so that the caller sees whether the file has telemetry.
+	if err := errors.Join(otlpfile.Walk(content, visitor), in.exports.Flush()); err != nil {
 		return err
 	}
 
-	if invalid > 0 {
-		in.Warnings = append(in.Warnings, fmt.Sprintf("%s: skipped %d invalid items, such as %s", path, invalid, example))
-	}
+	in.warnOfInvalidItems(path)
 	return nil
 }
 
+func (in *Input) warnOfInvalidItems(source string) {
+	if in.invalid > 0 {
+		in.Warnings = append(in.Warnings, fmt.Sprintf("%s: skipped %d invalid items, such as %s", source, in.invalid, in.invalidExample))
+	}
+
+	in.invalid = 0
+	in.invalidExample = ""
+}
+
+// addConverted validates and adds a protobuf request.
+func (in *Input) addConverted(signal otlp.Signal, body []byte) error {
+	var r otlp.Request
+	if err := r.Scan(signal, body, nil); err != nil {
+		return err
+	}
+	return in.addRequest(otlpfile.Request{Signal: signal, Body: r.Sanitized(), Rejected: r.Rejections()})
+}
+
 func (in *Input) addRequest(r otlpfile.Request) error {
+	for _, rejection := range r.Rejected {
+		in.invalid += rejection.Items
+		if in.invalidExample == "" {
+			in.invalidExample = rejection.Path + ": " + rejection.Text
+		}
+	}
+
 	parts, err := otlp.Split(r.Signal, r.Body, otlp.Limits{Bytes: maxRequestBytes})
 	if err != nil {
 		return err

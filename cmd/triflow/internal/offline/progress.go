@@ -41,6 +41,8 @@ func (p *Progress) reading(readBytes, totalBytes int64) {
 	p.show("Reading: %.1f of %.1f MiB", float64(readBytes)/mib, float64(totalBytes)/mib)
 }
 
+func (p *Progress) fetching(step string, done float64) { p.show("%s (%.0f%%)", step, 100*done) }
+
 func (p *Progress) ingesting(reached time.Time, sent, total int) {
 	p.show("Ingesting: %s (%d%%)", reached.UTC().Format(time.RFC3339), 100*sent/total)
 }

@@ -1,0 +1,262 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
+)
+
+const (
+	// jaegerLimit is low because results contain all spans.
+	jaegerLimit = 200
+	// probes is the number of seconds that are read to estimate the size of a range.
+	probes = 16
+	// maxSampledSearches takes 10 minutes at the rate limit.
+	maxSampledSearches = 600 * requestsPerSecond
+)
+
+// jaegerSource uses the API of the Jaeger UI, which is the same in both major versions. The HTTP
+// binding of API v3 is not: its parameters and its encoding have changed.
+type jaegerSource struct {
+	*client
+	services []*jaegerService
+}
+
+type jaegerService struct {
+	search[jaegerTrace]
+	// probedTraces is the number of its traces in the probes.
+	probedTraces int
+}
+
+type jaegerTrace struct {
+	id    string
+	start time.Time
+	spans int
+	text  []byte
+}
+
+func connectJaeger(ctx context.Context, c *client) (source, error) {
+	var response struct{ Data []string }
+	if err := c.getJSON(ctx, "/api/services", nil, &response); err != nil {
+		return nil, err
+	}
+
+	// Jaeger traces its own queries, including these.
+	ownServices := []string{"jaeger", "jaeger-all-in-one", "jaeger-query"}
+	j := &jaegerSource{client: c}
+
+	for _, name := range response.Data {
+		if name == "" || slices.Contains(ownServices, name) {
+			continue
+		}
+
+		query := func(ctx context.Context, r Range) ([]jaegerTrace, error) { return j.find(ctx, name, r) }
+		j.services = append(j.services, &jaegerService{search: search[jaegerTrace]{query: query, resolution: time.Millisecond}})
+	}
+	return j, nil
+}
+
+// find returns traces in which a span of the service starts in r.
+func (j *jaegerSource) find(ctx context.Context, service string, r Range) ([]jaegerTrace, error) {
+	var response struct {
+		Data   []jsontext.Value
+		Errors []struct{ Msg string }
+	}
+
+	err := j.getJSON(ctx, "/api/traces", url.Values{
+		"service": {service},
+		"start":   {strconv.FormatInt(r.Start.UnixMicro(), 10)},
+		"end":     {strconv.FormatInt(r.End.UnixMicro(), 10)},
+		"limit":   {strconv.Itoa(jaegerLimit)},
+	}, &response)
+	if err != nil {
+		return nil, err
+	}
+	if len(response.Errors) > 0 && len(response.Data) == 0 {
+		return nil, fmt.Errorf("search for %s: %.300s", service, response.Errors[0].Msg)
+	}
+
+	traces := make([]jaegerTrace, len(response.Data))
+	for i, text := range response.Data {
+		if traces[i], err = summarizeTrace(text); err != nil {
+			return nil, fmt.Errorf("search for %s: %w", service, err)
+		}
+	}
+	return traces, nil
+}
+
+// summarizeTrace decodes little, because most results repeat those of another service.
+func summarizeTrace(text []byte) (jaegerTrace, error) {
+	var trace struct {
+		TraceID string
+		Spans   []struct{ StartTime uint64 }
+	}
+	if err := unmarshal(text, &trace); err != nil {
+		return jaegerTrace{}, err
+	}
+
+	summary := jaegerTrace{id: trace.TraceID, spans: len(trace.Spans), text: text}
+	for i, span := range trace.Spans {
+		if start := time.UnixMicro(int64(span.StartTime)); i == 0 || start.Before(summary.start) {
+			summary.start = start
+		}
+	}
+	return summary, nil
+}
+
+// read samples a large range by time, because Jaeger cannot select traces by a hash of their ID.
+func (j *jaegerSource) read(ctx context.Context, d *download) error {
+	estimate, err := j.estimateSpans(ctx, d)
+	if err != nil {
+		return err
+	}
+
+	share, err := d.sampleTraces(estimate, d.limits.spans, "spans")
+	if err != nil {
+		return err
+	}
+
+	sample := []Range{d.whole}
+	if share < 1 {
+		sample = sampleTime(d.whole, eventtime.Step, share)
+	}
+
+	// For a service with little traffic, one search of everything is cheaper than many short ones.
+	rangesOf := func(s *jaegerService) []Range {
+		if s.probedTraces < probes {
+			return []Range{d.whole}
+		}
+		return sample
+	}
+
+	searches := 0
+	for _, s := range j.services {
+		searches += len(rangesOf(s))
+	}
+	if searches > maxSampledSearches {
+		return fmt.Errorf("the range needs %d searches, and the limit is %d; choose a shorter range", searches, maxSampledSearches)
+	}
+
+	d.begin("Reading traces from Jaeger", searches)
+
+	selected := newSelection(sample)
+	return forEach(ctx, j.services, func(ctx context.Context, s *jaegerService) error {
+		defer s.warnIfTruncated(d)
+
+		return s.scan(ctx, d, rangesOf(s), func(w *convert.Writer, t jaegerTrace) error {
+			if !selected.add(t) {
+				return nil
+			}
+			if limit := overrun * d.limits.spans; selected.spans > limit {
+				return fmt.Errorf("the range has more than %d spans; choose a shorter range", limit)
+			}
+
+			traces, err := jaeger.Read(fmt.Appendf(nil, "[%s]", t.text))
+			if err != nil {
+				return err
+			}
+			return w.WriteTraces(traces)
+		})
+	})
+}
+
+func (j *jaegerSource) estimateSpans(ctx context.Context, d *download) (int, error) {
+	share := probes / d.whole.duration().Seconds()
+	selected := newSelection(sampleTime(d.whole, d.whole.duration()/probes, share))
+	d.begin("Estimating the number of traces in Jaeger", len(j.services)*len(selected.ranges))
+
+	err := forEach(ctx, j.services, func(ctx context.Context, s *jaegerService) error {
+		// Learning the result limit first saves splitting each short search.
+		traces, err := s.query(ctx, d.whole)
+		if err != nil && !errors.Is(err, errTooLarge) {
+			return err
+		}
+
+		s.largest = len(traces)
+		return s.scan(ctx, d, selected.ranges, func(_ *convert.Writer, t jaegerTrace) error {
+			s.probedTraces++
+			selected.add(t)
+			return nil
+		})
+	})
+	return int(float64(selected.spans) / share), err
+}
+
+// scan passes the traces in the ranges to visit, which holds the lock of d.
+func (s *jaegerService) scan(ctx context.Context, d *download, ranges []Range, visit func(*convert.Writer, jaegerTrace) error) error {
+	for _, r := range ranges {
+		err := s.walk(ctx, r, func(part Range, traces []jaegerTrace) error {
+			for _, t := range traces {
+				if err := d.write(func(w *convert.Writer) error { return visit(w, t) }); err != nil {
+					return err
+				}
+			}
+
+			d.advance(part.duration().Seconds() / r.duration().Seconds())
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sampleTime returns a share of each period of r. The offsets are pseudorandom, so that they do not
+// coincide with periodic requests, and repeatable.
+func sampleTime(r Range, period time.Duration, share float64) (sample []Range) {
+	random := rand.New(rand.NewPCG(1, 1))
+
+	for _, p := range r.split(period) {
+		length := time.Duration(share * float64(p.duration()))
+		start := p.Start.Add(time.Duration(random.Int64N(int64(p.duration()))))
+
+		// Wrapping around gives each instant the same probability.
+		if excess := start.Add(length).Sub(p.End); excess > 0 {
+			sample = append(sample, p.prefix(excess))
+		}
+
+		sample = append(sample, Range{Start: start, End: p.End}.prefix(length))
+	}
+	return sample
+}
+
+// selection is the set of traces that start in some ranges. To include all that overlap them would
+// favor slow traces.
+type selection struct {
+	ranges []Range // sorted and disjoint
+	seen   map[string]bool
+	spans  int
+}
+
+func newSelection(ranges []Range) *selection {
+	return &selection{ranges: ranges, seen: map[string]bool{}}
+}
+
+// add reports whether t belongs to the selection and is new.
+func (s *selection) add(t jaegerTrace) bool {
+	_, isSelected := slices.BinarySearchFunc(s.ranges, t.start, func(r Range, start time.Time) int {
+		if r.contains(start) {
+			return 0
+		}
+		return r.Start.Compare(start)
+	})
+	if !isSelected || s.seen[t.id] {
+		return false
+	}
+
+	s.seen[t.id] = true
+	s.spans += t.spans
+	return true
+}

@@ -1,0 +1,198 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/prometheus/common/model"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
+)
+
+const (
+	// assumedInterval is the scrape interval that converts the limit on samples to one on series.
+	assumedInterval = 30 * time.Second
+	// The limits of one query. A metric with more series has a query of its own.
+	queryLength = 15 * time.Minute
+	querySeries = 2000
+	queryNames  = 40
+	// minQueryLength is the range below which a query that is too large is not split.
+	minQueryLength = 30 * time.Second
+)
+
+// prometheusSource reads raw samples with range selectors, which all servers that implement
+// https://prometheus.io/docs/prometheus/latest/querying/api/ support, unlike remote read.
+type prometheusSource struct {
+	*client
+	names   map[string]bool
+	samples atomic.Int64
+}
+
+func connectPrometheus(ctx context.Context, c *client, whole Range) (source, error) {
+	var response struct{ Data []string }
+	if err := c.getJSON(ctx, "/api/v1/label/__name__/values", unixRange(whole), &response); err != nil {
+		return nil, err
+	}
+
+	p := &prometheusSource{client: c, names: map[string]bool{}}
+	for _, name := range response.Data {
+		p.names[name] = true
+	}
+	return p, nil
+}
+
+func (p *prometheusSource) read(ctx context.Context, d *download) error {
+	maxSeries := d.limits.prometheusSamples / int(d.whole.duration()/assumedInterval)
+	ranked := rankFamilies(d, p.families())
+	d.begin("Counting series in Prometheus", len(ranked))
+
+	err := forEach(ctx, ranked, func(ctx context.Context, f *family) (err error) {
+		f.size, err = p.countSeries(ctx, f.members, d.whole, maxSeries+1)
+		d.advance(1)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	groups := groupNames(selectFamilies(d, ranked, maxSeries, "series"))
+	parts := d.whole.split(queryLength)
+	d.begin("Reading metrics from Prometheus", (1+len(groups))*len(parts))
+
+	// The resource of a series must be known before its first sample is written.
+	for _, part := range parts {
+		err := p.query(ctx, d, []string{convert.TargetInfo, convert.Up}, part, func(w *convert.Writer, matrix model.Matrix) error {
+			w.AddTargets(matrix)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		d.advance(1)
+	}
+
+	for _, part := range parts {
+		err := forEach(ctx, groups, func(ctx context.Context, names []string) error {
+			defer d.advance(1)
+
+			return p.query(ctx, d, names, part, (*convert.Writer).WriteMatrix)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *prometheusSource) families() []*family {
+	byName := map[string]*family{}
+
+	for member := range p.names {
+		name, isDistribution := convert.Family(member, p.names)
+		if byName[name] == nil {
+			byName[name] = &family{name: name, isDistribution: isDistribution}
+		}
+
+		byName[name].members = append(byName[name].members, member)
+	}
+	return slices.Collect(maps.Values(byName))
+}
+
+// countSeries reads only the index. It may stop counting at limit.
+func (p *prometheusSource) countSeries(ctx context.Context, names []string, r Range, limit int) (int, error) {
+	query := unixRange(r)
+	query.Set("match[]", selector(names))
+	query.Set("limit", strconv.Itoa(limit))
+
+	var response struct{ Data []struct{} }
+
+	err := p.getJSON(ctx, "/api/v1/series", query, &response)
+	if exceedsQueryLimit(err) {
+		return limit, nil
+	}
+	return len(response.Data), err
+}
+
+// exceedsQueryLimit includes the status with which servers reject too many samples or series.
+func exceedsQueryLimit(err error) bool {
+	return errors.Is(err, errTooLarge) || hasStatus(err, http.StatusUnprocessableEntity)
+}
+
+// groupNames returns the metric names of each query.
+func groupNames(families []*family) (groups [][]string) {
+	series := 0
+
+	for _, f := range families {
+		last := len(groups) - 1
+		if last >= 0 && len(groups[last]) < queryNames && series+f.size <= querySeries {
+			groups[last] = append(groups[last], f.members...)
+			series += f.size
+		} else {
+			groups = append(groups, slices.Clone(f.members))
+			series = f.size
+		}
+	}
+	return groups
+}
+
+func selector(names []string) string {
+	var patterns []string
+	for _, name := range names {
+		patterns = append(patterns, regexp.QuoteMeta(name))
+	}
+	return fmt.Sprintf("{__name__=~%q}", strings.Join(patterns, "|"))
+}
+
+// query passes the samples in r to visit. It splits r if they are too many for one response.
+func (p *prometheusSource) query(ctx context.Context, d *download, names []string, r Range, visit func(*convert.Writer, model.Matrix) error) error {
+	var response struct {
+		Data     jsontext.Value
+		Warnings []string
+	}
+
+	// A range selector includes its start in Prometheus 2 but not in 3, so select more and trim it.
+	err := p.getJSON(ctx, "/api/v1/query", url.Values{
+		"query": {fmt.Sprintf("%s[%ds]", selector(names), int(r.duration().Seconds())+1)},
+		"time":  {strconv.FormatInt(r.End.Unix(), 10)},
+	}, &response)
+	if exceedsQueryLimit(err) && r.duration() > minQueryLength {
+		half := r.prefix((r.duration() / 2).Truncate(time.Second))
+		if err := p.query(ctx, d, names, half, visit); err != nil {
+			return err
+		}
+		return p.query(ctx, d, names, Range{Start: half.End, End: r.End}, visit)
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, warning := range response.Warnings {
+		d.warn("the server reports: %.300s", warning)
+	}
+
+	matrix, err := convert.ParseMatrix(response.Data)
+	if err != nil {
+		return err
+	}
+
+	for _, s := range matrix {
+		s.Values = slices.DeleteFunc(s.Values, func(v model.SamplePair) bool { return !r.contains(v.Timestamp.Time()) })
+		s.Histograms = slices.DeleteFunc(s.Histograms, func(h model.SampleHistogramPair) bool { return !r.contains(h.Timestamp.Time()) })
+		p.samples.Add(int64(len(s.Values) + len(s.Histograms)))
+	}
+	if limit := overrun * d.limits.prometheusSamples; p.samples.Load() > int64(limit) {
+		return fmt.Errorf("the range has more than %d samples; choose a shorter range", limit)
+	}
+	return d.write(func(w *convert.Writer) error { return visit(w, matrix) })
+}

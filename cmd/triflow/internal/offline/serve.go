@@ -1,0 +1,44 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"time"
+)
+
+// ServeUI exposes the gateway on a free loopback port until ctx is canceled. client must belong to the
+// Network of the gateway. onListen receives the URL, and must not wait for a response from it.
+func ServeUI(ctx context.Context, client *http.Client, onListen func(url string)) error {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return fmt.Errorf("serve the web UI: %w", err)
+	}
+
+	server := &http.Server{
+		ReadHeaderTimeout: time.Minute,
+		Handler: &httputil.ReverseProxy{
+			// The Host header is unchanged, because the gateway checks it against DNS rebinding.
+			Rewrite: func(r *httputil.ProxyRequest) {
+				r.Out.URL.Scheme = "http"
+				r.Out.URL.Host = GatewayAddress
+			},
+			Transport: client.Transport,
+			ErrorLog:  log.New(io.Discard, "", 0), // browsers cancel requests routinely
+		},
+	}
+
+	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
+	defer stop()
+
+	onListen("http://" + listener.Addr().String())
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve the web UI: %w", err)
+	}
+	return nil
+}
