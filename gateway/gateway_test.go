@@ -418,3 +418,15 @@ func TestNewReportsListenErrors(t *testing.T) {
 	_, err = gateway.New(gateway.Config{Listen: "8080"}, gateway.Deps{})
 	require.EqualError(t, err, `gateway.listen must be host:port, got "8080"`)
 }
+
+func TestRESTAcceptsRelativeTimes(t *testing.T) {
+	base, backend := start(t, &pubsub.Bus{})
+	before := time.Now()
+
+	code, _, body := get(t, base+"/api/v1/traces?start_time=now-2h&end_time=now")
+	require.Equal(t, http.StatusOK, code, body)
+
+	end := backend.searched.GetEndTime().AsTime()
+	require.WithinRange(t, end, before, time.Now())
+	require.Equal(t, end.Add(-2*time.Hour), backend.searched.GetStartTime().AsTime())
+}

@@ -1,5 +1,5 @@
-// Command otelcol is an OpenTelemetry Collector with only the components that the tutorials and the
-// configuration in deploy/collector.yaml use.
+// Command otelcol is an OpenTelemetry Collector with only the components that the tutorials, the tests
+// and the configuration in deploy/collector.yaml use.
 package main
 
 import (

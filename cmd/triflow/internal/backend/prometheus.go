@@ -67,6 +67,10 @@ func (p *prometheusSource) read(ctx context.Context, d *download) error {
 	}
 
 	groups := groupNames(selectFamilies(d, ranked, maxSeries, "series"))
+	if len(groups) == 0 {
+		return nil
+	}
+
 	parts := d.whole.split(queryLength)
 	d.begin("Reading metrics from Prometheus", (1+len(groups))*len(parts))
 

@@ -58,3 +58,12 @@ func TestReadErrors(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestReadDropsSpansThatSeveralExportsContain(t *testing.T) {
+	const export = `{"data":[{"processes":{},"spans":[{"traceID":"1","spanID":"1","operationName":"GET","startTime":1767225600000000}]}]}`
+
+	in, err := readDir(t, map[string]string{"cart.json": export, "web.json": export})
+	require.NoError(t, err)
+	require.Len(t, merged(t, in.requests), 1)
+	require.Empty(t, in.Warnings)
+}
