@@ -231,17 +231,8 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 
 func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident) error {
 	client := diagnosisv1connect.NewDiagnosisServiceClient(httpClient, offline.GatewayURL)
-
-	// For a backend, the JSON is always a list of incidents.
 	hasFiles := len(c.Paths) > 0
-	explainsRange := hasFiles && c.hasRange()
-	if !hasFiles && !c.JSON() && len(c.matching(incidents)) == 0 {
-		fmt.Fprint(out, "No incident would have been opened. Compared with the time before --start:\n\n")
-
-		explainsRange = true
-	}
-
-	if explainsRange {
+	if hasFiles && c.hasRange() {
 		resp, err := client.Diagnose(ctx, connect.NewRequest(c.Request()))
 		if err != nil {
 			return fmt.Errorf("diagnose: %w", err)
@@ -256,7 +247,19 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 	if c.JSON() {
 		cli.Warn(stderr, caveats.Warnings()...)
 	}
-	return c.writeIncidents(out, incidents, caveats)
+	if err := c.writeIncidents(out, incidents, caveats); err != nil {
+		return err
+	}
+	if hasFiles || c.JSON() || len(c.matching(incidents)) > 0 {
+		return nil
+	}
+
+	// A fault may be too small for an incident and still have a clear cause.
+	resp, err := client.Diagnose(ctx, connect.NewRequest(c.Request()))
+	if err != nil {
+		return fmt.Errorf("diagnose: %w", err)
+	}
+	return c.Write(out, resp.Msg, "\nThe range compared with the time before --start: "+incidentcmd.FormatDiagnosis(resp.Msg))
 }
 
 // writeIncidents prints a table of the matching incidents, their messages, their details and

@@ -5,6 +5,7 @@ package backend
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -28,6 +29,8 @@ const (
 	// maxWarnings limits the warnings about one backend.
 	maxWarnings = 10
 )
+
+var errNoData = errors.New("no data")
 
 // Kind is a type of backend.
 type Kind string
@@ -105,7 +108,7 @@ type source interface {
 }
 
 // Fetch reads r, whose times must be whole seconds, and a baseline before it. The warnings describe
-// all data that was sampled or left out. It is an error if any backend has no data in r.
+// all data that was sampled or left out. It is an error if the first backend has no data in r.
 func Fetch(ctx context.Context, endpoints []Endpoint, r Range, out Output) (warnings []string, err error) {
 	return fetch(ctx, endpoints, r, defaultLimits(), out)
 }
@@ -130,7 +133,11 @@ func fetch(ctx context.Context, endpoints []Endpoint, r Range, limits limits, ou
 
 	for i, e := range endpoints {
 		d := &download{whole: whole, limits: limits, writer: convert.NewWriter(out.Request), progress: out.Progress}
-		if err := d.run(ctx, sources[i], r); err != nil {
+
+		err := d.run(ctx, sources[i], r)
+		if i > 0 && errors.Is(err, errNoData) {
+			d.warnings = []string{err.Error()}
+		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", e, err)
 		}
 
@@ -190,9 +197,9 @@ func (d *download) run(ctx context.Context, s source, requested Range) error {
 	first, last := d.writer.Extent()
 	if last.Before(requested.Start) {
 		if len(d.warnings) > 0 {
-			return fmt.Errorf("no data was read from %s: %s", requested, d.warnings[len(d.warnings)-1])
+			return fmt.Errorf("%w was read from %s: %s", errNoData, requested, d.warnings[len(d.warnings)-1])
 		}
-		return fmt.Errorf("no data from %s; check --start, --end and the retention of the backend", requested)
+		return fmt.Errorf("%w from %s; check --start, --end and the retention of the backend", errNoData, requested)
 	}
 	if !first.Before(requested.Start) {
 		d.warn("no data before %s, so a fault that began by then has no baseline", first.UTC().Format(time.RFC3339))

@@ -25,7 +25,10 @@ import (
 var requested = Range{Start: time.Unix(1767225600, 0), End: time.Unix(1767225660, 0)}
 
 // traceStore has evenly spaced traces of one span, whose IDs count from 1.
-type traceStore struct{ traces, silentLimit int }
+type traceStore struct {
+	traces, silentLimit int
+	lacksV3             bool
+}
 
 func (s traceStore) start(id int) time.Time {
 	interval := (baseline + requested.duration()) / time.Duration(s.traces)
@@ -49,6 +52,24 @@ func (s traceStore) search(r *http.Request, unit time.Duration, format func(id i
 // grafana/tempo#5395 describe it.
 func (s traceStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
+	case "/api/v3/services":
+		if s.lacksV3 {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprint(w, `{"services":["cart"]}`)
+	case "/api/v3/traces":
+		start, _ := time.Parse(time.RFC3339, r.FormValue("query.start_time_min"))
+		end, _ := time.Parse(time.RFC3339, r.FormValue("query.start_time_max"))
+		r.Form.Set("start", fmt.Sprint(start.UnixNano()))
+		r.Form.Set("end", fmt.Sprint(end.UnixNano()))
+
+		spans := s.search(r, time.Nanosecond, func(id int) string {
+			return fmt.Sprintf(`{"traceId":"%032x","spanId":"0000000000000001","startTimeUnixNano":"%d"}`, id, s.start(id).UnixNano())
+		})
+		if s.lacksV3 || spans == "" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprintf(w, `{"result":{"resourceSpans":[{"scopeSpans":[{"spans":[%s]}]}]}}`, spans)
 	case "/api/services":
 		fmt.Fprint(w, `{"data":["cart"]}`)
 	case "/api/traces":
@@ -128,6 +149,19 @@ func TestFetchSamplesALargeRange(t *testing.T) {
 		require.InEpsilon(t, 2520, got.adjustedCount, 0.2, kind)
 		require.Contains(t, got.warnings[0], "uniform sample of 7.9% of the traces")
 	}
+}
+
+func TestOldJaegerWithAnEmptyPrometheusGivesAWarning(t *testing.T) {
+	endpoints := []Endpoint{
+		serve(t, Jaeger, traceStore{traces: 30, silentLimit: 100, lacksV3: true}.ServeHTTP),
+		serve(t, Prometheus, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"data":[]}`) }),
+	}
+	discard := Output{Progress: func(string, float64) {}, Request: func(otlp.Signal, []byte) error { return nil }}
+
+	warnings, err := Fetch(t.Context(), endpoints, requested, discard)
+	require.NoError(t, err)
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "Prometheus: no data from")
 }
 
 func TestSearchReportsALimitThatItCannotAvoid(t *testing.T) {

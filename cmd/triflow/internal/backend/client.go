@@ -33,8 +33,9 @@ const (
 )
 
 var (
-	errTooLarge = fmt.Errorf("a response exceeds %d MiB", maxResponseBytes>>20)
-	errTimeout  = fmt.Errorf("no response within %s", settings.FormatDuration(requestTimeout))
+	errUnreachable = errors.New("unreachable")
+	errTooLarge    = fmt.Errorf("a response exceeds %d MiB", maxResponseBytes>>20)
+	errTimeout     = fmt.Errorf("no response within %s", settings.FormatDuration(requestTimeout))
 
 	// pagePath matches the end of a URL that was copied from a web UI or an API call.
 	pagePath = regexp.MustCompile(`(/(search|trace/[0-9a-f]+|dependencies|monitor|graph|query|vmui|api|api/v1))?/*$`)
@@ -61,7 +62,7 @@ func newClient(e Endpoint) (*client, error) {
 		endpoint: e,
 		base:     &url.URL{Scheme: u.Scheme, Host: u.Host, Path: pagePath.ReplaceAllString(u.Path, "")},
 		user:     u.User,
-		limiter:  rate.NewLimiter(requestsPerSecond, requestsPerSecond),
+		limiter:  rate.NewLimiter(requestsPerSecond, concurrency),
 		transport: &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
 			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
@@ -165,7 +166,7 @@ func (c *client) attempt(req *http.Request) ([]byte, error) {
 // connectionFailure explains an error in establishing a connection. It returns nil for other errors.
 func connectionFailure(err error) error {
 	if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-		return fmt.Errorf("unreachable: %w", dial.Err)
+		return fmt.Errorf("%w: %w", errUnreachable, dial.Err)
 	}
 	if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("%w; set --ca-file for a private CA", invalid)
@@ -200,11 +201,6 @@ func (c *client) describe(req *http.Request, resp *http.Response, body []byte) s
 		return fmt.Sprintf("%s: %s; %s", req.URL.Path, resp.Status, c.addressHint())
 	}
 	return fmt.Sprintf("%s: %s: %.300s", req.URL.Path, resp.Status, strings.Join(strings.Fields(string(body)), " "))
-}
-
-// unixRange returns the parameters start and end in Unix seconds.
-func unixRange(r Range) url.Values {
-	return url.Values{"start": {strconv.FormatInt(r.Start.Unix(), 10)}, "end": {strconv.FormatInt(r.End.Unix(), 10)}}
 }
 
 // unmarshal is as lenient as encoding/json, and faster.

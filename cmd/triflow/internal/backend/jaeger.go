@@ -5,31 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/url"
 	"slices"
-	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
 const (
-	// jaegerLimit is low because results contain all spans.
-	jaegerLimit = 200
 	// probes is the number of seconds that are read to estimate the size of a range.
 	probes = 16
 	// maxSampledSearches takes 10 minutes at the rate limit.
 	maxSampledSearches = 600 * requestsPerSecond
 )
 
-// jaegerSource uses the API of the Jaeger UI, which is the same in both major versions. The HTTP
-// binding of API v3 is not: its parameters and its encoding have changed.
+// jaegerSource searches each service, because a search must name one.
 type jaegerSource struct {
-	*client
+	*jaegerAPI
 	services []*jaegerService
 }
 
@@ -39,24 +31,18 @@ type jaegerService struct {
 	probedTraces int
 }
 
-type jaegerTrace struct {
-	id    string
-	start time.Time
-	spans int
-	text  []byte
-}
-
 func connectJaeger(ctx context.Context, c *client) (source, error) {
-	var response struct{ Data []string }
-	if err := c.getJSON(ctx, "/api/services", nil, &response); err != nil {
+	j := &jaegerSource{jaegerAPI: &jaegerAPI{client: c}}
+
+	names, err := j.listServices(ctx)
+	if err != nil {
 		return nil, err
 	}
 
 	// Jaeger traces its own queries, including these.
 	ownServices := []string{"jaeger", "jaeger-all-in-one", "jaeger-query"}
-	j := &jaegerSource{client: c}
 
-	for _, name := range response.Data {
+	for _, name := range names {
 		if name == "" || slices.Contains(ownServices, name) {
 			continue
 		}
@@ -65,54 +51,6 @@ func connectJaeger(ctx context.Context, c *client) (source, error) {
 		j.services = append(j.services, &jaegerService{search: search[jaegerTrace]{query: query, resolution: time.Millisecond}})
 	}
 	return j, nil
-}
-
-// find returns traces in which a span of the service starts in r.
-func (j *jaegerSource) find(ctx context.Context, service string, r Range) ([]jaegerTrace, error) {
-	var response struct {
-		Data   []jsontext.Value
-		Errors []struct{ Msg string }
-	}
-
-	err := j.getJSON(ctx, "/api/traces", url.Values{
-		"service": {service},
-		"start":   {strconv.FormatInt(r.Start.UnixMicro(), 10)},
-		"end":     {strconv.FormatInt(r.End.UnixMicro(), 10)},
-		"limit":   {strconv.Itoa(jaegerLimit)},
-	}, &response)
-	if err != nil {
-		return nil, err
-	}
-	if len(response.Errors) > 0 && len(response.Data) == 0 {
-		return nil, fmt.Errorf("search for %s: %.300s", service, response.Errors[0].Msg)
-	}
-
-	traces := make([]jaegerTrace, len(response.Data))
-	for i, text := range response.Data {
-		if traces[i], err = summarizeTrace(text); err != nil {
-			return nil, fmt.Errorf("search for %s: %w", service, err)
-		}
-	}
-	return traces, nil
-}
-
-// summarizeTrace decodes little, because most results repeat those of another service.
-func summarizeTrace(text []byte) (jaegerTrace, error) {
-	var trace struct {
-		TraceID string
-		Spans   []struct{ StartTime uint64 }
-	}
-	if err := unmarshal(text, &trace); err != nil {
-		return jaegerTrace{}, err
-	}
-
-	summary := jaegerTrace{id: trace.TraceID, spans: len(trace.Spans), text: text}
-	for i, span := range trace.Spans {
-		if start := time.UnixMicro(int64(span.StartTime)); i == 0 || start.Before(summary.start) {
-			summary.start = start
-		}
-	}
-	return summary, nil
 }
 
 // read samples a large range by time, because Jaeger cannot select traces by a hash of their ID.
@@ -162,7 +100,7 @@ func (j *jaegerSource) read(ctx context.Context, d *download) error {
 				return fmt.Errorf("the range has more than %d spans; choose a shorter range", limit)
 			}
 
-			traces, err := jaeger.Read(fmt.Appendf(nil, "[%s]", t.text))
+			traces, err := t.decode()
 			if err != nil {
 				return err
 			}

@@ -9,12 +9,12 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
+	promv1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
@@ -35,19 +35,45 @@ const (
 // https://prometheus.io/docs/prometheus/latest/querying/api/ support, unlike remote read.
 type prometheusSource struct {
 	*client
+	api     promv1.API
 	names   map[string]bool
 	samples atomic.Int64
 }
 
+// prometheusClient implements the api.Client of client_golang.
+type prometheusClient struct{ *client }
+
+// URL returns a URL that is relative to the base of the client.
+func (prometheusClient) URL(path string, args map[string]string) *url.URL {
+	for name, value := range args {
+		path = strings.ReplaceAll(path, ":"+name, value)
+	}
+	return &url.URL{Path: path}
+}
+
+// Do sends every request as a GET, which read-only proxies also allow.
+func (c prometheusClient) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
+	if err := req.ParseForm(); err != nil {
+		return nil, nil, err
+	}
+
+	var body jsontext.Value
+	if err := c.getJSON(ctx, req.URL.Path, req.Form, &body); err != nil {
+		return nil, nil, err
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, body, nil
+}
+
 func connectPrometheus(ctx context.Context, c *client, whole Range) (source, error) {
-	var response struct{ Data []string }
-	if err := c.getJSON(ctx, "/api/v1/label/__name__/values", unixRange(whole), &response); err != nil {
+	p := &prometheusSource{client: c, api: promv1.NewAPI(prometheusClient{c}), names: map[string]bool{}}
+
+	names, _, _, err := p.api.LabelValues(ctx, model.MetricNameLabel, nil, whole.Start, whole.End)
+	if err != nil {
 		return nil, err
 	}
 
-	p := &prometheusSource{client: c, names: map[string]bool{}}
-	for _, name := range response.Data {
-		p.names[name] = true
+	for _, name := range names {
+		p.names[string(name)] = true
 	}
 	return p, nil
 }
@@ -115,17 +141,11 @@ func (p *prometheusSource) families() []*family {
 
 // countSeries reads only the index. It may stop counting at limit.
 func (p *prometheusSource) countSeries(ctx context.Context, names []string, r Range, limit int) (int, error) {
-	query := unixRange(r)
-	query.Set("match[]", selector(names))
-	query.Set("limit", strconv.Itoa(limit))
-
-	var response struct{ Data []struct{} }
-
-	err := p.getJSON(ctx, "/api/v1/series", query, &response)
+	series, _, _, err := p.api.Series(ctx, []string{selector(names)}, r.Start, r.End, promv1.WithLimit(uint64(limit)))
 	if exceedsQueryLimit(err) {
 		return limit, nil
 	}
-	return len(response.Data), err
+	return len(series), err
 }
 
 // exceedsQueryLimit includes the status with which servers reject too many samples or series.
@@ -160,16 +180,8 @@ func selector(names []string) string {
 
 // query passes the samples in r to visit. It splits r if they are too many for one response.
 func (p *prometheusSource) query(ctx context.Context, d *download, names []string, r Range, visit func(*convert.Writer, model.Matrix) error) error {
-	var response struct {
-		Data     jsontext.Value
-		Warnings []string
-	}
-
 	// A range selector includes its start in Prometheus 2 but not in 3, so select more and trim it.
-	err := p.getJSON(ctx, "/api/v1/query", url.Values{
-		"query": {fmt.Sprintf("%s[%ds]", selector(names), int(r.duration().Seconds())+1)},
-		"time":  {strconv.FormatInt(r.End.Unix(), 10)},
-	}, &response)
+	result, warnings, _, err := p.api.Query(ctx, fmt.Sprintf("%s[%ds]", selector(names), int(r.duration().Seconds())+1), r.End)
 	if exceedsQueryLimit(err) && r.duration() > minQueryLength {
 		half := r.prefix((r.duration() / 2).Truncate(time.Second))
 		if err := p.query(ctx, d, names, half, visit); err != nil {
@@ -181,13 +193,13 @@ func (p *prometheusSource) query(ctx context.Context, d *download, names []strin
 		return err
 	}
 
-	for _, warning := range response.Warnings {
+	for _, warning := range warnings {
 		d.warn("the server reports: %.300s", warning)
 	}
 
-	matrix, err := convert.ParseMatrix(response.Data)
-	if err != nil {
-		return err
+	matrix, ok := result.(model.Matrix)
+	if !ok || slices.Contains(matrix, nil) {
+		return errors.New("the result of a range selector is not a matrix")
 	}
 
 	for _, s := range matrix {

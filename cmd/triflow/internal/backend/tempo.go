@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -68,6 +69,11 @@ func (t *tempoSource) find(ctx context.Context, r Range) ([]tempoTrace, error) {
 
 	err := t.getJSON(ctx, "/api/search", query, &response)
 	return response.Traces, err
+}
+
+// unixRange returns the parameters start and end in Unix seconds.
+func unixRange(r Range) url.Values {
+	return url.Values{"start": {strconv.FormatInt(r.Start.Unix(), 10)}, "end": {strconv.FormatInt(r.End.Unix(), 10)}}
 }
 
 func (t *tempoSource) read(ctx context.Context, d *download) error {

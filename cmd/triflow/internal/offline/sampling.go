@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"math/bits"
 	"regexp"
 	"slices"
 	"time"
@@ -26,6 +25,11 @@ const (
 	minHarmed = 20
 	// minZScore is the significance that a change of the request rate needs, for Poisson arrivals.
 	minZScore = 3
+	// minGrowth is the factor by which the rate must also rise. In unsampled recordings whose baseline
+	// includes a start-up, it rose by a factor of 1.2.
+	minGrowth = 1.5
+	// slowRequest is below the usual thresholds of sampling policies.
+	slowRequest = 250 * time.Millisecond
 	// comparedBaseline is the time before a fault whose requests are compared with it.
 	comparedBaseline = 10 * time.Minute
 
@@ -53,11 +57,8 @@ type countKey struct {
 	window          int64
 }
 
-type rootCounts struct {
-	failed float64
-	// succeeded is indexed by the bit length of the duration in milliseconds.
-	succeeded [20]float64
-}
+// rootCounts separates the failed or slow requests from the others.
+type rootCounts struct{ normal, harmed float64 }
 
 func newSamplingCheck() *samplingCheck {
 	return &samplingCheck{
@@ -134,11 +135,10 @@ func (c *samplingCheck) observeRoot(window int64, span *otlp.Span) {
 
 	switch counts := c.roots[window]; {
 	case counts == nil:
-	case span.Status == otlp.StatusError:
-		counts.failed++
+	case span.Status == otlp.StatusError, span.End > span.Start+uint64(slowRequest):
+		counts.harmed++
 	default:
-		millis := (max(span.End, span.Start) - span.Start) / uint64(time.Millisecond)
-		counts.succeeded[min(bits.Len64(millis), len(counts.succeeded)-1)]++
+		counts.normal++
 	}
 }
 
@@ -317,27 +317,24 @@ func (c *samplingCheck) compareWithBaseline(fault backend.Range) string {
 		return ""
 	}
 
-	slow := before.firstSlowBucket()
-	normalBefore, harmedBefore := before.split(slow)
-	normal, harmed := during.split(slow)
-
 	// This is the conditional test for the ratio of two Poisson rates (Przyborowski and Wilenski 1940).
 	scale := seconds / secondsBefore
 	zScore := func(count, earlier float64) float64 {
 		return (count - scale*earlier) / math.Sqrt(scale*(count+earlier))
 	}
 
-	addedHarmed := harmed - scale*harmedBefore
-	normalChange := normal - scale*normalBefore
-	hasMoreTraces := zScore(normal+harmed, normalBefore+harmedBefore) >= minZScore
-	isNormalSteady := math.Abs(normalChange) < addedHarmed/2 && zScore(normal, normalBefore) < minZScore
+	total := during.normal + during.harmed
+	totalBefore := before.normal + before.harmed
+	addedHarmed := during.harmed - scale*before.harmed
+	hasMoreTraces := total >= minGrowth*scale*totalBefore && zScore(total, totalBefore) >= minZScore
+	isNormalSteady := math.Abs(during.normal-scale*before.normal) < addedHarmed/2 && zScore(during.normal, before.normal) < minZScore
 	if addedHarmed < minHarmed || !hasMoreTraces || !isNormalSteady {
 		return ""
 	}
 
 	return fmt.Sprintf("the traces may be a biased sample: from %s, %.0f failed or slow traces were added while the others went from %.0f to %.0f per minute; "+
 		"unless clients sent more requests, a sampler prefers such traces, %s",
-		fault.Start.UTC().Format(time.RFC3339), addedHarmed, 60*normalBefore/secondsBefore, 60*normal/seconds, overstated)
+		fault.Start.UTC().Format(time.RFC3339), addedHarmed, 60*before.normal/secondsBefore, 60*during.normal/seconds, overstated)
 }
 
 // sumRoots returns the root spans of a range, and the time from the first of them to the last.
@@ -350,38 +347,11 @@ func (c *samplingCheck) sumRoots(start, end time.Time) (sum rootCounts, seconds 
 		}
 
 		windows = append(windows, window)
-		sum.failed += counts.failed
-
-		for i, n := range counts.succeeded {
-			sum.succeeded[i] += n
-		}
+		sum.normal += counts.normal
+		sum.harmed += counts.harmed
 	}
 	if len(windows) == 0 {
 		return sum, 0
 	}
 	return sum, float64(slices.Max(windows)-slices.Min(windows)+1) * eventtime.Step.Seconds()
-}
-
-// firstSlowBucket returns the first bucket above the 90th percentile, and at least that of 256 ms,
-// because sampling policies rarely have a lower threshold.
-func (r *rootCounts) firstSlowBucket() int {
-	const lowest, percentile = 9, 0.9
-
-	all, _ := r.split(len(r.succeeded))
-	for i := lowest; ; i++ {
-		if faster, _ := r.split(i); faster >= percentile*all {
-			return i
-		}
-	}
-}
-
-func (r *rootCounts) split(firstSlowBucket int) (normal, harmed float64) {
-	for i, n := range r.succeeded {
-		if i < firstSlowBucket {
-			normal += n
-		} else {
-			harmed += n
-		}
-	}
-	return normal, harmed + r.failed
 }

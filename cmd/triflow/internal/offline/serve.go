@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"time"
+
+	"github.com/triflow/triflow/pkg/security/origin"
 )
 
 // ServeUI exposes the gateway on a free loopback port until ctx is canceled. client must belong to the
@@ -20,17 +22,20 @@ func ServeUI(ctx context.Context, client *http.Client, onListen func(url string)
 		return fmt.Errorf("serve the web UI: %w", err)
 	}
 
+	// The gateway protects only TCP listeners against DNS rebinding.
+	var guard *origin.Guard
+
 	server := &http.Server{
 		ReadHeaderTimeout: time.Minute,
-		Handler: &httputil.ReverseProxy{
-			// The Host header is unchanged, because the gateway checks it against DNS rebinding.
+		Handler: guard.Handler(&httputil.ReverseProxy{
+			// The Host header is unchanged, because the gateway compares it with Origin.
 			Rewrite: func(r *httputil.ProxyRequest) {
 				r.Out.URL.Scheme = "http"
 				r.Out.URL.Host = GatewayAddress
 			},
 			Transport: client.Transport,
 			ErrorLog:  log.New(io.Discard, "", 0), // browsers cancel requests routinely
-		},
+		}),
 	}
 
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })

@@ -56,7 +56,7 @@ func (w *Writer) writeJSON(text []byte, envelopes int) error {
 		}
 		return w.WriteTraces(traces)
 	case has("resultType"):
-		matrix, err := ParseMatrix(text)
+		matrix, err := parseMatrix(text)
 		if err != nil {
 			return err
 		}

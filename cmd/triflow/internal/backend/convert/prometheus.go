@@ -19,8 +19,8 @@ import (
 
 const cumulative = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE
 
-// ParseMatrix reads the field "data" of a Prometheus query response.
-func ParseMatrix(data []byte) (model.Matrix, error) {
+// parseMatrix reads the field "data" of a Prometheus query response.
+func parseMatrix(data []byte) (model.Matrix, error) {
 	var response struct {
 		ResultType string
 		Result     json.RawMessage

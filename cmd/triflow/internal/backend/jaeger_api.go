@@ -1,0 +1,199 @@
+package backend
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
+)
+
+// jaegerLimit is low because results contain all spans.
+const jaegerLimit = 200
+
+var (
+	errDraftOTLP = errors.New("API v3 returns a draft of OTLP/JSON")
+
+	// base64TraceID identifies the draft.
+	base64TraceID = regexp.MustCompile(`"traceId": ?"[^"]{22}=="`)
+)
+
+// jaegerAPI uses the HTTP binding of API v3. It falls back to the internal API of the UI for servers
+// that lack v3, or whose v3 predates the stable OTLP/JSON. It is safe for concurrent use.
+type jaegerAPI struct {
+	*client
+	usesFallback atomic.Bool
+}
+
+type jaegerTrace struct {
+	id    string
+	start time.Time
+	spans int
+	// decode is deferred, because most results repeat those of another service.
+	decode func() (*tracev1.TracesData, error)
+}
+
+func (t *jaegerTrace) addSpan(start time.Time) {
+	if t.spans == 0 || start.Before(t.start) {
+		t.start = start
+	}
+
+	t.spans++
+}
+
+func (a *jaegerAPI) listServices(ctx context.Context) ([]string, error) {
+	var response struct{ Services, Data []string }
+
+	err := a.getJSON(ctx, "/api/v3/services", nil, &response)
+	if err == nil || errors.Is(err, errTimeout) || errors.Is(err, errUnreachable) {
+		return response.Services, err
+	}
+
+	a.usesFallback.Store(true)
+	err = a.getJSON(ctx, "/api/services", nil, &response)
+	return response.Data, err
+}
+
+// find returns traces in which a span of the service starts in r.
+func (a *jaegerAPI) find(ctx context.Context, service string, r Range) ([]jaegerTrace, error) {
+	if !a.usesFallback.Load() {
+		traces, err := a.findV3(ctx, service, r)
+		if !errors.Is(err, errDraftOTLP) {
+			return traces, err
+		}
+		a.usesFallback.Store(true)
+	}
+	return a.findFallback(ctx, service, r)
+}
+
+func (a *jaegerAPI) findV3(ctx context.Context, service string, r Range) ([]jaegerTrace, error) {
+	body, err := a.get(ctx, "/api/v3/traces", url.Values{
+		"query.service_name":   {service},
+		"query.start_time_min": {r.Start.UTC().Format(time.RFC3339Nano)},
+		"query.start_time_max": {r.End.UTC().Format(time.RFC3339Nano)},
+		"query.search_depth":   {strconv.Itoa(jaegerLimit)},
+		"query.num_traces":     {strconv.Itoa(jaegerLimit)}, // its former name
+	}, "application/json")
+
+	switch {
+	case hasStatus(err, http.StatusNotFound): // no results
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case base64TraceID.Match(body):
+		return nil, errDraftOTLP
+	}
+
+	data := new(tracev1.TracesData)
+	stream := jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowInvalidUTF8(true))
+
+	for {
+		chunk, err := stream.ReadValue()
+		if errors.Is(err, io.EOF) {
+			return splitTraces(data), nil
+		}
+		if err == nil {
+			err = mergeChunk(data, chunk)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("search for %s: %w", service, err)
+		}
+	}
+}
+
+func mergeChunk(data *tracev1.TracesData, text []byte) error {
+	var chunk struct{ Result jsontext.Value }
+	if err := unmarshal(text, &chunk); err != nil {
+		return err
+	}
+	if chunk.Result == nil {
+		return fmt.Errorf("unexpected response: %.300s", text)
+	}
+
+	// Items with invalid IDs are reported when the requests are validated.
+	encoded, _, err := otlp.Transcode(nil, otlp.SignalTraces, chunk.Result, maxResponseBytes)
+	if err != nil {
+		return err
+	}
+	return proto.UnmarshalOptions{Merge: true}.Unmarshal(encoded, data)
+}
+
+// splitTraces groups spans by their trace ID.
+func splitTraces(data *tracev1.TracesData) (traces []jaegerTrace) {
+	var contents []*tracev1.TracesData
+
+	indexes := map[string]int{}
+
+	for _, resource := range data.GetResourceSpans() {
+		for _, scope := range resource.GetScopeSpans() {
+			for _, span := range scope.GetSpans() {
+				id := string(span.GetTraceId())
+				if _, ok := indexes[id]; !ok {
+					content := new(tracev1.TracesData)
+					indexes[id] = len(traces)
+					contents = append(contents, content)
+					traces = append(traces, jaegerTrace{id: id, decode: func() (*tracev1.TracesData, error) { return content, nil }})
+				}
+
+				i := indexes[id]
+				traces[i].addSpan(time.Unix(0, int64(span.GetStartTimeUnixNano())))
+				contents[i].ResourceSpans = append(contents[i].ResourceSpans, &tracev1.ResourceSpans{
+					Resource:   resource.GetResource(),
+					ScopeSpans: []*tracev1.ScopeSpans{{Scope: scope.GetScope(), Spans: []*tracev1.Span{span}}},
+				})
+			}
+		}
+	}
+	return traces
+}
+
+func (a *jaegerAPI) findFallback(ctx context.Context, service string, r Range) (traces []jaegerTrace, err error) {
+	var response struct {
+		Data   []jsontext.Value
+		Errors []struct{ Msg string }
+	}
+
+	err = a.getJSON(ctx, "/api/traces", url.Values{
+		"service": {service},
+		"start":   {strconv.FormatInt(r.Start.UnixMicro(), 10)},
+		"end":     {strconv.FormatInt(r.End.UnixMicro(), 10)},
+		"limit":   {strconv.Itoa(jaegerLimit)},
+	}, &response)
+	if err != nil {
+		return nil, err
+	}
+	if len(response.Errors) > 0 && len(response.Data) == 0 {
+		return nil, fmt.Errorf("search for %s: %.300s", service, response.Errors[0].Msg)
+	}
+
+	for _, text := range response.Data {
+		var summary struct {
+			TraceID string
+			Spans   []struct{ StartTime uint64 }
+		}
+		if err := unmarshal(text, &summary); err != nil {
+			return nil, fmt.Errorf("search for %s: %w", service, err)
+		}
+
+		t := jaegerTrace{id: summary.TraceID, decode: func() (*tracev1.TracesData, error) { return jaeger.Read(fmt.Appendf(nil, "[%s]", text)) }}
+		for _, span := range summary.Spans {
+			t.addSpan(time.UnixMicro(int64(span.StartTime)))
+		}
+
+		traces = append(traces, t)
+	}
+	return traces, nil
+}
