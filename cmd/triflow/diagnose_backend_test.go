@@ -143,6 +143,7 @@ func freeAddress(t *testing.T) string {
 // startBackend runs a program until the test ends, and waits until readyURL answers.
 func startBackend(t *testing.T, readyURL, program string, args ...string) {
 	cmd := exec.CommandContext(t.Context(), testenv.Program(t, program), args...)
+	cmd.Env = append(os.Environ(), "OTEL_TRACES_SAMPLER=always_off") // Jaeger 2 would export to port 4317
 	cmd.Stderr = t.Output()
 	cmd.SysProcAttr = testenv.ExitWithParent()
 	require.NoError(t, cmd.Start())
