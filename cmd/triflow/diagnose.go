@@ -144,7 +144,7 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if err != nil {
 			return err
 		}
-		if err := c.analyzeStored(ctx, &result, &notes, client, incidents); err != nil {
+		if err := c.analyzeStored(ctx, &result, &notes, client, incidents, in.UnreadSignals()); err != nil {
 			return err
 		}
 		if warning := in.SamplingWarning(c.faults(incidents, in.Extent())); warning != "" {
@@ -229,7 +229,11 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 	return c.writeIncidents(out, incidents, offline.Caveats{})
 }
 
-func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident) error {
+func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident, unread []string) error {
+	if len(unread) > 0 {
+		cli.Warn(stderr, unreadWarning(unread))
+	}
+
 	client := diagnosisv1connect.NewDiagnosisServiceClient(httpClient, offline.GatewayURL)
 	hasFiles := len(c.Paths) > 0
 	if hasFiles && c.hasRange() {
@@ -237,13 +241,16 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 		if err != nil {
 			return fmt.Errorf("diagnose: %w", err)
 		}
-		return c.WriteDiagnosis(ctx, out, assemblyv1connect.NewAssemblyServiceClient(httpClient, offline.GatewayURL), resp.Msg)
+		return c.WriteDiagnosis(ctx, out, assemblyv1connect.NewAssemblyServiceClient(httpClient, offline.GatewayURL), resp.Msg, unread...)
 	}
 
 	caveats, err := offline.FindCaveats(ctx, httpClient, c.Service, incidents)
 	if err != nil {
 		return err
 	}
+
+	// The rule for a missing signal has the name of the signal.
+	caveats.Gaps = caveats.Gaps.Without(unread)
 	if c.JSON() {
 		cli.Warn(stderr, caveats.Warnings()...)
 	}

@@ -45,6 +45,17 @@ func (f backendFlags) selected(explicit map[string]bool) (endpoints []backend.En
 	return endpoints
 }
 
+// unreadWarning names the flags that would add the given signals.
+func unreadWarning(signals []string) string {
+	flags := map[string]string{"traces": "--jaeger, --tempo or --clickhouse", "logs": "--clickhouse", "metrics": "--prometheus or --clickhouse"}
+
+	var parts []string
+	for _, signal := range signals {
+		parts = append(parts, fmt.Sprintf("%s (%s)", signal, flags[signal]))
+	}
+	return "not read, so causes may be less specific: " + strings.Join(parts, ", ")
+}
+
 // backendRange returns the range to read, in whole seconds. end may be zero.
 func backendRange(start, end, now time.Time) (backend.Range, error) {
 	if latest := now.Add(-storageDelay); end.IsZero() || end.After(latest) {

@@ -89,6 +89,21 @@ func TestBackendResultPageShowsTheWorstIncidentOfTheRange(t *testing.T) {
 	require.Equal(t, "/incidents/overlapping?from=2026-01-01T00:10:00Z&to=2026-01-01T00:20:00Z", resultPage(incidents, backend.Range{Start: c.Start, End: c.End}))
 }
 
+func TestBackendExportIsNotBlamedForOtherSignals(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+
+	recording, err := os.ReadFile(checkoutRecording(t, 36, false))
+	require.NoError(t, err)
+
+	tempoExport := writeRecording(t, []string{strings.ReplaceAll(string(recording), "resourceSpans", "batches")})
+	code, stdout, stderr := triflow("diagnose", tempoExport)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, "No version")
+	require.NotRegexp(t, "No (metrics|logs)", stdout)
+	require.Contains(t, stderr, "metrics (--prometheus")
+}
+
 // paymentsKilled has a fault from 10:02:18 until its end.
 const paymentsKilled = "../../examples/incidents/01/otlp.jsonl.zst"
 

@@ -4,6 +4,7 @@ package gaptext
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -38,6 +39,17 @@ func Check(ctx context.Context, client assemblyv1connect.AssemblyServiceClient, 
 		return Report{unchecked: "no matching service sent telemetry in the last 15 minutes"}
 	}
 	return Report{unchecked: "no matching service sent telemetry in the time range"}
+}
+
+// Without returns the report without the gaps of the named rules.
+func (r Report) Without(rules []string) Report {
+	kept := &assemblyv1.CheckInstrumentationResponse{Services: r.result.GetServices()}
+	for _, gap := range r.result.GetGaps() {
+		if !slices.Contains(rules, gap.GetRule()) {
+			kept.Gaps = append(kept.Gaps, gap)
+		}
+	}
+	return Report{result: kept, unchecked: r.unchecked}
 }
 
 // Summary lists the gaps of all services and explains the first few. It returns "" if there are none.

@@ -225,12 +225,13 @@ func (c DiagnoseRange) Run(ctx context.Context, out io.Writer) error {
 }
 
 // WriteDiagnosis prints a diagnosis. The text form ends with the instrumentation gaps up to its end.
-func (c DiagnoseRange) WriteDiagnosis(ctx context.Context, out io.Writer, assembly assemblyv1connect.AssemblyServiceClient, resp *diagnosisv1.DiagnoseResponse) error {
+// It omits the gaps of ignoredRules.
+func (c DiagnoseRange) WriteDiagnosis(ctx context.Context, out io.Writer, assembly assemblyv1connect.AssemblyServiceClient, resp *diagnosisv1.DiagnoseResponse, ignoredRules ...string) error {
 	var gaps gaptext.Report
 
 	if !c.JSON() {
 		end := cmp.Or(resp.GetDiagnosis().GetEndTime(), c.Request().GetEndTime())
 		gaps = gaptext.Check(ctx, assembly, &assemblyv1.CheckInstrumentationRequest{Service: c.Service, EndTime: end})
 	}
-	return c.Write(out, resp, cli.Join("\n", FormatDiagnosis(resp), gaps.Summary()))
+	return c.Write(out, resp, cli.Join("\n", FormatDiagnosis(resp), gaps.Without(ignoredRules).Summary()))
 }

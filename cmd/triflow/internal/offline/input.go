@@ -46,6 +46,9 @@ type Input struct {
 	invalid        int
 	invalidExample string
 
+	// isConverted is set if telemetry came from a backend or its exports.
+	isConverted bool
+
 	// Send fills these.
 	extents  [otlp.SignalMetrics + 1]backend.Range
 	sampling *samplingCheck
@@ -108,6 +111,17 @@ func (in *Input) Close() error { return in.requests.close() }
 // after Send.
 func (in *Input) Extent() backend.Range {
 	return cmp.Or(in.extents[otlp.SignalTraces], in.extents[otlp.SignalMetrics], in.extents[otlp.SignalLogs])
+}
+
+// UnreadSignals names the signals that the backends or their exports did not supply. The services may
+// send them elsewhere. It returns nil for OTLP files, and is valid after Send.
+func (in *Input) UnreadSignals() (names []string) {
+	for signal, extent := range in.extents {
+		if in.isConverted && extent.Start.IsZero() {
+			names = append(names, otlp.Signal(signal).String())
+		}
+	}
+	return names
 }
 
 // SamplingWarning says why the traces appear to be a biased sample, or returns "". faults has the time
@@ -309,6 +323,8 @@ func (in *Input) warnOfInvalidItems(source string) {
 
 // addConverted validates and adds a protobuf request.
 func (in *Input) addConverted(signal otlp.Signal, body []byte) error {
+	in.isConverted = true
+
 	var r otlp.Request
 	if err := r.Scan(signal, body, nil); err != nil {
 		return err
