@@ -95,7 +95,7 @@ var mutatingMethods = []string{
 	"AcknowledgeIncident", "AddNote", "ApproveRemediation", "CreateBackup", "CreateMute", "DeleteDocument", "DeleteLogs", "DeleteTraces", "EndMute",
 	"RejectRemediation", "ReportChange",
 	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SetDisposition", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
-	"UpdateStopSwitch", "UpdateVoters",
+	"PreviewRules", "UpdateRules", "UpdateStopSwitch", "UpdateVoters",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {

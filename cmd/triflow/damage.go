@@ -63,6 +63,7 @@ func storeKinds() []storeKind {
 		{pattern: "diagnosis/changes", check: pebbledb.Check, contents: "reported changes"},
 		{pattern: "diagnosis/records", check: pebbledb.Check, contents: "incidents and feedback", control: true, salvage: true},
 		{pattern: "diagnosis/mutes", check: pebbledb.Check, contents: "mutes", control: true, salvage: true},
+		{pattern: "diagnosis/rules", check: pebbledb.Check, contents: "the rules for importance and teams", control: true, salvage: true},
 		{pattern: "remediation/plans", check: pebbledb.Check, contents: "plans and the stop switch", control: true, salvage: true},
 		{pattern: "remediation/audit", check: pebbledb.Check, contents: "the audit log", control: true, salvage: true},
 		{pattern: "remediation/notifications", check: pebbledb.Check, contents: "pending notifications", control: true, salvage: true},

@@ -44,7 +44,7 @@ type commands struct {
 	Metrics   servicecmd.Metrics   `cmd:"" group:"telemetry" help:"Show how diagnosis understands metrics."`
 	Anomalies anomalycmd.Anomalies `cmd:"" group:"telemetry" help:"List anomalies, or show and localize one."`
 
-	Settings    settingsGroup `cmd:"" group:"settings" shortcuts:"" help:"Manage sampling policies, notifications and playbooks."`
+	Settings    settingsGroup `cmd:"" group:"settings" shortcuts:"" help:"Manage sampling policies, notifications, rules and playbooks."`
 	PrintConfig configCmd     `cmd:"" group:"settings" name:"config" help:"Print the effective configuration as a file for --config."`
 
 	All   allCmd     `cmd:"" group:"server" help:"Run all services in one process."`
@@ -69,6 +69,7 @@ type servicesGroup struct {
 type settingsGroup struct {
 	Policies      samplingcmd.Policies         `cmd:"" help:"Import, validate, test and apply sampling policies."`
 	Notifications remediationcmd.Notifications `cmd:"" help:"List and test the receivers of notifications."`
+	Rules         incidentcmd.Rules            `cmd:"" help:"List and apply the rules for the importance and the team of incidents."`
 	Playbook      remediationcmd.Playbook      `cmd:"" help:"List, validate and test remediation playbooks."`
 	Audit         remediationcmd.Audit         `cmd:"" help:"List and verify the audit log of remediations."`
 }
@@ -87,7 +88,7 @@ type serveGroup struct {
 }
 
 type toolsGroup struct {
-	Backup         backupCmd             `cmd:"" help:"Save the incidents, mutes, plans, audit logs and documents of all tenants to a file."`
+	Backup         backupCmd             `cmd:"" help:"Save the incidents, mutes, rules, plans, audit logs and documents of all tenants to a file."`
 	Restore        restoreCmd            `cmd:"" help:"Restore a backup to an instance that has no audit log, and stop remediation."`
 	Documents      samplingcmd.Documents `cmd:"" help:"Manage versioned documents, such as policies and agent configuration."`
 	Ledger         servicecmd.Ledger     `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`

@@ -27,6 +27,8 @@ type Resource struct {
 	Version string
 	// Commit is the URL of the commit that the vcs attributes name.
 	Commit string
+	// Criticality is service.criticality.
+	Criticality string
 	// Host is the Kubernetes node, else the name or ID of the host.
 	Host string
 	// Zone is cloud.availability_zone.
@@ -75,6 +77,7 @@ func FromAttributes(attr func(key string) string) Resource {
 		IP:          attr("k8s.pod.ip"),
 		Version:     attr("service.version"),
 		Commit:      commitURL(attr("vcs.repository.url.full"), semconv.Revision.Value(attr)),
+		Criticality: attr("service.criticality"),
 		Host:        firstAttribute(attr, "k8s.node.name", "host.name", "host.id"),
 		Zone:        attr("cloud.availability_zone"),
 		Cluster:     firstAttribute(attr, "k8s.cluster.name", "k8s.cluster.uid"),

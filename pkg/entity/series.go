@@ -39,6 +39,7 @@ func (r *Resource) labelFields() []labelField {
 		{"commit", &r.Commit},
 		{"container", &r.Container},
 		{"container_id", &r.ContainerID},
+		{"criticality", &r.Criticality},
 		{"dependency", &r.Dependency},
 		{"executable", &r.Executable},
 		{"exporter", &r.Exporter},

@@ -35,6 +35,7 @@ func merge(earlier, later Incident) Incident {
 	out.Ongoing = earlier.Ongoing || later.Ongoing
 	out.Chronic = earlier.Chronic && later.Chronic
 	out.Adopted = out.Adopted && !out.Ongoing
+	out.Operations = slices.Concat(out.Harmed(), other.Harmed())
 	out.Episodes = slices.Concat(out.Episodes, other.Episodes)
 	out.Impact.Entities = slices.Clone(out.Impact.Entities)
 	out.Impact.Add(other.Impact.Entities...)

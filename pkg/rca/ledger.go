@@ -217,6 +217,7 @@ func incidentOf(f *owner.Fault, w symptom.Window, path []string) incident.Incide
 
 	for _, share := range f.Shares {
 		out.Episodes = addEpisode(out.Episodes, share)
+		out.AddOperation(share.Harm, share.OwnGrade)
 
 		if c := share.LargestCharge(); c.Client != "" && c.Part != evidence.PartQueue {
 			out.Impact.Add(c.Client)

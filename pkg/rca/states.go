@@ -109,6 +109,7 @@ func (all states) addIncidents(s *evidence.Snapshot, incidents []Incident, m Mod
 			i.Window.Fault.Start = min(i.Window.Fault.Start, g.Window.Fault.Start)
 			i.Window.Fault.End = max(i.Window.Fault.End, g.Window.Fault.End)
 			i.Ongoing = i.Ongoing || g.Ongoing
+			i.Operations = slices.Concat(i.Harmed(), g.Harmed())
 			i.Severity = incident.MaxSeverity(i.Severity, g.Severity)
 		}
 	}

@@ -14,6 +14,10 @@ func AnalyzeBundle(cfg Config, bundle []byte) ([]*diagnosisv1.Incident, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	if in.Rules, err = cfg.readRules(); err != nil {
+		return nil, err
+	}
 	return in.Report()
 }
 

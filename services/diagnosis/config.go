@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rules"
 )
 
 // maxIncidents limits the stored incidents per tenant. The oldest are deleted first.
@@ -14,6 +15,7 @@ const maxIncidents = 1000
 // Config configures the diagnosis service.
 type Config struct {
 	KnowledgeFiles []string `name:"knowledge-files" help:"YAML files that add or replace fault types and symptoms in the knowledge base. They are read at startup." placeholder:"FILE,…"`
+	RulesFile      string   `name:"rules-file" help:"YAML file of rules for importance and teams. It is read at startup, and applies to each tenant until its rules are edited." placeholder:"FILE"`
 
 	maxIncidents int // replaces the default in tests
 }
@@ -35,4 +37,22 @@ func (c Config) readKnowledge() ([]knowledge.File, *knowledge.Base, error) {
 		return nil, nil, fmt.Errorf("diagnosis.knowledge-files: %w", err)
 	}
 	return files, base, nil
+}
+
+// readRules reads and validates the default rules.
+func (c Config) readRules() (rules.List, error) {
+	if c.RulesFile == "" {
+		return nil, nil
+	}
+
+	text, err := os.ReadFile(c.RulesFile)
+	if err != nil {
+		return nil, fmt.Errorf("diagnosis.rules-file: %w", err)
+	}
+
+	list, _, err := rules.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("diagnosis.rules-file: %s: %w", c.RulesFile, err)
+	}
+	return list, nil
 }

@@ -94,6 +94,11 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		return nil, err
 	}
 
+	defaultRules, err := cfg.readRules()
+	if err != nil {
+		return nil, err
+	}
+
 	limit := cmp.Or(cfg.maxIncidents, maxIncidents)
 	db, err := store.Open(deps.Shared, deps.Dir, limit, func(tenant, id string) {
 		if deps.OnChange != nil {
@@ -103,6 +108,8 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	if err != nil {
 		return nil, err
 	}
+
+	db.SetDefaultRules(defaultRules)
 
 	checkpoints := checkpoint.New(deps.Log, db)
 	inputs := source.New(source.Deps{

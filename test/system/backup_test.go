@@ -63,6 +63,7 @@ func TestBackupAndRestore(t *testing.T) {
 	c.checkControlState()
 	require.Contains(t, c.do(http.MethodGet, "/api/v1/incidents/$INCIDENT", "").text, `"restored":true`)
 	require.Contains(t, c.do(http.MethodGet, "/api/v1/mutes", "").text, "zebra")
+	require.Contains(t, c.do(http.MethodGet, "/api/v1/rules", "").text, "zebra")
 	require.NotContains(t, s.client(map[string]string{"TENANT": "globex"}).do(http.MethodGet, "/api/v1/incidents", "").text, "zebra")
 
 	// The incident's alert shows that the notifier has seen it. Events are delivered in order.

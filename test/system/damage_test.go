@@ -126,6 +126,7 @@ func populateData(t *testing.T) *populatedData {
 		"/api/v1/anomalies":    `"id":`, // detection may still revise them
 		"/api/v1/changes":      `"time":"[^"]+"`,
 		"/api/v1/mutes":        `"id":"[^"]+"`,
+		"/api/v1/rules":        `"team":"\w+"`,
 		"/api/v1/incidents":    `"anonymous"`,
 		"/api/v1/remediations": `"planHash":"\w+"`,
 		"/api/v1/audit":        `"hash":"\w+"`,
@@ -193,7 +194,7 @@ func (d *populatedData) check(t *testing.T, damaged string, damage func(storedFi
 		require.NoError(t, os.Truncate(filepath.Join(dir, name), f.sizeBytes))
 	}
 
-	control := regexp.MustCompile(`^(sampling|remediation/\w+|diagnosis/records|diagnosis/mutes)`).FindString(damaged)
+	control := regexp.MustCompile(`^(sampling|remediation/\w+|diagnosis/records|diagnosis/mutes|diagnosis/rules)`).FindString(damaged)
 	s := tryStartAll(t, dir, d.flags...)
 	if s.rest == "" {
 		output := s.gateway.output.String()

@@ -35,6 +35,10 @@ func (c *tenantClient) seedConfiguration() {
 	require.True(c.t, c.do(http.MethodPost, "/api/v1/mutes", `{"service":"other","reason":"$MARKER","end_time":"`+end+`"}`).ok)
 	c.awaitField("MUTE", "/api/v1/mutes", "id")
 
+	c.awaitField("ETAG_rules", "/api/v1/rules", "etag")
+	require.True(c.t, c.do(http.MethodPut, "/api/v1/rules", `{"rules":[{"service":"other","team":"$MARKER"}],"etag":"$ETAG_rules"}`).ok)
+	c.awaitField("ETAG_rules", "/api/v1/rules", "etag")
+
 	for _, name := range []string{"collector", "delete", "rollback"} {
 		for version := range 2 {
 			put(name, "/api/v1/documents/agent."+name, fmt.Sprintf(`"content":"$MARKER: %d"`, version))

@@ -294,7 +294,7 @@ var shadowCounts = regexp.MustCompile(`,\s*\{"name":\s*"shadow\.counts"[^}]*\}`)
 
 // mutableState returns everything of the client's tenant that a probeWrite can change.
 func (c *tenantClient) mutableState() (all []string) {
-	for _, target := range []string{"changes", "mutes", "documents", "traces/$TRACE", "logs", "control/faults", "ingestion/faults"} {
+	for _, target := range []string{"changes", "mutes", "rules", "documents", "traces/$TRACE", "logs", "control/faults", "ingestion/faults"} {
 		all = append(all, shadowCounts.ReplaceAllString(c.do(http.MethodGet, "/api/v1/"+target, "").text, ""))
 	}
 	c.awaitField("STATE", "/api/v1/remediations/$PLAN", "state")

@@ -119,6 +119,8 @@ func (a *Alert) concerns(s Subject) bool {
 type Member struct {
 	profile.Operation
 	Since evidence.Time
+	// Severity is the highest that its own tests have reached.
+	Severity harm.Severity
 	// Before is the summary of its profile when it became a member, or zero. It is immutable.
 	Before profile.Profile
 }
@@ -275,7 +277,10 @@ func (st *step) addHarm(s Subject, t *Test) {
 	}
 
 	if s.Kind != harm.Missing && (!s.isPooled() || len(a.Members) == 0) {
-		st.addMember(a, t.Operation, t.Range.Start)
+		m := st.addMember(a, t.Operation, t.Range.Start)
+		if !s.isPooled() {
+			m.Severity = max(m.Severity, severity)
+		}
 	}
 }
 

@@ -199,11 +199,30 @@ func (st *step) addMembers(a *Alert) {
 	}
 }
 
-func (st *step) addMember(a *Alert, op profile.Operation, since evidence.Time) {
+// addMember returns the member of a for an operation, and adds it if necessary.
+func (st *step) addMember(a *Alert, op profile.Operation, since evidence.Time) *Member {
 	i, found := slices.BinarySearchFunc(a.Members, op, func(m Member, op profile.Operation) int { return compareOperations(m.Operation, op) })
 	if !found {
 		a.Members = slices.Insert(a.Members, i, st.newMember(a, op, since))
 	}
+	return &a.Members[i]
+}
+
+// SeverityOf returns the severity of the harm to one operation of a. Other members may have raised that of a.
+func (a *Alert) SeverityOf(h harm.Harm) harm.Severity {
+	op := profile.OperationOf(h.Entry)
+
+	for _, m := range a.Members {
+		if m.Operation == op && m.Severity > harm.Info {
+			return m.Severity
+		}
+	}
+
+	// The operation has only contributed to a pooled test.
+	if h.IsCounted() && h.Harmed < minInfo {
+		return harm.Info
+	}
+	return min(a.Severity, h.Severity())
 }
 
 // Covers reports whether an operation is a member of a.

@@ -172,6 +172,8 @@ type Entity struct {
 	Cluster   string `json:"cluster,omitempty"`
 	// WorkloadKind is the kind of the Kubernetes controller that sends its spans, or empty if it is unknown.
 	WorkloadKind string `json:"workloadKind,omitempty"`
+	// Criticality is the service.criticality of its latest telemetry, or empty.
+	Criticality string `json:"criticality,omitempty"`
 }
 
 // RunsContinuously reports whether e is a host or has a controller that keeps it running.

@@ -29,12 +29,17 @@ func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
 	}
 
 	found := incident.Of(distinct(entries))
+	for _, h := range entries {
+		found.AddOperation(h, g.severityOf(h))
+	}
 
 	// A proxy has one operation for all routes, so harm that reaches it is also graded where it has a route.
 	for _, h := range inner {
 		reachesEntry := h.Kind == harm.Slow || h.IsCounted() && 2*found.Impact.Failed >= h.Harmed
 		if reachesEntry {
 			entries = append(entries, h)
+		} else if g.hasAlert() { // its alert grades the incident although no entry accounts for it
+			found.AddOperation(h, g.severityOf(h))
 		}
 	}
 
@@ -52,6 +57,24 @@ func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
 		found.Adopted = found.Adopted || e.Adopted && !g.ongoing && !g.hasAlert()
 	}
 	return found
+}
+
+// severityOf returns the severity of one of the harms of g.
+func (g *group) severityOf(h harm.Harm) (severity harm.Severity) {
+	if !g.hasAlert() {
+		return h.Severity()
+	}
+
+	for _, e := range g.episodes {
+		switch {
+		case e.Shows.Entry != h.Entry, e.Shows.Kind != h.Kind:
+		case isAlert(e):
+			severity = max(severity, min(e.Severity, e.Alert.SeverityOf(h)))
+		case isStoppedWork(e):
+			severity = max(severity, e.Shows.Severity())
+		}
+	}
+	return severity
 }
 
 // applyAlerts sets the properties of an incident that the alerts of g decide.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -20,6 +21,8 @@ type Incident struct {
 	Impact   Impact   `json:"impact"`
 	// Episodes has the harms and their symptoms, most significant first. It is not empty.
 	Episodes []symptom.Episode `json:"episodes"`
+	// Operations has the harmed entry operations, once for each harm. See Harmed.
+	Operations []Operation `json:"-"`
 	// Chronic is true if the operations have failed since they were first seen.
 	Chronic bool `json:"chronic,omitempty"`
 	// Adopted is true if the incident did not recover, but ended because its level became the usual one.
@@ -27,6 +30,37 @@ type Incident struct {
 	// TelemetryLost is true if the entities send no telemetry and nothing shows a fault. Such an
 	// incident has no cause.
 	TelemetryLost bool `json:"telemetry_lost,omitempty"`
+}
+
+// Operation is the harm to an entry operation or, if Name is empty, to an entity.
+type Operation struct {
+	Entity, Name string
+	Severity     Severity
+	// Summary states the figures, if there are any.
+	Summary string
+}
+
+// AddOperation adds the operation of a harm that has the given severity.
+func (i *Incident) AddOperation(h harm.Harm, severity harm.Severity) {
+	op := Operation{Entity: h.Entry.Entity, Name: h.Entry.Operation, Severity: Severity(severity.String())}
+	if h.IsMeasured() {
+		op.Summary = describe(h)
+	}
+
+	i.Operations = append(i.Operations, op)
+}
+
+// Harmed returns i.Operations or, if no request shows the harm, the entities with symptoms.
+func (i *Incident) Harmed() []Operation {
+	if len(i.Operations) > 0 {
+		return i.Operations
+	}
+
+	var entities []Operation
+	for _, id := range i.Impact.Entities {
+		entities = append(entities, Operation{Entity: id, Severity: i.Severity})
+	}
+	return entities
 }
 
 // Known is an incident found by an earlier analysis. Its time is no baseline for the entities that it

@@ -25,8 +25,8 @@ type Share struct {
 	Owner string
 	// Charges has the charges of the entry to Owner.
 	Charges []*evidence.Charge
-	// Grade is the severity of its alert.
-	Grade harm.Severity
+	// Grade is the severity of its alert, and OwnGrade that of the harm to its operation alone.
+	Grade, OwnGrade harm.Severity
 	// opened and closed are those of its alert, or 0 if it has none.
 	opened, closed evidence.Time
 	// since is the onset of the harm to its operation, which may have joined the alert long after the others.
@@ -61,7 +61,7 @@ func Find(s *evidence.Snapshot, f *harm.Finder, state *detect.State) []Fault {
 	}
 
 	for _, h := range f.Missing(state) {
-		share := Share{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), Grade: h.Severity()}
+		share := Share{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), Grade: h.Severity(), OwnGrade: h.Severity()}
 		faults = append(faults, Fault{Owner: share.Owner, Shares: []Share{share}, Range: h.Window.Fault, Ongoing: h.Ongoing})
 	}
 
@@ -84,7 +84,7 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 
 		h.Window = h.WindowOf(a.Range, nil)
 		h.Ongoing = isOpen
-		return []Share{{Harm: h, Owner: a.Owner, Grade: a.Severity}}
+		return []Share{{Harm: h, Owner: a.Owner, Grade: a.Severity, OwnGrade: a.Severity}}
 	}
 
 	for i := range s.Entries {
@@ -110,7 +110,8 @@ func sharesOf(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *dete
 		charges := slices.DeleteFunc(harm.AllCharges(e), func(c *evidence.Charge) bool { return c.Owner != a.Owner })
 		if h, ok := f.Measure(h, charges); ok {
 			shares = append(shares, Share{
-				Harm: h, Owner: a.Owner, Charges: charges, Grade: a.Severity, opened: a.Opened, closed: a.Closed, since: a.Members[member].Since,
+				Harm: h, Owner: a.Owner, Charges: charges, Grade: a.Severity, OwnGrade: a.SeverityOf(h),
+				opened: a.Opened, closed: a.Closed, since: a.Members[member].Since,
 			})
 		}
 	}

@@ -51,6 +51,8 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Lowered:", "from "+incidentreport.EnumWord(d.GetOriginalSeverity())+", because an identical incident was a false alarm",
 			"To reverse this, run: triflow incidents mark "+d.GetFalseAlarmId()+" --remove")
 	}
+	t.Field("Importance:", i.GetImportance(), i.GetImportanceReason())
+	t.Field("Team:", i.GetTeam(), i.GetTeamReason())
 	t.Field("Environment:", i.GetEnvironment())
 	t.Field("Affected:", serviceLabels(i.GetServiceIds(), ", "))
 	t.Field("Impact:", i.GetImpact().GetSummary(), i.GetImpact().GetOtherOperations())

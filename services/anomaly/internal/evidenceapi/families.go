@@ -141,7 +141,7 @@ func ifDependency(s subject) (subject, bool) { return s, s.peer.kind != "" }
 func withoutInstance(s subject) (subject, bool) {
 	r := s.resource
 	common := resource{
-		id: r.id, kind: r.kind, version: r.version,
+		id: r.id, kind: r.kind, version: r.version, criticality: r.criticality,
 		cluster: r.cluster, namespace: r.namespace, workload: r.workload, workloadKind: r.workloadKind,
 	}
 

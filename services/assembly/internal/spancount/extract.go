@@ -104,7 +104,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 		process := spanclass.Instance(r.View, &otlp.Span{Resource: int32(i)}, res.Instance)
 		service := hash(tenant, res.ServiceID)
 		all := hash(service, res.Instance, res.Version, res.Host, res.Zone, res.Cluster, res.Namespace,
-			res.Workload.Kind, res.Workload.Name, res.Pod, res.Container, res.ContainerID, res.Commit)
+			res.Workload.Kind, res.Workload.Name, res.Pod, res.Container, res.ContainerID, res.Commit, res.Criticality)
 		x.resources = append(x.resources, resource{tenant, service, all, process})
 	}
 

@@ -17,7 +17,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
+	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -32,6 +34,8 @@ type Input struct {
 	Outcomes  []faulttype.Outcome `json:"outcomes,omitempty"`
 	// Known has the stored incidents that began before Snapshot.Range or were resolved manually.
 	Known []incident.Known `json:"known,omitempty"`
+	// Rules grades the result of Report. A bundle does not have them.
+	Rules rules.List `json:"-"`
 	// Subject is set in the bundle of an incident.
 	Subject *Subject `json:"subject,omitempty"`
 }
@@ -83,7 +87,10 @@ func (in Input) Report() ([]*diagnosisv1.Incident, error) {
 	}
 	var all []*diagnosisv1.Incident
 	for _, found := range slices.Backward(rca.Analyze(in.Snapshot, model, in.Known...)) {
-		out := report.Incident(in.Snapshot, found)
+		record := report.Record(in.Snapshot, found)
+		record.Grade = grade.Of(record, in.Rules)
+
+		out := report.Graded(record)
 		if s := in.Subject; s != nil && s.Start == found.Window.Fault.Start && s.Cause == report.FirstCause(out).GetServiceId() {
 			out.Id = s.ID
 			return []*diagnosisv1.Incident{out}, nil

@@ -279,6 +279,7 @@ func (t *track) combined() *diagnosisv1.IncidentRecord {
 	first := t.found[0]
 	for _, other := range t.found[1:] {
 		addSignals(first, other.GetSignals())
+		report.AddOperations(first, other)
 		report.AddConcurrent(first.GetIncident(), other.GetIncident())
 	}
 

@@ -21,7 +21,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -57,6 +59,7 @@ type Pass struct {
 	// Streams has the latest event time of the telemetry that arrives as it is produced, for each lag behind the clock.
 	Streams []evidence.Time
 	Now     time.Time
+	Rules   rules.List
 }
 
 // Update is a change to one incident. Old is nil for a new incident, and New for one that is removed.
@@ -249,6 +252,7 @@ func (st *step) extend(record, next *diagnosisv1.IncidentRecord) {
 
 	i.Severity = max(i.GetSeverity(), found.GetSeverity())
 	i.Adopted = found.GetAdopted()
+	report.AddOperations(record, next)
 	report.SetEnd(i, max(fault(next).End, fault(record).End), report.IsOpen(found))
 
 	record.DisputeTime = nil
@@ -330,8 +334,16 @@ func (st *step) hold(record *diagnosisv1.IncidentRecord) bool {
 func (st *step) put(u Update) {
 	before, after := u.Old.GetIncident(), u.New.GetIncident()
 
+	// Later rules do not change the grade of an incident that has ended.
+	hasEnded := u.Old != nil && !report.IsOpen(before) && !report.IsOpen(after)
+	if hasEnded && before.GetSeverity() == after.GetSeverity() && report.SameCause(before, after) {
+		u.New.Grade = u.Old.GetGrade()
+	} else {
+		u.New.Grade = grade.Of(u.New, st.Rules)
+	}
+
 	if isSilenced := u.New.GetManualEnd() != 0 || after.GetDisposition() != nil; !isSilenced {
-		addMessages(after, messagesFor(report.Public(u.Old), after, st.Snapshot.Range.End)...)
+		addMessages(after, messagesFor(report.Public(u.Old), report.Graded(u.New), st.Snapshot.Range.End)...)
 	}
 
 	reopened := !report.IsOpen(before) && report.IsOpen(after)
@@ -339,7 +351,7 @@ func (st *step) put(u Update) {
 	after.Live = before.GetLive() || after.GetLive()
 
 	after.UpdateTime = before.GetUpdateTime()
-	if !proto.Equal(before, after) {
+	if !proto.Equal(before, after) || !proto.Equal(u.Old.GetGrade(), u.New.GetGrade()) {
 		after.UpdateTime = timestamppb.New(st.Now)
 	}
 

@@ -3,10 +3,13 @@ package lifecycle
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -75,12 +78,32 @@ func addMessages(i *diagnosisv1.Incident, messages ...*diagnosisv1.IncidentMessa
 
 // Dismiss resolves an open incident on behalf of a user, although its harm may continue.
 func Dismiss(record *diagnosisv1.IncidentRecord, a *diagnosisv1.UserAction) {
-	before, end := report.Public(record), fault(record).End
+	before := report.Public(record)
 
 	record.Incident.ManualResolution = a
-	record.ManualEnd = int64(end)
+	record.ManualEnd = int64(fault(record).End)
 
+	addMessagesSince(record, before)
+}
+
+// Regrade applies rules to a record after an edit of them or of its cause, and reports whether the grade has changed.
+func Regrade(record *diagnosisv1.IncidentRecord, list rules.List) bool {
+	next := grade.Of(record, list)
+	if proto.Equal(next, record.GetGrade()) {
+		return false
+	}
+
+	before := report.Public(record)
+	record.Grade = next
+	addMessagesSince(record, before)
+
+	return true
+}
+
+// addMessagesSince adds the messages for a user's change to a record, given its earlier public form.
+func addMessagesSince(record *diagnosisv1.IncidentRecord, before *diagnosisv1.Incident) {
 	// The time of a message is that of the telemetry, and it follows the earlier messages.
+	end := fault(record).End
 	for _, m := range before.GetMessages() {
 		end = max(end, evidence.TimeOf(m.GetTime().AsTime()))
 	}

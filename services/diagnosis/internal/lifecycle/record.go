@@ -19,10 +19,10 @@ const baselineLength = 15 * time.Minute
 const maxSignals = 100
 
 func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord {
-	record := &diagnosisv1.IncidentRecord{
-		Incident: report.Incident(s, f), Support: completeSupport(s, f.Window.Fault),
-		Symptoms: map[string]*diagnosisv1.IncidentRecord_Symptoms{},
-	}
+	record := report.Record(s, f)
+	record.Support = completeSupport(s, f.Window.Fault)
+	record.Symptoms = map[string]*diagnosisv1.IncidentRecord_Symptoms{}
+
 	for _, e := range f.Episodes {
 		if e.Evidence || len(record.GetSignals()) == maxSignals {
 			continue

@@ -208,7 +208,7 @@ func (t *taskRun) step(ctx context.Context, f findings) (_ findings, deferred bo
 	updates, deferred := lifecycle.Step(lifecycle.Pass{
 		Snapshot: f.Snapshot, Found: f.incidents, Stored: stored, IDs: t.view.IDs(), Replayed: t.replayed, Written: task.Written,
 		Provisional: task.Provisional, Truncated: state.coverage.Continues(near.End), WriteTime: task.WriteTime,
-		Streams: state.streams.endsAt(task.WriteTime), Now: t.deps.Now(),
+		Streams: state.streams.endsAt(task.WriteTime), Now: t.deps.Now(), Rules: t.view.Rules,
 	})
 	t.addUpdates(updates, f)
 

@@ -65,7 +65,7 @@ func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time
 
 	found := rca.Incident{Incident: outage, Diagnosis: rca.Diagnosis{Window: outage.Window, Verdict: result.Inconclusive}}
 	updates, _ := lifecycle.Step(lifecycle.Pass{
-		Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, IDs: view.IDs(), Now: now,
+		Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, IDs: view.IDs(), Now: now, Rules: view.Rules,
 	})
 	return m.store(ctx, view, updates)
 }

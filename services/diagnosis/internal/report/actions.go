@@ -11,10 +11,10 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// Public returns a copy of the incident of a record as the API shows it, with the effects of user
+// Public returns a copy of the incident of a record as the API shows it, with the effects of rules and user
 // actions. It returns nil for a nil record.
 func Public(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
-	i := proto.CloneOf(record.GetIncident())
+	i := Graded(record)
 	if a := i.GetAcknowledgement(); a != nil {
 		setEvents(i, acknowledged, userEvent(acknowledged, "Acknowledged", a))
 	}

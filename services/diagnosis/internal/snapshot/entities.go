@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rules"
 )
 
 // directory holds the entities of a snapshot.
@@ -194,13 +195,41 @@ func (d *directory) list(series []Series) (out []evidence.Entity) {
 		instances[s.Entity][s.Instance] = instance
 	}
 
+	criticalities := latestCriticalities(series)
+
 	for _, id := range slices.Sorted(maps.Keys(d.kinds)) {
 		sorted := slices.SortedFunc(maps.Values(instances[id]), func(a, b evidence.Instance) int { return cmp.Compare(a.ID, b.ID) })
 		out = append(out, evidence.Entity{
 			ID: id, Kind: d.kinds[id], Instances: sorted, Namespace: namespaces[id], Cluster: clusters[id], WorkloadKind: workloadKinds[id],
+			Criticality: criticalities[id],
 		})
 	}
 	return out
+}
+
+// latestCriticalities returns the service.criticality that each entity has sent last. Of simultaneous values, it
+// returns the most important one.
+func latestCriticalities(series []Series) map[string]string {
+	values := map[string]string{}
+	times := map[string]evidence.Time{}
+
+	for i := range series {
+		s := &series[i]
+
+		// The resource of a metric may be that of an exporter.
+		if s.Signal != evidence.Items || s.resource.Criticality == "" || len(s.Times) == 0 {
+			continue
+		}
+
+		value := strings.ToLower(s.resource.Criticality)
+		end := s.extent().End
+
+		if cmp.Or(cmp.Compare(end, times[s.Entity]), rules.CompareImportance(value, values[s.Entity])) > 0 {
+			values[s.Entity] = value
+			times[s.Entity] = end
+		}
+	}
+	return values
 }
 
 // workloadKind returns the kind of the controller that the resource or the name of its pod shows, or "".

@@ -41,7 +41,7 @@ func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
 	resource := entity.Resource{
 		Service: entity.ParseService(r.GetServiceId()), Dependency: r.GetKind(), Instance: r.GetInstance(), Version: r.GetVersion(), Commit: r.GetCommit(),
 		Host: r.GetHost(), Namespace: r.GetNamespace(), Workload: entity.Workload{Kind: r.GetWorkloadKind(), Name: r.GetWorkload()},
-		Pod: r.GetPod(), IP: r.GetIp(),
+		Pod: r.GetPod(), IP: r.GetIp(), Criticality: r.GetCriticality(),
 		Container: r.GetContainer(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Executable: r.GetExecutable(), Target: r.GetTarget(),
 	}
 	out := Series{ID: in.GetId(), resource: resource, cluster: r.GetCluster(), peerKind: in.GetPeer().GetKind(), async: in.GetAsync(), Series: evidence.Series{

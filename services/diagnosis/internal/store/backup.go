@@ -11,10 +11,10 @@ import (
 )
 
 func (s *Store) backupSet() table.BackupSet {
-	return table.BackupSet{"incidents": s.incidents, "changes": s.changes, "mutes": s.mutes}
+	return table.BackupSet{"incidents": s.incidents, "changes": s.changes, "mutes": s.mutes, "rules": s.rules}
 }
 
-// Export returns the incidents, changes and mutes of all tenants, without bundles and checkpoints.
+// Export returns the incidents, changes, mutes and rules of all tenants, without bundles and checkpoints.
 func (s *Store) Export() ([]*backupv1.Table, error) { return s.backupSet().Export() }
 
 // Restore stores the result of Export. It replaces incidents with the same ID and keeps all others.

@@ -1,4 +1,4 @@
-// Package store keeps the incidents of each tenant, their evidence bundles, mutes, and reported changes and alerts.
+// Package store keeps the incidents of each tenant, their evidence bundles, mutes, rules, and reported changes and alerts.
 package store
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
@@ -55,7 +56,9 @@ type Entry struct {
 type View struct {
 	// Entries is sorted by ID.
 	Entries []Entry
-	// Edits and Redactions increase with each call of Edit and Redact.
+	// Rules has the rules of the tenant, or else the default ones.
+	Rules rules.List
+	// Edits increases with each call of Edit and UpdateRules, and Redactions with each call of Redact.
 	Edits, Redactions int
 }
 
@@ -64,13 +67,17 @@ type Store struct {
 	incidents *table.Table[*diagnosisv1.IncidentRecord]
 	changes   *table.Table[*diagnosisv1.Change]
 	mutes     *table.Table[*diagnosisv1.Mute]
+	rules     *table.Table[*diagnosisv1.RulesRecord]
 	bundles   bundleStore
 	alerts    *table.Table[*diagnosisv1.Alert]
 	limit     int
 	onChange  func(tenant, id string)
 
-	mu    sync.Mutex // guards views and serializes writes
+	mu    sync.Mutex // guards the fields below and serializes writes
 	views map[string]View
+	// ownRules has the lists of the tenants that have stored one.
+	ownRules     map[string]rules.List
+	defaultRules rules.List
 }
 
 // Open opens or creates a store that keeps limit incidents per tenant. onChange is called for each
@@ -100,13 +107,16 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 	if s.alerts, err = openAlerts(shared, dir); err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close())
 	}
+	if s.rules, err = openRules(shared, dir); err != nil {
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close())
+	}
 	if err := s.loadViews(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-// loadViews indexes the stored incidents. It counts as an edit, so that pending commits conflict.
+// loadViews indexes the stored incidents and rules. It counts as an edit, so that pending commits conflict.
 func (s *Store) loadViews() error {
 	for _, name := range s.incidents.Tenants() {
 		var entries []Entry
@@ -120,7 +130,7 @@ func (s *Store) loadViews() error {
 		slices.Reverse(entries)
 		s.views[name] = View{Entries: entries, Edits: s.views[name].Edits + 1, Redactions: s.views[name].Redactions}
 	}
-	return nil
+	return s.loadRules()
 }
 
 func newEntry(r *diagnosisv1.IncidentRecord) Entry {
@@ -157,7 +167,7 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []faulttype.Outcome) {
 
 // Close closes the store, which must not be used afterward.
 func (s *Store) Close() error {
-	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.bundles.close(), s.alerts.Close())
+	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.rules.Close(), s.bundles.close(), s.alerts.Close())
 }
 
 // Tenants returns the sorted tenants that have incidents.
@@ -167,7 +177,10 @@ func (s *Store) Tenants() []string { return s.incidents.Tenants() }
 func (s *Store) View(tenant string) View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.views[tenant]
+
+	v := s.views[tenant]
+	v.Rules = s.rulesOf(tenant)
+	return v
 }
 
 // Known returns the time ranges of all incidents.
@@ -279,8 +292,15 @@ func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) e
 	if err != nil {
 		return err
 	}
+
+	stated := r.GetIncident().GetFeedback().GetServiceId()
 	if err := edit(r); err != nil {
 		return err
+	}
+
+	// The team follows a corrected cause.
+	if r.GetIncident().GetFeedback().GetServiceId() != stated && report.IsOpen(r.GetIncident()) {
+		lifecycle.Regrade(r, s.rulesOf(tenant))
 	}
 
 	v := s.views[tenant]

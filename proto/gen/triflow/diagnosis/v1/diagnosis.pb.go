@@ -310,7 +310,8 @@ func (Verdict) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
 }
 
-// Severity classifies an incident by the harm to its worst entry operation or queue.
+// Severity classifies an incident by the harm to its worst entry operation or queue, weighted by its
+// importance. See Rule.
 type Severity int32
 
 const (
@@ -870,9 +871,18 @@ type Incident struct {
 	// Whether the operations have failed since they were first seen. Such an incident gets no remediation plan.
 	Chronic bool `protobuf:"varint,35,opt,name=chronic,proto3" json:"chronic,omitempty"`
 	// Whether the incident ended without a recovery, because its level became the usual one.
-	Adopted       bool `protobuf:"varint,36,opt,name=adopted,proto3" json:"adopted,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Adopted bool `protobuf:"varint,36,opt,name=adopted,proto3" json:"adopted,omitempty"`
+	// The importance of the first of harmed_operations.
+	Importance string `protobuf:"bytes,37,opt,name=importance,proto3" json:"importance,omitempty"`
+	// The team of the cause or, if it has none, of the most important harmed operation. It may be empty.
+	Team string `protobuf:"bytes,38,opt,name=team,proto3" json:"team,omitempty"`
+	// Sentences that name the rule or the attribute from which importance and team follow. They may be empty.
+	ImportanceReason string `protobuf:"bytes,39,opt,name=importance_reason,json=importanceReason,proto3" json:"importance_reason,omitempty"`
+	TeamReason       string `protobuf:"bytes,40,opt,name=team_reason,json=teamReason,proto3" json:"team_reason,omitempty"`
+	// At most 100, by descending severity and importance. Empty in the incidents of earlier versions.
+	HarmedOperations []*HarmedOperation `protobuf:"bytes,41,rep,name=harmed_operations,json=harmedOperations,proto3" json:"harmed_operations,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Incident) Reset() {
@@ -1157,6 +1167,601 @@ func (x *Incident) GetAdopted() bool {
 	return false
 }
 
+func (x *Incident) GetImportance() string {
+	if x != nil {
+		return x.Importance
+	}
+	return ""
+}
+
+func (x *Incident) GetTeam() string {
+	if x != nil {
+		return x.Team
+	}
+	return ""
+}
+
+func (x *Incident) GetImportanceReason() string {
+	if x != nil {
+		return x.ImportanceReason
+	}
+	return ""
+}
+
+func (x *Incident) GetTeamReason() string {
+	if x != nil {
+		return x.TeamReason
+	}
+	return ""
+}
+
+func (x *Incident) GetHarmedOperations() []*HarmedOperation {
+	if x != nil {
+		return x.HarmedOperations
+	}
+	return nil
+}
+
+// HarmedOperation is a harmed entry operation, or an entity whose harm concerns no single operation.
+type HarmedOperation struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Such as "POST /checkout". It may be empty.
+	Operation string   `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	Severity  Severity `protobuf:"varint,3,opt,name=severity,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity,omitempty"`
+	// As in Rule. Empty if neither a rule nor service.criticality sets it.
+	Importance string `protobuf:"bytes,4,opt,name=importance,proto3" json:"importance,omitempty"`
+	// One sentence with the figures, if there are any. Only the first operation of an incident has it.
+	Summary       string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HarmedOperation) Reset() {
+	*x = HarmedOperation{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HarmedOperation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HarmedOperation) ProtoMessage() {}
+
+func (x *HarmedOperation) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HarmedOperation.ProtoReflect.Descriptor instead.
+func (*HarmedOperation) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *HarmedOperation) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *HarmedOperation) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *HarmedOperation) GetSeverity() Severity {
+	if x != nil {
+		return x.Severity
+	}
+	return Severity_SEVERITY_UNSPECIFIED
+}
+
+func (x *HarmedOperation) GetImportance() string {
+	if x != nil {
+		return x.Importance
+	}
+	return ""
+}
+
+func (x *HarmedOperation) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+// Rule sets the importance, the team or both. For each of the two, the first matching rule that sets it
+// applies. In the four patterns, * matches any text, and an empty pattern matches everything. Each string
+// is limited to 256 bytes.
+type Rule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Pattern of deployment.environment.name.
+	Environment string `protobuf:"bytes,1,opt,name=environment,proto3" json:"environment,omitempty"`
+	// Pattern of the Kubernetes namespace or of service.namespace.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Pattern of the name of a service, dependency or host.
+	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	// Pattern of an entry operation, with or without its HTTP method.
+	Route string `protobuf:"bytes,4,opt,name=route,proto3" json:"route,omitempty"`
+	// "critical" raises WARNING to CRITICAL, "high" keeps the severity, "medium" limits it to WARNING, and "low"
+	// to INFO. The default is the resource attribute service.criticality.
+	Importance    string `protobuf:"bytes,5,opt,name=importance,proto3" json:"importance,omitempty"`
+	Team          string `protobuf:"bytes,6,opt,name=team,proto3" json:"team,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rule) Reset() {
+	*x = Rule{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rule) ProtoMessage() {}
+
+func (x *Rule) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rule.ProtoReflect.Descriptor instead.
+func (*Rule) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Rule) GetEnvironment() string {
+	if x != nil {
+		return x.Environment
+	}
+	return ""
+}
+
+func (x *Rule) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Rule) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Rule) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *Rule) GetImportance() string {
+	if x != nil {
+		return x.Importance
+	}
+	return ""
+}
+
+func (x *Rule) GetTeam() string {
+	if x != nil {
+		return x.Team
+	}
+	return ""
+}
+
+// GetRulesRequest has no fields.
+type GetRulesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRulesRequest) Reset() {
+	*x = GetRulesRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRulesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRulesRequest) ProtoMessage() {}
+
+func (x *GetRulesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRulesRequest.ProtoReflect.Descriptor instead.
+func (*GetRulesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+}
+
+// GetRulesResponse contains the rules in order.
+type GetRulesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Rules []*Rule                `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
+	// Identifies the contents of the list. It is never empty.
+	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRulesResponse) Reset() {
+	*x = GetRulesResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRulesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRulesResponse) ProtoMessage() {}
+
+func (x *GetRulesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRulesResponse.ProtoReflect.Descriptor instead.
+func (*GetRulesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *GetRulesResponse) GetRules() []*Rule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *GetRulesResponse) GetEtag() string {
+	if x != nil {
+		return x.Etag
+	}
+	return ""
+}
+
+// UpdateRulesRequest contains the new list.
+type UpdateRulesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 500.
+	Rules []*Rule `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
+	// Required. The etag of the list to replace.
+	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateRulesRequest) Reset() {
+	*x = UpdateRulesRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateRulesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateRulesRequest) ProtoMessage() {}
+
+func (x *UpdateRulesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateRulesRequest.ProtoReflect.Descriptor instead.
+func (*UpdateRulesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *UpdateRulesRequest) GetRules() []*Rule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *UpdateRulesRequest) GetEtag() string {
+	if x != nil {
+		return x.Etag
+	}
+	return ""
+}
+
+// UpdateRulesResponse identifies the stored list.
+type UpdateRulesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Etag          string                 `protobuf:"bytes,1,opt,name=etag,proto3" json:"etag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateRulesResponse) Reset() {
+	*x = UpdateRulesResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateRulesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateRulesResponse) ProtoMessage() {}
+
+func (x *UpdateRulesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateRulesResponse.ProtoReflect.Descriptor instead.
+func (*UpdateRulesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *UpdateRulesResponse) GetEtag() string {
+	if x != nil {
+		return x.Etag
+	}
+	return ""
+}
+
+// PreviewRulesRequest contains a proposed list.
+type PreviewRulesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rules         []*Rule                `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewRulesRequest) Reset() {
+	*x = PreviewRulesRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewRulesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewRulesRequest) ProtoMessage() {}
+
+func (x *PreviewRulesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewRulesRequest.ProtoReflect.Descriptor instead.
+func (*PreviewRulesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PreviewRulesRequest) GetRules() []*Rule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+// PreviewRulesResponse lists the effects of a proposed list.
+type PreviewRulesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Latest first.
+	Effects []*RuleEffect `protobuf:"bytes,1,rep,name=effects,proto3" json:"effects,omitempty"`
+	// The number of incidents that were compared.
+	ComparedIncidents int32 `protobuf:"varint,2,opt,name=compared_incidents,json=comparedIncidents,proto3" json:"compared_incidents,omitempty"`
+	// Describes the incidents that lack the data for a comparison, and the new rules that apply to no incident.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewRulesResponse) Reset() {
+	*x = PreviewRulesResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewRulesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewRulesResponse) ProtoMessage() {}
+
+func (x *PreviewRulesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewRulesResponse.ProtoReflect.Descriptor instead.
+func (*PreviewRulesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PreviewRulesResponse) GetEffects() []*RuleEffect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *PreviewRulesResponse) GetComparedIncidents() int32 {
+	if x != nil {
+		return x.ComparedIncidents
+	}
+	return 0
+}
+
+func (x *PreviewRulesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// RuleEffect is an incident whose severity, importance or team differs between two lists of rules.
+type RuleEffect struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	IncidentId string                 `protobuf:"bytes,1,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	Title      string                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
+	StartTime  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// With the current and with the proposed rules. A severity above INFO pages.
+	SeverityBefore Severity `protobuf:"varint,4,opt,name=severity_before,json=severityBefore,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity_before,omitempty"`
+	SeverityAfter  Severity `protobuf:"varint,5,opt,name=severity_after,json=severityAfter,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity_after,omitempty"`
+	// All differences in words, such as "No page: info instead of critical. Importance low instead of none."
+	Description   string `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RuleEffect) Reset() {
+	*x = RuleEffect{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RuleEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RuleEffect) ProtoMessage() {}
+
+func (x *RuleEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RuleEffect.ProtoReflect.Descriptor instead.
+func (*RuleEffect) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *RuleEffect) GetIncidentId() string {
+	if x != nil {
+		return x.IncidentId
+	}
+	return ""
+}
+
+func (x *RuleEffect) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *RuleEffect) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *RuleEffect) GetSeverityBefore() Severity {
+	if x != nil {
+		return x.SeverityBefore
+	}
+	return Severity_SEVERITY_UNSPECIFIED
+}
+
+func (x *RuleEffect) GetSeverityAfter() Severity {
+	if x != nil {
+		return x.SeverityAfter
+	}
+	return Severity_SEVERITY_UNSPECIFIED
+}
+
+func (x *RuleEffect) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 // IncidentMessage is a change of an incident that causes a notification. It is a page if it is the first one
 // above the severity INFO since the incident opened or reopened.
 type IncidentMessage struct {
@@ -1178,7 +1783,7 @@ type IncidentMessage struct {
 
 func (x *IncidentMessage) Reset() {
 	*x = IncidentMessage{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1795,7 @@ func (x *IncidentMessage) String() string {
 func (*IncidentMessage) ProtoMessage() {}
 
 func (x *IncidentMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1808,7 @@ func (x *IncidentMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncidentMessage.ProtoReflect.Descriptor instead.
 func (*IncidentMessage) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *IncidentMessage) GetTime() *timestamppb.Timestamp {
@@ -1268,7 +1873,7 @@ type Disposition struct {
 
 func (x *Disposition) Reset() {
 	*x = Disposition{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1885,7 @@ func (x *Disposition) String() string {
 func (*Disposition) ProtoMessage() {}
 
 func (x *Disposition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1898,7 @@ func (x *Disposition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disposition.ProtoReflect.Descriptor instead.
 func (*Disposition) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Disposition) GetKind() DispositionKind {
@@ -1332,7 +1937,7 @@ type Downgrade struct {
 
 func (x *Downgrade) Reset() {
 	*x = Downgrade{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1949,7 @@ func (x *Downgrade) String() string {
 func (*Downgrade) ProtoMessage() {}
 
 func (x *Downgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1962,7 @@ func (x *Downgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downgrade.ProtoReflect.Descriptor instead.
 func (*Downgrade) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Downgrade) GetFalseAlarmId() string {
@@ -1398,7 +2003,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1410,7 +2015,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1423,7 +2028,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *History) GetCount() int32 {
@@ -1475,7 +2080,7 @@ type SimilarIncident struct {
 
 func (x *SimilarIncident) Reset() {
 	*x = SimilarIncident{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +2092,7 @@ func (x *SimilarIncident) String() string {
 func (*SimilarIncident) ProtoMessage() {}
 
 func (x *SimilarIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +2105,7 @@ func (x *SimilarIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimilarIncident.ProtoReflect.Descriptor instead.
 func (*SimilarIncident) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SimilarIncident) GetId() string {
@@ -1579,7 +2184,7 @@ type AddNoteRequest struct {
 
 func (x *AddNoteRequest) Reset() {
 	*x = AddNoteRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +2196,7 @@ func (x *AddNoteRequest) String() string {
 func (*AddNoteRequest) ProtoMessage() {}
 
 func (x *AddNoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +2209,7 @@ func (x *AddNoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNoteRequest.ProtoReflect.Descriptor instead.
 func (*AddNoteRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AddNoteRequest) GetId() string {
@@ -1631,7 +2236,7 @@ type AddNoteResponse struct {
 
 func (x *AddNoteResponse) Reset() {
 	*x = AddNoteResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +2248,7 @@ func (x *AddNoteResponse) String() string {
 func (*AddNoteResponse) ProtoMessage() {}
 
 func (x *AddNoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +2261,7 @@ func (x *AddNoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNoteResponse.ProtoReflect.Descriptor instead.
 func (*AddNoteResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddNoteResponse) GetIncident() *Incident {
@@ -1683,7 +2288,7 @@ type SetDispositionRequest struct {
 
 func (x *SetDispositionRequest) Reset() {
 	*x = SetDispositionRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +2300,7 @@ func (x *SetDispositionRequest) String() string {
 func (*SetDispositionRequest) ProtoMessage() {}
 
 func (x *SetDispositionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +2313,7 @@ func (x *SetDispositionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDispositionRequest.ProtoReflect.Descriptor instead.
 func (*SetDispositionRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetDispositionRequest) GetId() string {
@@ -1749,7 +2354,7 @@ type SetDispositionResponse struct {
 
 func (x *SetDispositionResponse) Reset() {
 	*x = SetDispositionResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1761,7 +2366,7 @@ func (x *SetDispositionResponse) String() string {
 func (*SetDispositionResponse) ProtoMessage() {}
 
 func (x *SetDispositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1774,7 +2379,7 @@ func (x *SetDispositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDispositionResponse.ProtoReflect.Descriptor instead.
 func (*SetDispositionResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetDispositionResponse) GetIncident() *Incident {
@@ -1807,7 +2412,7 @@ type Mute struct {
 
 func (x *Mute) Reset() {
 	*x = Mute{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1819,7 +2424,7 @@ func (x *Mute) String() string {
 func (*Mute) ProtoMessage() {}
 
 func (x *Mute) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +2437,7 @@ func (x *Mute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mute.ProtoReflect.Descriptor instead.
 func (*Mute) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Mute) GetId() string {
@@ -1908,7 +2513,7 @@ type CreateMuteRequest struct {
 
 func (x *CreateMuteRequest) Reset() {
 	*x = CreateMuteRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +2525,7 @@ func (x *CreateMuteRequest) String() string {
 func (*CreateMuteRequest) ProtoMessage() {}
 
 func (x *CreateMuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +2538,7 @@ func (x *CreateMuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMuteRequest.ProtoReflect.Descriptor instead.
 func (*CreateMuteRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateMuteRequest) GetService() string {
@@ -1981,7 +2586,7 @@ type CreateMuteResponse struct {
 
 func (x *CreateMuteResponse) Reset() {
 	*x = CreateMuteResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2598,7 @@ func (x *CreateMuteResponse) String() string {
 func (*CreateMuteResponse) ProtoMessage() {}
 
 func (x *CreateMuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2611,7 @@ func (x *CreateMuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMuteResponse.ProtoReflect.Descriptor instead.
 func (*CreateMuteResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateMuteResponse) GetMute() *Mute {
@@ -2025,7 +2630,7 @@ type ListMutesRequest struct {
 
 func (x *ListMutesRequest) Reset() {
 	*x = ListMutesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2642,7 @@ func (x *ListMutesRequest) String() string {
 func (*ListMutesRequest) ProtoMessage() {}
 
 func (x *ListMutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2655,7 @@ func (x *ListMutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMutesRequest.ProtoReflect.Descriptor instead.
 func (*ListMutesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
 }
 
 // ListMutesResponse lists the active mutes.
@@ -2063,7 +2668,7 @@ type ListMutesResponse struct {
 
 func (x *ListMutesResponse) Reset() {
 	*x = ListMutesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2680,7 @@ func (x *ListMutesResponse) String() string {
 func (*ListMutesResponse) ProtoMessage() {}
 
 func (x *ListMutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2693,7 @@ func (x *ListMutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMutesResponse.ProtoReflect.Descriptor instead.
 func (*ListMutesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListMutesResponse) GetMutes() []*Mute {
@@ -2108,7 +2713,7 @@ type EndMuteRequest struct {
 
 func (x *EndMuteRequest) Reset() {
 	*x = EndMuteRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2120,7 +2725,7 @@ func (x *EndMuteRequest) String() string {
 func (*EndMuteRequest) ProtoMessage() {}
 
 func (x *EndMuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2133,7 +2738,7 @@ func (x *EndMuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMuteRequest.ProtoReflect.Descriptor instead.
 func (*EndMuteRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{15}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *EndMuteRequest) GetId() string {
@@ -2153,7 +2758,7 @@ type EndMuteResponse struct {
 
 func (x *EndMuteResponse) Reset() {
 	*x = EndMuteResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +2770,7 @@ func (x *EndMuteResponse) String() string {
 func (*EndMuteResponse) ProtoMessage() {}
 
 func (x *EndMuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2783,7 @@ func (x *EndMuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMuteResponse.ProtoReflect.Descriptor instead.
 func (*EndMuteResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{16}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EndMuteResponse) GetMute() *Mute {
@@ -2198,7 +2803,7 @@ type GetIncidentReportRequest struct {
 
 func (x *GetIncidentReportRequest) Reset() {
 	*x = GetIncidentReportRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2815,7 @@ func (x *GetIncidentReportRequest) String() string {
 func (*GetIncidentReportRequest) ProtoMessage() {}
 
 func (x *GetIncidentReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2828,7 @@ func (x *GetIncidentReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentReportRequest.ProtoReflect.Descriptor instead.
 func (*GetIncidentReportRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{17}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetIncidentReportRequest) GetId() string {
@@ -2245,7 +2850,7 @@ type GetIncidentReportResponse struct {
 
 func (x *GetIncidentReportResponse) Reset() {
 	*x = GetIncidentReportResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2862,7 @@ func (x *GetIncidentReportResponse) String() string {
 func (*GetIncidentReportResponse) ProtoMessage() {}
 
 func (x *GetIncidentReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2875,7 @@ func (x *GetIncidentReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentReportResponse.ProtoReflect.Descriptor instead.
 func (*GetIncidentReportResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{18}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetIncidentReportResponse) GetMarkdown() string {
@@ -2293,7 +2898,7 @@ type UserAction struct {
 
 func (x *UserAction) Reset() {
 	*x = UserAction{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2910,7 @@ func (x *UserAction) String() string {
 func (*UserAction) ProtoMessage() {}
 
 func (x *UserAction) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2318,7 +2923,7 @@ func (x *UserAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAction.ProtoReflect.Descriptor instead.
 func (*UserAction) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{19}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UserAction) GetActor() string {
@@ -2380,7 +2985,7 @@ type Impact struct {
 
 func (x *Impact) Reset() {
 	*x = Impact{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2997,7 @@ func (x *Impact) String() string {
 func (*Impact) ProtoMessage() {}
 
 func (x *Impact) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +3010,7 @@ func (x *Impact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Impact.ProtoReflect.Descriptor instead.
 func (*Impact) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Impact) GetSummary() string {
@@ -2508,7 +3113,7 @@ type ErrorGroup struct {
 
 func (x *ErrorGroup) Reset() {
 	*x = ErrorGroup{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +3125,7 @@ func (x *ErrorGroup) String() string {
 func (*ErrorGroup) ProtoMessage() {}
 
 func (x *ErrorGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +3138,7 @@ func (x *ErrorGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorGroup.ProtoReflect.Descriptor instead.
 func (*ErrorGroup) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ErrorGroup) GetPattern() string {
@@ -2569,7 +3174,7 @@ type TimelineEvent struct {
 
 func (x *TimelineEvent) Reset() {
 	*x = TimelineEvent{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +3186,7 @@ func (x *TimelineEvent) String() string {
 func (*TimelineEvent) ProtoMessage() {}
 
 func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +3199,7 @@ func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimelineEvent.ProtoReflect.Descriptor instead.
 func (*TimelineEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TimelineEvent) GetTime() *timestamppb.Timestamp {
@@ -2643,7 +3248,7 @@ type Feedback struct {
 
 func (x *Feedback) Reset() {
 	*x = Feedback{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +3260,7 @@ func (x *Feedback) String() string {
 func (*Feedback) ProtoMessage() {}
 
 func (x *Feedback) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +3273,7 @@ func (x *Feedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feedback.ProtoReflect.Descriptor instead.
 func (*Feedback) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Feedback) GetConfirmed() bool {
@@ -2753,7 +3358,7 @@ type NextStep struct {
 
 func (x *NextStep) Reset() {
 	*x = NextStep{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2765,7 +3370,7 @@ func (x *NextStep) String() string {
 func (*NextStep) ProtoMessage() {}
 
 func (x *NextStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2778,7 +3383,7 @@ func (x *NextStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextStep.ProtoReflect.Descriptor instead.
 func (*NextStep) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NextStep) GetText() string {
@@ -2866,7 +3471,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +3483,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +3496,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Cause) GetService() string {
@@ -3129,7 +3734,7 @@ type KubernetesField struct {
 
 func (x *KubernetesField) Reset() {
 	*x = KubernetesField{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3141,7 +3746,7 @@ func (x *KubernetesField) String() string {
 func (*KubernetesField) ProtoMessage() {}
 
 func (x *KubernetesField) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3154,7 +3759,7 @@ func (x *KubernetesField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesField.ProtoReflect.Descriptor instead.
 func (*KubernetesField) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KubernetesField) GetObject() *KubernetesObject {
@@ -3192,7 +3797,7 @@ type Hotspot struct {
 
 func (x *Hotspot) Reset() {
 	*x = Hotspot{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3809,7 @@ func (x *Hotspot) String() string {
 func (*Hotspot) ProtoMessage() {}
 
 func (x *Hotspot) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3822,7 @@ func (x *Hotspot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hotspot.ProtoReflect.Descriptor instead.
 func (*Hotspot) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Hotspot) GetKind() string {
@@ -3281,7 +3886,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3293,7 +3898,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3306,7 +3911,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Witness) GetKind() WitnessKind {
@@ -3348,7 +3953,7 @@ type Cohort struct {
 
 func (x *Cohort) Reset() {
 	*x = Cohort{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3360,7 +3965,7 @@ func (x *Cohort) String() string {
 func (*Cohort) ProtoMessage() {}
 
 func (x *Cohort) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3373,7 +3978,7 @@ func (x *Cohort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cohort.ProtoReflect.Descriptor instead.
 func (*Cohort) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Cohort) GetKey() string {
@@ -3455,7 +4060,7 @@ type WhyStep struct {
 
 func (x *WhyStep) Reset() {
 	*x = WhyStep{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +4072,7 @@ func (x *WhyStep) String() string {
 func (*WhyStep) ProtoMessage() {}
 
 func (x *WhyStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +4085,7 @@ func (x *WhyStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhyStep.ProtoReflect.Descriptor instead.
 func (*WhyStep) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WhyStep) GetQuestion() string {
@@ -3533,7 +4138,7 @@ type RejectedCause struct {
 
 func (x *RejectedCause) Reset() {
 	*x = RejectedCause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3545,7 +4150,7 @@ func (x *RejectedCause) String() string {
 func (*RejectedCause) ProtoMessage() {}
 
 func (x *RejectedCause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +4163,7 @@ func (x *RejectedCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedCause.ProtoReflect.Descriptor instead.
 func (*RejectedCause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RejectedCause) GetService() string {
@@ -3624,7 +4229,7 @@ type Evidence struct {
 
 func (x *Evidence) Reset() {
 	*x = Evidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3636,7 +4241,7 @@ func (x *Evidence) String() string {
 func (*Evidence) ProtoMessage() {}
 
 func (x *Evidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3649,7 +4254,7 @@ func (x *Evidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evidence.ProtoReflect.Descriptor instead.
 func (*Evidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Evidence) GetStatement() string {
@@ -3750,7 +4355,7 @@ type Chart struct {
 
 func (x *Chart) Reset() {
 	*x = Chart{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +4367,7 @@ func (x *Chart) String() string {
 func (*Chart) ProtoMessage() {}
 
 func (x *Chart) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +4380,7 @@ func (x *Chart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chart.ProtoReflect.Descriptor instead.
 func (*Chart) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Chart) GetTitle() string {
@@ -3824,7 +4429,7 @@ type UsualRange struct {
 
 func (x *UsualRange) Reset() {
 	*x = UsualRange{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3836,7 +4441,7 @@ func (x *UsualRange) String() string {
 func (*UsualRange) ProtoMessage() {}
 
 func (x *UsualRange) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3849,7 +4454,7 @@ func (x *UsualRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsualRange.ProtoReflect.Descriptor instead.
 func (*UsualRange) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UsualRange) GetLow() float64 {
@@ -3880,7 +4485,7 @@ type ChartPoint struct {
 
 func (x *ChartPoint) Reset() {
 	*x = ChartPoint{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +4497,7 @@ func (x *ChartPoint) String() string {
 func (*ChartPoint) ProtoMessage() {}
 
 func (x *ChartPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +4510,7 @@ func (x *ChartPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartPoint.ProtoReflect.Descriptor instead.
 func (*ChartPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ChartPoint) GetTime() *timestamppb.Timestamp {
@@ -3943,7 +4548,7 @@ type EdgeEvidence struct {
 
 func (x *EdgeEvidence) Reset() {
 	*x = EdgeEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4560,7 @@ func (x *EdgeEvidence) String() string {
 func (*EdgeEvidence) ProtoMessage() {}
 
 func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4573,7 @@ func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeEvidence.ProtoReflect.Descriptor instead.
 func (*EdgeEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *EdgeEvidence) GetClient() string {
@@ -4010,7 +4615,7 @@ type TraceEvidence struct {
 
 func (x *TraceEvidence) Reset() {
 	*x = TraceEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4022,7 +4627,7 @@ func (x *TraceEvidence) String() string {
 func (*TraceEvidence) ProtoMessage() {}
 
 func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4035,7 +4640,7 @@ func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEvidence.ProtoReflect.Descriptor instead.
 func (*TraceEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TraceEvidence) GetTraceId() string {
@@ -4057,7 +4662,7 @@ type LogTemplateEvidence struct {
 
 func (x *LogTemplateEvidence) Reset() {
 	*x = LogTemplateEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4674,7 @@ func (x *LogTemplateEvidence) String() string {
 func (*LogTemplateEvidence) ProtoMessage() {}
 
 func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4687,7 @@ func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplateEvidence.ProtoReflect.Descriptor instead.
 func (*LogTemplateEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LogTemplateEvidence) GetTemplateId() string {
@@ -4120,7 +4725,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4737,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4750,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListIncidentsRequest) GetState() IncidentState {
@@ -4210,7 +4815,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4827,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4840,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -4276,7 +4881,7 @@ type GetIncidentRequest struct {
 
 func (x *GetIncidentRequest) Reset() {
 	*x = GetIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4288,7 +4893,7 @@ func (x *GetIncidentRequest) String() string {
 func (*GetIncidentRequest) ProtoMessage() {}
 
 func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4301,7 +4906,7 @@ func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentRequest.ProtoReflect.Descriptor instead.
 func (*GetIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GetIncidentRequest) GetId() string {
@@ -4321,7 +4926,7 @@ type GetIncidentResponse struct {
 
 func (x *GetIncidentResponse) Reset() {
 	*x = GetIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4333,7 +4938,7 @@ func (x *GetIncidentResponse) String() string {
 func (*GetIncidentResponse) ProtoMessage() {}
 
 func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4346,7 +4951,7 @@ func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentResponse.ProtoReflect.Descriptor instead.
 func (*GetIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetIncidentResponse) GetIncident() *Incident {
@@ -4371,7 +4976,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4988,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +5001,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DiagnoseRequest) GetService() string {
@@ -4434,7 +5039,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4446,7 +5051,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4459,7 +5064,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DiagnoseResponse) GetDiagnosis() *Incident {
@@ -4496,7 +5101,7 @@ type SubmitFeedbackRequest struct {
 
 func (x *SubmitFeedbackRequest) Reset() {
 	*x = SubmitFeedbackRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4508,7 +5113,7 @@ func (x *SubmitFeedbackRequest) String() string {
 func (*SubmitFeedbackRequest) ProtoMessage() {}
 
 func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4521,7 +5126,7 @@ func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SubmitFeedbackRequest) GetId() string {
@@ -4569,7 +5174,7 @@ type SubmitFeedbackResponse struct {
 
 func (x *SubmitFeedbackResponse) Reset() {
 	*x = SubmitFeedbackResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4581,7 +5186,7 @@ func (x *SubmitFeedbackResponse) String() string {
 func (*SubmitFeedbackResponse) ProtoMessage() {}
 
 func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4594,7 +5199,7 @@ func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SubmitFeedbackResponse) GetIncident() *Incident {
@@ -4616,7 +5221,7 @@ type AcknowledgeIncidentRequest struct {
 
 func (x *AcknowledgeIncidentRequest) Reset() {
 	*x = AcknowledgeIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4628,7 +5233,7 @@ func (x *AcknowledgeIncidentRequest) String() string {
 func (*AcknowledgeIncidentRequest) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4641,7 +5246,7 @@ func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{47}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AcknowledgeIncidentRequest) GetId() string {
@@ -4668,7 +5273,7 @@ type AcknowledgeIncidentResponse struct {
 
 func (x *AcknowledgeIncidentResponse) Reset() {
 	*x = AcknowledgeIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4680,7 +5285,7 @@ func (x *AcknowledgeIncidentResponse) String() string {
 func (*AcknowledgeIncidentResponse) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4693,7 +5298,7 @@ func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{48}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AcknowledgeIncidentResponse) GetIncident() *Incident {
@@ -4715,7 +5320,7 @@ type ResolveIncidentRequest struct {
 
 func (x *ResolveIncidentRequest) Reset() {
 	*x = ResolveIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +5332,7 @@ func (x *ResolveIncidentRequest) String() string {
 func (*ResolveIncidentRequest) ProtoMessage() {}
 
 func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +5345,7 @@ func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentRequest.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{49}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ResolveIncidentRequest) GetId() string {
@@ -4767,7 +5372,7 @@ type ResolveIncidentResponse struct {
 
 func (x *ResolveIncidentResponse) Reset() {
 	*x = ResolveIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +5384,7 @@ func (x *ResolveIncidentResponse) String() string {
 func (*ResolveIncidentResponse) ProtoMessage() {}
 
 func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4792,7 +5397,7 @@ func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentResponse.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{50}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ResolveIncidentResponse) GetIncident() *Incident {
@@ -4819,7 +5424,7 @@ type RecoverySignal struct {
 
 func (x *RecoverySignal) Reset() {
 	*x = RecoverySignal{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +5436,7 @@ func (x *RecoverySignal) String() string {
 func (*RecoverySignal) ProtoMessage() {}
 
 func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +5449,7 @@ func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverySignal.ProtoReflect.Descriptor instead.
 func (*RecoverySignal) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{51}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RecoverySignal) GetTitle() string {
@@ -4906,7 +5511,7 @@ type CheckRecoveryRequest struct {
 
 func (x *CheckRecoveryRequest) Reset() {
 	*x = CheckRecoveryRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4918,7 +5523,7 @@ func (x *CheckRecoveryRequest) String() string {
 func (*CheckRecoveryRequest) ProtoMessage() {}
 
 func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4931,7 +5536,7 @@ func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{52}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CheckRecoveryRequest) GetIncidentId() string {
@@ -4989,7 +5594,7 @@ type CheckRecoveryResponse struct {
 
 func (x *CheckRecoveryResponse) Reset() {
 	*x = CheckRecoveryResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5001,7 +5606,7 @@ func (x *CheckRecoveryResponse) String() string {
 func (*CheckRecoveryResponse) ProtoMessage() {}
 
 func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5014,7 +5619,7 @@ func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{53}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CheckRecoveryResponse) GetRecovery() Recovery {
@@ -5072,7 +5677,7 @@ type ReportActionRequest struct {
 
 func (x *ReportActionRequest) Reset() {
 	*x = ReportActionRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5084,7 +5689,7 @@ func (x *ReportActionRequest) String() string {
 func (*ReportActionRequest) ProtoMessage() {}
 
 func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5097,7 +5702,7 @@ func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionRequest.ProtoReflect.Descriptor instead.
 func (*ReportActionRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{54}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReportActionRequest) GetIncidentId() string {
@@ -5130,7 +5735,7 @@ type ReportActionResponse struct {
 
 func (x *ReportActionResponse) Reset() {
 	*x = ReportActionResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5142,7 +5747,7 @@ func (x *ReportActionResponse) String() string {
 func (*ReportActionResponse) ProtoMessage() {}
 
 func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5155,7 +5760,7 @@ func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionResponse.ProtoReflect.Descriptor instead.
 func (*ReportActionResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{55}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{64}
 }
 
 // ReportOutcomeRequest describes a remediation with a conclusive result.
@@ -5175,7 +5780,7 @@ type ReportOutcomeRequest struct {
 
 func (x *ReportOutcomeRequest) Reset() {
 	*x = ReportOutcomeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5187,7 +5792,7 @@ func (x *ReportOutcomeRequest) String() string {
 func (*ReportOutcomeRequest) ProtoMessage() {}
 
 func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5200,7 +5805,7 @@ func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeRequest.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{56}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ReportOutcomeRequest) GetIncidentId() string {
@@ -5254,7 +5859,7 @@ type ReportOutcomeResponse struct {
 
 func (x *ReportOutcomeResponse) Reset() {
 	*x = ReportOutcomeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5266,7 +5871,7 @@ func (x *ReportOutcomeResponse) String() string {
 func (*ReportOutcomeResponse) ProtoMessage() {}
 
 func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5279,7 +5884,7 @@ func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeResponse.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{57}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{66}
 }
 
 // Change is an event that may explain an incident.
@@ -5333,7 +5938,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5345,7 +5950,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5358,7 +5963,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{58}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Change) GetTime() *timestamppb.Timestamp {
@@ -5550,7 +6155,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5562,7 +6167,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5575,7 +6180,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{59}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Source) GetTool() string {
@@ -5647,7 +6252,7 @@ type KubernetesObject struct {
 
 func (x *KubernetesObject) Reset() {
 	*x = KubernetesObject{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5659,7 +6264,7 @@ func (x *KubernetesObject) String() string {
 func (*KubernetesObject) ProtoMessage() {}
 
 func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5672,7 +6277,7 @@ func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesObject.ProtoReflect.Descriptor instead.
 func (*KubernetesObject) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{60}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *KubernetesObject) GetKind() string {
@@ -5717,7 +6322,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5729,7 +6334,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5742,7 +6347,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{61}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -5807,7 +6412,7 @@ type ReportChangeRequest struct {
 
 func (x *ReportChangeRequest) Reset() {
 	*x = ReportChangeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5819,7 +6424,7 @@ func (x *ReportChangeRequest) String() string {
 func (*ReportChangeRequest) ProtoMessage() {}
 
 func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5832,7 +6437,7 @@ func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeRequest.ProtoReflect.Descriptor instead.
 func (*ReportChangeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{62}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ReportChangeRequest) GetService() string {
@@ -5887,7 +6492,7 @@ type ReportChangeResponse struct {
 
 func (x *ReportChangeResponse) Reset() {
 	*x = ReportChangeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5899,7 +6504,7 @@ func (x *ReportChangeResponse) String() string {
 func (*ReportChangeResponse) ProtoMessage() {}
 
 func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5912,7 +6517,7 @@ func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeResponse.ProtoReflect.Descriptor instead.
 func (*ReportChangeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{63}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReportChangeResponse) GetChange() *Change {
@@ -5940,7 +6545,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5952,7 +6557,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5965,7 +6570,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{64}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListChangesRequest) GetService() string {
@@ -6016,7 +6621,7 @@ type ListChangesResponse struct {
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6028,7 +6633,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6041,7 +6646,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{65}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListChangesResponse) GetChanges() []*Change {
@@ -6078,7 +6683,7 @@ type ServiceState struct {
 
 func (x *ServiceState) Reset() {
 	*x = ServiceState{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6090,7 +6695,7 @@ func (x *ServiceState) String() string {
 func (*ServiceState) ProtoMessage() {}
 
 func (x *ServiceState) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6103,7 +6708,7 @@ func (x *ServiceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceState.ProtoReflect.Descriptor instead.
 func (*ServiceState) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{66}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ServiceState) GetService() string {
@@ -6161,7 +6766,7 @@ type StatePosterior struct {
 
 func (x *StatePosterior) Reset() {
 	*x = StatePosterior{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6173,7 +6778,7 @@ func (x *StatePosterior) String() string {
 func (*StatePosterior) ProtoMessage() {}
 
 func (x *StatePosterior) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6186,7 +6791,7 @@ func (x *StatePosterior) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePosterior.ProtoReflect.Descriptor instead.
 func (*StatePosterior) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{67}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *StatePosterior) GetHealthy() float64 {
@@ -6226,7 +6831,7 @@ type ListServiceStatesRequest struct {
 
 func (x *ListServiceStatesRequest) Reset() {
 	*x = ListServiceStatesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6843,7 @@ func (x *ListServiceStatesRequest) String() string {
 func (*ListServiceStatesRequest) ProtoMessage() {}
 
 func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6856,7 @@ func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{68}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{77}
 }
 
 // ListServiceStatesResponse lists states by service.
@@ -6265,7 +6870,7 @@ type ListServiceStatesResponse struct {
 
 func (x *ListServiceStatesResponse) Reset() {
 	*x = ListServiceStatesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6277,7 +6882,7 @@ func (x *ListServiceStatesResponse) String() string {
 func (*ListServiceStatesResponse) ProtoMessage() {}
 
 func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6290,7 +6895,7 @@ func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{69}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
@@ -6309,7 +6914,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6321,7 +6926,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6334,7 +6939,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{70}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{79}
 }
 
 // ListTenantsResponse lists tenants in sorted order.
@@ -6351,7 +6956,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6363,7 +6968,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6376,7 +6981,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{71}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListTenantsResponse) GetTenants() []string {
@@ -6415,7 +7020,7 @@ type ListMetricMeaningsRequest struct {
 
 func (x *ListMetricMeaningsRequest) Reset() {
 	*x = ListMetricMeaningsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6427,7 +7032,7 @@ func (x *ListMetricMeaningsRequest) String() string {
 func (*ListMetricMeaningsRequest) ProtoMessage() {}
 
 func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6440,7 +7045,7 @@ func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{72}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListMetricMeaningsRequest) GetName() string {
@@ -6474,7 +7079,7 @@ type ListMetricMeaningsResponse struct {
 
 func (x *ListMetricMeaningsResponse) Reset() {
 	*x = ListMetricMeaningsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6486,7 +7091,7 @@ func (x *ListMetricMeaningsResponse) String() string {
 func (*ListMetricMeaningsResponse) ProtoMessage() {}
 
 func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6499,7 +7104,7 @@ func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{73}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListMetricMeaningsResponse) GetMetrics() []*MetricMeaning {
@@ -6536,7 +7141,7 @@ type MetricMeaning struct {
 
 func (x *MetricMeaning) Reset() {
 	*x = MetricMeaning{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6548,7 +7153,7 @@ func (x *MetricMeaning) String() string {
 func (*MetricMeaning) ProtoMessage() {}
 
 func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6561,7 +7166,7 @@ func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricMeaning.ProtoReflect.Descriptor instead.
 func (*MetricMeaning) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{74}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MetricMeaning) GetName() string {
@@ -6631,7 +7236,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xd7\r\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xad\x0f\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -6672,7 +7277,58 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\rreopen_reason\x18! \x01(\tR\freopenReason\x12A\n" +
 	"\bmessages\x18\" \x03(\v2%.triflow.diagnosis.v1.IncidentMessageR\bmessages\x12\x18\n" +
 	"\achronic\x18# \x01(\bR\achronic\x12\x18\n" +
-	"\aadopted\x18$ \x01(\bR\aadopted\"\xc9\x02\n" +
+	"\aadopted\x18$ \x01(\bR\aadopted\x12\x1e\n" +
+	"\n" +
+	"importance\x18% \x01(\tR\n" +
+	"importance\x12\x12\n" +
+	"\x04team\x18& \x01(\tR\x04team\x12+\n" +
+	"\x11importance_reason\x18' \x01(\tR\x10importanceReason\x12\x1f\n" +
+	"\vteam_reason\x18( \x01(\tR\n" +
+	"teamReason\x12R\n" +
+	"\x11harmed_operations\x18) \x03(\v2%.triflow.diagnosis.v1.HarmedOperationR\x10harmedOperations\"\xc4\x01\n" +
+	"\x0fHarmedOperation\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\x12:\n" +
+	"\bseverity\x18\x03 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\bseverity\x12\x1e\n" +
+	"\n" +
+	"importance\x18\x04 \x01(\tR\n" +
+	"importance\x12\x18\n" +
+	"\asummary\x18\x05 \x01(\tR\asummary\"\xaa\x01\n" +
+	"\x04Rule\x12 \n" +
+	"\venvironment\x18\x01 \x01(\tR\venvironment\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x14\n" +
+	"\x05route\x18\x04 \x01(\tR\x05route\x12\x1e\n" +
+	"\n" +
+	"importance\x18\x05 \x01(\tR\n" +
+	"importance\x12\x12\n" +
+	"\x04team\x18\x06 \x01(\tR\x04team\"\x11\n" +
+	"\x0fGetRulesRequest\"X\n" +
+	"\x10GetRulesResponse\x120\n" +
+	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
+	"\x04etag\x18\x02 \x01(\tR\x04etag\"Z\n" +
+	"\x12UpdateRulesRequest\x120\n" +
+	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
+	"\x04etag\x18\x02 \x01(\tR\x04etag\")\n" +
+	"\x13UpdateRulesResponse\x12\x12\n" +
+	"\x04etag\x18\x01 \x01(\tR\x04etag\"G\n" +
+	"\x13PreviewRulesRequest\x120\n" +
+	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\"\x9d\x01\n" +
+	"\x14PreviewRulesResponse\x12:\n" +
+	"\aeffects\x18\x01 \x03(\v2 .triflow.diagnosis.v1.RuleEffectR\aeffects\x12-\n" +
+	"\x12compared_incidents\x18\x02 \x01(\x05R\x11comparedIncidents\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xb0\x02\n" +
+	"\n" +
+	"RuleEffect\x12\x1f\n" +
+	"\vincident_id\x18\x01 \x01(\tR\n" +
+	"incidentId\x12\x14\n" +
+	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
+	"\n" +
+	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12G\n" +
+	"\x0fseverity_before\x18\x04 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x0eseverityBefore\x12E\n" +
+	"\x0eseverity_after\x18\x05 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\rseverityAfter\x12 \n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xc9\x02\n" +
 	"\x0fIncidentMessage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12=\n" +
 	"\x04kind\x18\x02 \x01(\x0e2).triflow.diagnosis.v1.IncidentMessageKindR\x04kind\x12:\n" +
@@ -7230,7 +7886,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
-	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xee\x14\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xe8\x17\n" +
 	"\x10DiagnosisService\x12\x83\x01\n" +
 	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
 	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x9b\x01\n" +
@@ -7249,7 +7905,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"CreateMute\x12'.triflow.diagnosis.v1.CreateMuteRequest\x1a(.triflow.diagnosis.v1.CreateMuteResponse\"\x18\x82\xd3\xe4\x93\x02\x12:\x01*\"\r/api/v1/mutes\x12s\n" +
 	"\tListMutes\x12&.triflow.diagnosis.v1.ListMutesRequest\x1a'.triflow.diagnosis.v1.ListMutesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/mutes\x12y\n" +
-	"\aEndMute\x12$.triflow.diagnosis.v1.EndMuteRequest\x1a%.triflow.diagnosis.v1.EndMuteResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/mutes/{id}:end\x12\x94\x01\n" +
+	"\aEndMute\x12$.triflow.diagnosis.v1.EndMuteRequest\x1a%.triflow.diagnosis.v1.EndMuteResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/mutes/{id}:end\x12p\n" +
+	"\bGetRules\x12%.triflow.diagnosis.v1.GetRulesRequest\x1a&.triflow.diagnosis.v1.GetRulesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/rules\x12|\n" +
+	"\vUpdateRules\x12(.triflow.diagnosis.v1.UpdateRulesRequest\x1a).triflow.diagnosis.v1.UpdateRulesResponse\"\x18\x82\xd3\xe4\x93\x02\x12:\x01*\x1a\r/api/v1/rules\x12\x87\x01\n" +
+	"\fPreviewRules\x12).triflow.diagnosis.v1.PreviewRulesRequest\x1a*.triflow.diagnosis.v1.PreviewRulesResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/api/v1/rules:preview\x12\x94\x01\n" +
 	"\x11ListServiceStates\x12..triflow.diagnosis.v1.ListServiceStatesRequest\x1a/.triflow.diagnosis.v1.ListServiceStatesResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/service-states\x12\x98\x01\n" +
 	"\x12ListMetricMeanings\x12/.triflow.diagnosis.v1.ListMetricMeaningsRequest\x1a0.triflow.diagnosis.v1.ListMetricMeaningsResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/metric-meanings\x12b\n" +
 	"\vListTenants\x12(.triflow.diagnosis.v1.ListTenantsRequest\x1a).triflow.diagnosis.v1.ListTenantsResponseB\xe3\x01\n" +
@@ -7268,7 +7927,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                  // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                      // 1: triflow.diagnosis.v1.CauseKind
@@ -7282,253 +7941,277 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(ChangeKind)(0),                     // 9: triflow.diagnosis.v1.ChangeKind
 	(HealthState)(0),                    // 10: triflow.diagnosis.v1.HealthState
 	(*Incident)(nil),                    // 11: triflow.diagnosis.v1.Incident
-	(*IncidentMessage)(nil),             // 12: triflow.diagnosis.v1.IncidentMessage
-	(*Disposition)(nil),                 // 13: triflow.diagnosis.v1.Disposition
-	(*Downgrade)(nil),                   // 14: triflow.diagnosis.v1.Downgrade
-	(*History)(nil),                     // 15: triflow.diagnosis.v1.History
-	(*SimilarIncident)(nil),             // 16: triflow.diagnosis.v1.SimilarIncident
-	(*AddNoteRequest)(nil),              // 17: triflow.diagnosis.v1.AddNoteRequest
-	(*AddNoteResponse)(nil),             // 18: triflow.diagnosis.v1.AddNoteResponse
-	(*SetDispositionRequest)(nil),       // 19: triflow.diagnosis.v1.SetDispositionRequest
-	(*SetDispositionResponse)(nil),      // 20: triflow.diagnosis.v1.SetDispositionResponse
-	(*Mute)(nil),                        // 21: triflow.diagnosis.v1.Mute
-	(*CreateMuteRequest)(nil),           // 22: triflow.diagnosis.v1.CreateMuteRequest
-	(*CreateMuteResponse)(nil),          // 23: triflow.diagnosis.v1.CreateMuteResponse
-	(*ListMutesRequest)(nil),            // 24: triflow.diagnosis.v1.ListMutesRequest
-	(*ListMutesResponse)(nil),           // 25: triflow.diagnosis.v1.ListMutesResponse
-	(*EndMuteRequest)(nil),              // 26: triflow.diagnosis.v1.EndMuteRequest
-	(*EndMuteResponse)(nil),             // 27: triflow.diagnosis.v1.EndMuteResponse
-	(*GetIncidentReportRequest)(nil),    // 28: triflow.diagnosis.v1.GetIncidentReportRequest
-	(*GetIncidentReportResponse)(nil),   // 29: triflow.diagnosis.v1.GetIncidentReportResponse
-	(*UserAction)(nil),                  // 30: triflow.diagnosis.v1.UserAction
-	(*Impact)(nil),                      // 31: triflow.diagnosis.v1.Impact
-	(*ErrorGroup)(nil),                  // 32: triflow.diagnosis.v1.ErrorGroup
-	(*TimelineEvent)(nil),               // 33: triflow.diagnosis.v1.TimelineEvent
-	(*Feedback)(nil),                    // 34: triflow.diagnosis.v1.Feedback
-	(*NextStep)(nil),                    // 35: triflow.diagnosis.v1.NextStep
-	(*Cause)(nil),                       // 36: triflow.diagnosis.v1.Cause
-	(*KubernetesField)(nil),             // 37: triflow.diagnosis.v1.KubernetesField
-	(*Hotspot)(nil),                     // 38: triflow.diagnosis.v1.Hotspot
-	(*Witness)(nil),                     // 39: triflow.diagnosis.v1.Witness
-	(*Cohort)(nil),                      // 40: triflow.diagnosis.v1.Cohort
-	(*WhyStep)(nil),                     // 41: triflow.diagnosis.v1.WhyStep
-	(*RejectedCause)(nil),               // 42: triflow.diagnosis.v1.RejectedCause
-	(*Evidence)(nil),                    // 43: triflow.diagnosis.v1.Evidence
-	(*Chart)(nil),                       // 44: triflow.diagnosis.v1.Chart
-	(*UsualRange)(nil),                  // 45: triflow.diagnosis.v1.UsualRange
-	(*ChartPoint)(nil),                  // 46: triflow.diagnosis.v1.ChartPoint
-	(*EdgeEvidence)(nil),                // 47: triflow.diagnosis.v1.EdgeEvidence
-	(*TraceEvidence)(nil),               // 48: triflow.diagnosis.v1.TraceEvidence
-	(*LogTemplateEvidence)(nil),         // 49: triflow.diagnosis.v1.LogTemplateEvidence
-	(*ListIncidentsRequest)(nil),        // 50: triflow.diagnosis.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),       // 51: triflow.diagnosis.v1.ListIncidentsResponse
-	(*GetIncidentRequest)(nil),          // 52: triflow.diagnosis.v1.GetIncidentRequest
-	(*GetIncidentResponse)(nil),         // 53: triflow.diagnosis.v1.GetIncidentResponse
-	(*DiagnoseRequest)(nil),             // 54: triflow.diagnosis.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),            // 55: triflow.diagnosis.v1.DiagnoseResponse
-	(*SubmitFeedbackRequest)(nil),       // 56: triflow.diagnosis.v1.SubmitFeedbackRequest
-	(*SubmitFeedbackResponse)(nil),      // 57: triflow.diagnosis.v1.SubmitFeedbackResponse
-	(*AcknowledgeIncidentRequest)(nil),  // 58: triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	(*AcknowledgeIncidentResponse)(nil), // 59: triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	(*ResolveIncidentRequest)(nil),      // 60: triflow.diagnosis.v1.ResolveIncidentRequest
-	(*ResolveIncidentResponse)(nil),     // 61: triflow.diagnosis.v1.ResolveIncidentResponse
-	(*RecoverySignal)(nil),              // 62: triflow.diagnosis.v1.RecoverySignal
-	(*CheckRecoveryRequest)(nil),        // 63: triflow.diagnosis.v1.CheckRecoveryRequest
-	(*CheckRecoveryResponse)(nil),       // 64: triflow.diagnosis.v1.CheckRecoveryResponse
-	(*ReportActionRequest)(nil),         // 65: triflow.diagnosis.v1.ReportActionRequest
-	(*ReportActionResponse)(nil),        // 66: triflow.diagnosis.v1.ReportActionResponse
-	(*ReportOutcomeRequest)(nil),        // 67: triflow.diagnosis.v1.ReportOutcomeRequest
-	(*ReportOutcomeResponse)(nil),       // 68: triflow.diagnosis.v1.ReportOutcomeResponse
-	(*Change)(nil),                      // 69: triflow.diagnosis.v1.Change
-	(*Source)(nil),                      // 70: triflow.diagnosis.v1.Source
-	(*KubernetesObject)(nil),            // 71: triflow.diagnosis.v1.KubernetesObject
-	(*FieldChange)(nil),                 // 72: triflow.diagnosis.v1.FieldChange
-	(*ReportChangeRequest)(nil),         // 73: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),        // 74: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),          // 75: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),         // 76: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                // 77: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),              // 78: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),    // 79: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),   // 80: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),          // 81: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),         // 82: triflow.diagnosis.v1.ListTenantsResponse
-	(*ListMetricMeaningsRequest)(nil),   // 83: triflow.diagnosis.v1.ListMetricMeaningsRequest
-	(*ListMetricMeaningsResponse)(nil),  // 84: triflow.diagnosis.v1.ListMetricMeaningsResponse
-	(*MetricMeaning)(nil),               // 85: triflow.diagnosis.v1.MetricMeaning
-	nil,                                 // 86: triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	(*timestamppb.Timestamp)(nil),       // 87: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                  // 88: triflow.anomaly.v1.Anomaly
-	(*durationpb.Duration)(nil),         // 89: google.protobuf.Duration
+	(*HarmedOperation)(nil),             // 12: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                        // 13: triflow.diagnosis.v1.Rule
+	(*GetRulesRequest)(nil),             // 14: triflow.diagnosis.v1.GetRulesRequest
+	(*GetRulesResponse)(nil),            // 15: triflow.diagnosis.v1.GetRulesResponse
+	(*UpdateRulesRequest)(nil),          // 16: triflow.diagnosis.v1.UpdateRulesRequest
+	(*UpdateRulesResponse)(nil),         // 17: triflow.diagnosis.v1.UpdateRulesResponse
+	(*PreviewRulesRequest)(nil),         // 18: triflow.diagnosis.v1.PreviewRulesRequest
+	(*PreviewRulesResponse)(nil),        // 19: triflow.diagnosis.v1.PreviewRulesResponse
+	(*RuleEffect)(nil),                  // 20: triflow.diagnosis.v1.RuleEffect
+	(*IncidentMessage)(nil),             // 21: triflow.diagnosis.v1.IncidentMessage
+	(*Disposition)(nil),                 // 22: triflow.diagnosis.v1.Disposition
+	(*Downgrade)(nil),                   // 23: triflow.diagnosis.v1.Downgrade
+	(*History)(nil),                     // 24: triflow.diagnosis.v1.History
+	(*SimilarIncident)(nil),             // 25: triflow.diagnosis.v1.SimilarIncident
+	(*AddNoteRequest)(nil),              // 26: triflow.diagnosis.v1.AddNoteRequest
+	(*AddNoteResponse)(nil),             // 27: triflow.diagnosis.v1.AddNoteResponse
+	(*SetDispositionRequest)(nil),       // 28: triflow.diagnosis.v1.SetDispositionRequest
+	(*SetDispositionResponse)(nil),      // 29: triflow.diagnosis.v1.SetDispositionResponse
+	(*Mute)(nil),                        // 30: triflow.diagnosis.v1.Mute
+	(*CreateMuteRequest)(nil),           // 31: triflow.diagnosis.v1.CreateMuteRequest
+	(*CreateMuteResponse)(nil),          // 32: triflow.diagnosis.v1.CreateMuteResponse
+	(*ListMutesRequest)(nil),            // 33: triflow.diagnosis.v1.ListMutesRequest
+	(*ListMutesResponse)(nil),           // 34: triflow.diagnosis.v1.ListMutesResponse
+	(*EndMuteRequest)(nil),              // 35: triflow.diagnosis.v1.EndMuteRequest
+	(*EndMuteResponse)(nil),             // 36: triflow.diagnosis.v1.EndMuteResponse
+	(*GetIncidentReportRequest)(nil),    // 37: triflow.diagnosis.v1.GetIncidentReportRequest
+	(*GetIncidentReportResponse)(nil),   // 38: triflow.diagnosis.v1.GetIncidentReportResponse
+	(*UserAction)(nil),                  // 39: triflow.diagnosis.v1.UserAction
+	(*Impact)(nil),                      // 40: triflow.diagnosis.v1.Impact
+	(*ErrorGroup)(nil),                  // 41: triflow.diagnosis.v1.ErrorGroup
+	(*TimelineEvent)(nil),               // 42: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                    // 43: triflow.diagnosis.v1.Feedback
+	(*NextStep)(nil),                    // 44: triflow.diagnosis.v1.NextStep
+	(*Cause)(nil),                       // 45: triflow.diagnosis.v1.Cause
+	(*KubernetesField)(nil),             // 46: triflow.diagnosis.v1.KubernetesField
+	(*Hotspot)(nil),                     // 47: triflow.diagnosis.v1.Hotspot
+	(*Witness)(nil),                     // 48: triflow.diagnosis.v1.Witness
+	(*Cohort)(nil),                      // 49: triflow.diagnosis.v1.Cohort
+	(*WhyStep)(nil),                     // 50: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),               // 51: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                    // 52: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                       // 53: triflow.diagnosis.v1.Chart
+	(*UsualRange)(nil),                  // 54: triflow.diagnosis.v1.UsualRange
+	(*ChartPoint)(nil),                  // 55: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),                // 56: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),               // 57: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),         // 58: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),        // 59: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),       // 60: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),          // 61: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),         // 62: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),             // 63: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),            // 64: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),       // 65: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),      // 66: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*AcknowledgeIncidentRequest)(nil),  // 67: triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	(*AcknowledgeIncidentResponse)(nil), // 68: triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	(*ResolveIncidentRequest)(nil),      // 69: triflow.diagnosis.v1.ResolveIncidentRequest
+	(*ResolveIncidentResponse)(nil),     // 70: triflow.diagnosis.v1.ResolveIncidentResponse
+	(*RecoverySignal)(nil),              // 71: triflow.diagnosis.v1.RecoverySignal
+	(*CheckRecoveryRequest)(nil),        // 72: triflow.diagnosis.v1.CheckRecoveryRequest
+	(*CheckRecoveryResponse)(nil),       // 73: triflow.diagnosis.v1.CheckRecoveryResponse
+	(*ReportActionRequest)(nil),         // 74: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),        // 75: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),        // 76: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),       // 77: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                      // 78: triflow.diagnosis.v1.Change
+	(*Source)(nil),                      // 79: triflow.diagnosis.v1.Source
+	(*KubernetesObject)(nil),            // 80: triflow.diagnosis.v1.KubernetesObject
+	(*FieldChange)(nil),                 // 81: triflow.diagnosis.v1.FieldChange
+	(*ReportChangeRequest)(nil),         // 82: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),        // 83: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),          // 84: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),         // 85: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                // 86: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),              // 87: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),    // 88: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),   // 89: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),          // 90: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),         // 91: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),   // 92: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),  // 93: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),               // 94: triflow.diagnosis.v1.MetricMeaning
+	nil,                                 // 95: triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	(*timestamppb.Timestamp)(nil),       // 96: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                  // 97: triflow.anomaly.v1.Anomaly
+	(*durationpb.Duration)(nil),         // 98: google.protobuf.Duration
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	87,  // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	87,  // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	87,  // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
-	36,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	88,  // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	87,  // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	96,  // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	96,  // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	45,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
+	97,  // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	96,  // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
 	2,   // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
 	3,   // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
-	31,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
-	42,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
-	69,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
-	33,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
-	34,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	30,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
-	30,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
-	21,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
-	30,  // 17: triflow.diagnosis.v1.Incident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	13,  // 18: triflow.diagnosis.v1.Incident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	15,  // 19: triflow.diagnosis.v1.Incident.history:type_name -> triflow.diagnosis.v1.History
-	14,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
-	12,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
-	87,  // 22: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
-	4,   // 23: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
-	3,   // 24: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
-	2,   // 25: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
-	5,   // 26: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	30,  // 27: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
-	30,  // 28: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
-	3,   // 29: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
-	16,  // 30: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	87,  // 31: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	87,  // 32: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	34,  // 33: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	13,  // 34: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	30,  // 35: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	11,  // 36: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	5,   // 37: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	11,  // 38: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	87,  // 39: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	87,  // 40: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	87,  // 41: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
-	21,  // 42: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	21,  // 43: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
-	21,  // 44: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	87,  // 45: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	44,  // 46: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	89,  // 47: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	32,  // 48: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	87,  // 49: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	6,   // 50: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,   // 51: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	87,  // 52: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	35,  // 53: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	1,   // 54: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	43,  // 55: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 56: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	41,  // 57: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	71,  // 58: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	40,  // 59: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	35,  // 60: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	38,  // 61: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
-	39,  // 62: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
-	37,  // 63: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	71,  // 64: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	89,  // 65: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	89,  // 66: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
-	7,   // 67: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
-	43,  // 68: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 69: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	88,  // 70: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	47,  // 71: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	48,  // 72: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	49,  // 73: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	44,  // 74: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	46,  // 75: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	45,  // 76: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	87,  // 77: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	86,  // 78: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	0,   // 79: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	87,  // 80: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	87,  // 81: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 82: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	87,  // 83: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	87,  // 84: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
-	11,  // 85: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	87,  // 86: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	87,  // 87: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 88: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 89: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 90: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	11,  // 91: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 92: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 93: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,   // 94: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	87,  // 95: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	89,  // 96: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	87,  // 97: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	87,  // 98: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
-	8,   // 99: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	62,  // 100: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	87,  // 101: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	87,  // 102: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	9,   // 103: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	71,  // 104: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	72,  // 105: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	70,  // 106: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
-	69,  // 107: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	71,  // 108: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	87,  // 109: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 110: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	87,  // 111: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	69,  // 112: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	87,  // 113: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	87,  // 114: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	69,  // 115: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	10,  // 116: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	78,  // 117: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	77,  // 118: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	89,  // 119: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	89,  // 120: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	85,  // 121: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	50,  // 122: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	52,  // 123: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	28,  // 124: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	54,  // 125: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	56,  // 126: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	58,  // 127: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	60,  // 128: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	17,  // 129: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	19,  // 130: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	63,  // 131: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	65,  // 132: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	67,  // 133: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	73,  // 134: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	75,  // 135: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	22,  // 136: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	24,  // 137: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	26,  // 138: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	79,  // 139: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	83,  // 140: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	81,  // 141: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	51,  // 142: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	53,  // 143: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	29,  // 144: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	55,  // 145: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	57,  // 146: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	59,  // 147: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	61,  // 148: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	18,  // 149: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	20,  // 150: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	64,  // 151: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	66,  // 152: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	68,  // 153: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	74,  // 154: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	76,  // 155: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	23,  // 156: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	25,  // 157: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	27,  // 158: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	80,  // 159: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	84,  // 160: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	82,  // 161: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	142, // [142:162] is the sub-list for method output_type
-	122, // [122:142] is the sub-list for method input_type
-	122, // [122:122] is the sub-list for extension type_name
-	122, // [122:122] is the sub-list for extension extendee
-	0,   // [0:122] is the sub-list for field type_name
+	40,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
+	51,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
+	78,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
+	42,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
+	43,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	39,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
+	39,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
+	30,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
+	39,  // 17: triflow.diagnosis.v1.Incident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	22,  // 18: triflow.diagnosis.v1.Incident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	24,  // 19: triflow.diagnosis.v1.Incident.history:type_name -> triflow.diagnosis.v1.History
+	23,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
+	21,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
+	12,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
+	3,   // 23: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
+	13,  // 24: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
+	13,  // 25: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	13,  // 26: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	20,  // 27: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
+	96,  // 28: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
+	3,   // 29: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
+	3,   // 30: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
+	96,  // 31: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
+	4,   // 32: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
+	3,   // 33: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
+	2,   // 34: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
+	5,   // 35: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	39,  // 36: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
+	39,  // 37: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
+	3,   // 38: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
+	25,  // 39: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
+	96,  // 40: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 41: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	43,  // 42: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	22,  // 43: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	39,  // 44: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	11,  // 45: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	5,   // 46: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	11,  // 47: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	96,  // 48: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	96,  // 49: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	96,  // 50: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	30,  // 51: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	30,  // 52: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	30,  // 53: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	96,  // 54: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	53,  // 55: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	98,  // 56: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	41,  // 57: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	96,  // 58: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	6,   // 59: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,   // 60: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	96,  // 61: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	44,  // 62: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	1,   // 63: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	52,  // 64: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 65: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	50,  // 66: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	80,  // 67: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	49,  // 68: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	44,  // 69: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	47,  // 70: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
+	48,  // 71: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
+	46,  // 72: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
+	80,  // 73: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	98,  // 74: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	98,  // 75: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	7,   // 76: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
+	52,  // 77: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 78: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	97,  // 79: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	56,  // 80: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	57,  // 81: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	58,  // 82: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	53,  // 83: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	55,  // 84: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	54,  // 85: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
+	96,  // 86: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	95,  // 87: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	0,   // 88: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	96,  // 89: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 90: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 91: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	96,  // 92: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	96,  // 93: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	11,  // 94: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	96,  // 95: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 96: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 97: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 98: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 99: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	11,  // 100: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 101: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 102: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,   // 103: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	96,  // 104: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	98,  // 105: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	96,  // 106: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	96,  // 107: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	8,   // 108: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	71,  // 109: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	96,  // 110: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	96,  // 111: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	9,   // 112: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	80,  // 113: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	81,  // 114: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	79,  // 115: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	78,  // 116: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
+	80,  // 117: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	96,  // 118: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	9,   // 119: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	96,  // 120: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	78,  // 121: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	96,  // 122: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 123: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	78,  // 124: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	10,  // 125: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	87,  // 126: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	86,  // 127: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	98,  // 128: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	98,  // 129: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	94,  // 130: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	59,  // 131: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	61,  // 132: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	37,  // 133: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	63,  // 134: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	65,  // 135: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	67,  // 136: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	69,  // 137: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	26,  // 138: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	28,  // 139: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	72,  // 140: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	74,  // 141: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	76,  // 142: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	82,  // 143: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	84,  // 144: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	31,  // 145: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	33,  // 146: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	35,  // 147: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	14,  // 148: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	16,  // 149: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	18,  // 150: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	88,  // 151: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	92,  // 152: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	90,  // 153: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	60,  // 154: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	62,  // 155: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	38,  // 156: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	64,  // 157: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	66,  // 158: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	68,  // 159: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	70,  // 160: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	27,  // 161: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	29,  // 162: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	73,  // 163: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	75,  // 164: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	77,  // 165: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	83,  // 166: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	85,  // 167: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	32,  // 168: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	34,  // 169: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	36,  // 170: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	15,  // 171: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	17,  // 172: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	19,  // 173: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	89,  // 174: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	93,  // 175: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	91,  // 176: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	154, // [154:177] is the sub-list for method output_type
+	131, // [131:154] is the sub-list for method input_type
+	131, // [131:131] is the sub-list for extension type_name
+	131, // [131:131] is the sub-list for extension extendee
+	0,   // [0:131] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -7536,15 +8219,15 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 	if File_triflow_diagnosis_v1_diagnosis_proto != nil {
 		return
 	}
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33].OneofWrappers = []any{}
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51].OneofWrappers = []any{}
+	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42].OneofWrappers = []any{}
+	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   76,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -38,6 +38,9 @@ const (
 	DiagnosisService_CreateMute_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/CreateMute"
 	DiagnosisService_ListMutes_FullMethodName           = "/triflow.diagnosis.v1.DiagnosisService/ListMutes"
 	DiagnosisService_EndMute_FullMethodName             = "/triflow.diagnosis.v1.DiagnosisService/EndMute"
+	DiagnosisService_GetRules_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/GetRules"
+	DiagnosisService_UpdateRules_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/UpdateRules"
+	DiagnosisService_PreviewRules_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/PreviewRules"
 	DiagnosisService_ListServiceStates_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
 	DiagnosisService_ListMetricMeanings_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/ListMetricMeanings"
 	DiagnosisService_ListTenants_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
@@ -97,6 +100,14 @@ type DiagnosisServiceClient interface {
 	ListMutes(ctx context.Context, in *ListMutesRequest, opts ...grpc.CallOption) (*ListMutesResponse, error)
 	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
 	EndMute(ctx context.Context, in *EndMuteRequest, opts ...grpc.CallOption) (*EndMuteResponse, error)
+	// GetRules returns the rules that set the importance and the team of incidents.
+	GetRules(ctx context.Context, in *GetRulesRequest, opts ...grpc.CallOption) (*GetRulesResponse, error)
+	// UpdateRules replaces the rules and applies them to the open incidents. Errors: INVALID_ARGUMENT;
+	// ABORTED if the etag is not the current one.
+	UpdateRules(ctx context.Context, in *UpdateRulesRequest, opts ...grpc.CallOption) (*UpdateRulesResponse, error)
+	// PreviewRules grades the stored incidents with the current rules and with the given ones, and returns
+	// the differences. It changes nothing. Errors: INVALID_ARGUMENT.
+	PreviewRules(ctx context.Context, in *PreviewRulesRequest, opts ...grpc.CallOption) (*PreviewRulesResponse, error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error)
@@ -286,6 +297,36 @@ func (c *diagnosisServiceClient) EndMute(ctx context.Context, in *EndMuteRequest
 	return out, nil
 }
 
+func (c *diagnosisServiceClient) GetRules(ctx context.Context, in *GetRulesRequest, opts ...grpc.CallOption) (*GetRulesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetRulesResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_GetRules_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) UpdateRules(ctx context.Context, in *UpdateRulesRequest, opts ...grpc.CallOption) (*UpdateRulesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpdateRulesResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_UpdateRules_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) PreviewRules(ctx context.Context, in *PreviewRulesRequest, opts ...grpc.CallOption) (*PreviewRulesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewRulesResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_PreviewRules_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListServiceStatesResponse)
@@ -370,6 +411,14 @@ type DiagnosisServiceServer interface {
 	ListMutes(context.Context, *ListMutesRequest) (*ListMutesResponse, error)
 	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
 	EndMute(context.Context, *EndMuteRequest) (*EndMuteResponse, error)
+	// GetRules returns the rules that set the importance and the team of incidents.
+	GetRules(context.Context, *GetRulesRequest) (*GetRulesResponse, error)
+	// UpdateRules replaces the rules and applies them to the open incidents. Errors: INVALID_ARGUMENT;
+	// ABORTED if the etag is not the current one.
+	UpdateRules(context.Context, *UpdateRulesRequest) (*UpdateRulesResponse, error)
+	// PreviewRules grades the stored incidents with the current rules and with the given ones, and returns
+	// the differences. It changes nothing. Errors: INVALID_ARGUMENT.
+	PreviewRules(context.Context, *PreviewRulesRequest) (*PreviewRulesResponse, error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error)
@@ -439,6 +488,15 @@ func (UnimplementedDiagnosisServiceServer) ListMutes(context.Context, *ListMutes
 }
 func (UnimplementedDiagnosisServiceServer) EndMute(context.Context, *EndMuteRequest) (*EndMuteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EndMute not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) GetRules(context.Context, *GetRulesRequest) (*GetRulesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRules not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) UpdateRules(context.Context, *UpdateRulesRequest) (*UpdateRulesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateRules not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) PreviewRules(context.Context, *PreviewRulesRequest) (*PreviewRulesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewRules not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListServiceStates not implemented")
@@ -776,6 +834,60 @@ func _DiagnosisService_EndMute_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DiagnosisService_GetRules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRulesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).GetRules(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_GetRules_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).GetRules(ctx, req.(*GetRulesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_UpdateRules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateRulesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).UpdateRules(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_UpdateRules_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).UpdateRules(ctx, req.(*UpdateRulesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_PreviewRules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PreviewRulesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).PreviewRules(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_PreviewRules_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).PreviewRules(ctx, req.(*PreviewRulesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DiagnosisService_ListServiceStates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListServiceStatesRequest)
 	if err := dec(in); err != nil {
@@ -904,6 +1016,18 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "EndMute",
 			Handler:    _DiagnosisService_EndMute_Handler,
+		},
+		{
+			MethodName: "GetRules",
+			Handler:    _DiagnosisService_GetRules_Handler,
+		},
+		{
+			MethodName: "UpdateRules",
+			Handler:    _DiagnosisService_UpdateRules_Handler,
+		},
+		{
+			MethodName: "PreviewRules",
+			Handler:    _DiagnosisService_PreviewRules_Handler,
 		},
 		{
 			MethodName: "ListServiceStates",

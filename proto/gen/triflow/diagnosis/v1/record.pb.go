@@ -25,7 +25,8 @@ const (
 // IncidentRecord is the storage format of an incident. It is not part of the API.
 type IncidentRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The state and end are those of the symptoms, even after a manual resolution.
+	// The state and end are those of the symptoms, even after a manual resolution. The severity is that of
+	// the harm, without its importance.
 	Incident *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
 	// Wall-clock time at which the incident was first stored.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
@@ -45,6 +46,12 @@ type IncidentRecord struct {
 	ManualEnd int64 `protobuf:"varint,9,opt,name=manual_end,json=manualEnd,proto3" json:"manual_end,omitempty"`
 	// The incident, without its evidence, and the signals when the disposition was set.
 	AtDisposition *IncidentRecord `protobuf:"bytes,10,opt,name=at_disposition,json=atDisposition,proto3" json:"at_disposition,omitempty"`
+	// All harmed operations, without their importance. Empty in the records of earlier versions.
+	Operations []*HarmedOperation `protobuf:"bytes,11,rep,name=operations,proto3" json:"operations,omitempty"`
+	// By entity ID, for the entities that have one of the attributes.
+	Resources map[string]*IncidentRecord_Resource `protobuf:"bytes,12,rep,name=resources,proto3" json:"resources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The fields of the incident that depend on the rules. They replace those of incident in the API.
+	Grade         *Incident `protobuf:"bytes,13,opt,name=grade,proto3" json:"grade,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -149,6 +156,72 @@ func (x *IncidentRecord) GetAtDisposition() *IncidentRecord {
 	return nil
 }
 
+func (x *IncidentRecord) GetOperations() []*HarmedOperation {
+	if x != nil {
+		return x.Operations
+	}
+	return nil
+}
+
+func (x *IncidentRecord) GetResources() map[string]*IncidentRecord_Resource {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *IncidentRecord) GetGrade() *Incident {
+	if x != nil {
+		return x.Grade
+	}
+	return nil
+}
+
+// RulesRecord is the storage format of the rules of a tenant. It is not part of the API.
+type RulesRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rules         []*Rule                `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RulesRecord) Reset() {
+	*x = RulesRecord{}
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RulesRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RulesRecord) ProtoMessage() {}
+
+func (x *RulesRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RulesRecord.ProtoReflect.Descriptor instead.
+func (*RulesRecord) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RulesRecord) GetRules() []*Rule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
 // Range is (start, end] in Unix milliseconds.
 type IncidentRecord_Range struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -160,7 +233,7 @@ type IncidentRecord_Range struct {
 
 func (x *IncidentRecord_Range) Reset() {
 	*x = IncidentRecord_Range{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -172,7 +245,7 @@ func (x *IncidentRecord_Range) String() string {
 func (*IncidentRecord_Range) ProtoMessage() {}
 
 func (x *IncidentRecord_Range) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -212,7 +285,7 @@ type IncidentRecord_Symptoms struct {
 
 func (x *IncidentRecord_Symptoms) Reset() {
 	*x = IncidentRecord_Symptoms{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -224,7 +297,7 @@ func (x *IncidentRecord_Symptoms) String() string {
 func (*IncidentRecord_Symptoms) ProtoMessage() {}
 
 func (x *IncidentRecord_Symptoms) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +333,7 @@ type IncidentRecord_Support struct {
 
 func (x *IncidentRecord_Support) Reset() {
 	*x = IncidentRecord_Support{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +345,7 @@ func (x *IncidentRecord_Support) String() string {
 func (*IncidentRecord_Support) ProtoMessage() {}
 
 func (x *IncidentRecord_Support) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -337,7 +410,7 @@ type IncidentRecord_Signal struct {
 
 func (x *IncidentRecord_Signal) Reset() {
 	*x = IncidentRecord_Signal{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +422,7 @@ func (x *IncidentRecord_Signal) String() string {
 func (*IncidentRecord_Signal) ProtoMessage() {}
 
 func (x *IncidentRecord_Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -433,7 +506,7 @@ type IncidentRecord_Remediation struct {
 
 func (x *IncidentRecord_Remediation) Reset() {
 	*x = IncidentRecord_Remediation{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -445,7 +518,7 @@ func (x *IncidentRecord_Remediation) String() string {
 func (*IncidentRecord_Remediation) ProtoMessage() {}
 
 func (x *IncidentRecord_Remediation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,11 +548,66 @@ func (x *IncidentRecord_Remediation) GetOutcome() *ReportOutcomeRequest {
 	return nil
 }
 
+// Resource has the attributes of an entity that rules need and that its ID lacks.
+type IncidentRecord_Resource struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The Kubernetes namespace.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// service.criticality.
+	Criticality   string `protobuf:"bytes,2,opt,name=criticality,proto3" json:"criticality,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncidentRecord_Resource) Reset() {
+	*x = IncidentRecord_Resource{}
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentRecord_Resource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentRecord_Resource) ProtoMessage() {}
+
+func (x *IncidentRecord_Resource) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentRecord_Resource.ProtoReflect.Descriptor instead.
+func (*IncidentRecord_Resource) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 5}
+}
+
+func (x *IncidentRecord_Resource) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *IncidentRecord_Resource) GetCriticality() string {
+	if x != nil {
+		return x.Criticality
+	}
+	return ""
+}
+
 var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xad\v\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xb6\x0e\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -493,7 +621,12 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
 	"manual_end\x18\t \x01(\x03R\tmanualEnd\x12K\n" +
 	"\x0eat_disposition\x18\n" +
-	" \x01(\v2$.triflow.diagnosis.v1.IncidentRecordR\ratDisposition\x1a/\n" +
+	" \x01(\v2$.triflow.diagnosis.v1.IncidentRecordR\ratDisposition\x12E\n" +
+	"\n" +
+	"operations\x18\v \x03(\v2%.triflow.diagnosis.v1.HarmedOperationR\n" +
+	"operations\x12Q\n" +
+	"\tresources\x18\f \x03(\v23.triflow.diagnosis.v1.IncidentRecord.ResourcesEntryR\tresources\x124\n" +
+	"\x05grade\x18\r \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\x05grade\x1a/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x1a\xa4\x01\n" +
@@ -518,10 +651,18 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\achronic\x18\b \x01(\bR\achronic\x1ac\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
-	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aj\n" +
+	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aJ\n" +
+	"\bResource\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12 \n" +
+	"\vcriticality\x18\x02 \x01(\tR\vcriticality\x1aj\n" +
 	"\rSymptomsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12C\n" +
-	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.SymptomsR\x05value:\x028\x01B\xe0\x01\n" +
+	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.SymptomsR\x05value:\x028\x01\x1ak\n" +
+	"\x0eResourcesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12C\n" +
+	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.ResourceR\x05value:\x028\x01\"?\n" +
+	"\vRulesRecord\x120\n" +
+	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rulesB\xe0\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\vRecordProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
 
 var (
@@ -536,39 +677,49 @@ func file_triflow_diagnosis_v1_record_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_record_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_triflow_diagnosis_v1_record_proto_goTypes = []any{
 	(*IncidentRecord)(nil),             // 0: triflow.diagnosis.v1.IncidentRecord
-	(*IncidentRecord_Range)(nil),       // 1: triflow.diagnosis.v1.IncidentRecord.Range
-	(*IncidentRecord_Symptoms)(nil),    // 2: triflow.diagnosis.v1.IncidentRecord.Symptoms
-	(*IncidentRecord_Support)(nil),     // 3: triflow.diagnosis.v1.IncidentRecord.Support
-	(*IncidentRecord_Signal)(nil),      // 4: triflow.diagnosis.v1.IncidentRecord.Signal
-	(*IncidentRecord_Remediation)(nil), // 5: triflow.diagnosis.v1.IncidentRecord.Remediation
-	nil,                                // 6: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
-	nil,                                // 7: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	(*Incident)(nil),                   // 8: triflow.diagnosis.v1.Incident
-	(*timestamppb.Timestamp)(nil),      // 9: google.protobuf.Timestamp
-	(*ReportOutcomeRequest)(nil),       // 10: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*RulesRecord)(nil),                // 1: triflow.diagnosis.v1.RulesRecord
+	(*IncidentRecord_Range)(nil),       // 2: triflow.diagnosis.v1.IncidentRecord.Range
+	(*IncidentRecord_Symptoms)(nil),    // 3: triflow.diagnosis.v1.IncidentRecord.Symptoms
+	(*IncidentRecord_Support)(nil),     // 4: triflow.diagnosis.v1.IncidentRecord.Support
+	(*IncidentRecord_Signal)(nil),      // 5: triflow.diagnosis.v1.IncidentRecord.Signal
+	(*IncidentRecord_Remediation)(nil), // 6: triflow.diagnosis.v1.IncidentRecord.Remediation
+	(*IncidentRecord_Resource)(nil),    // 7: triflow.diagnosis.v1.IncidentRecord.Resource
+	nil,                                // 8: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	nil,                                // 9: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
+	nil,                                // 10: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	(*Incident)(nil),                   // 11: triflow.diagnosis.v1.Incident
+	(*timestamppb.Timestamp)(nil),      // 12: google.protobuf.Timestamp
+	(*HarmedOperation)(nil),            // 13: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                       // 14: triflow.diagnosis.v1.Rule
+	(*ReportOutcomeRequest)(nil),       // 15: triflow.diagnosis.v1.ReportOutcomeRequest
 }
 var file_triflow_diagnosis_v1_record_proto_depIdxs = []int32{
-	8,  // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
-	9,  // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
-	1,  // 2: triflow.diagnosis.v1.IncidentRecord.baseline:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	6,  // 3: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
-	3,  // 4: triflow.diagnosis.v1.IncidentRecord.support:type_name -> triflow.diagnosis.v1.IncidentRecord.Support
-	9,  // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
-	4,  // 6: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
-	5,  // 7: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
+	11, // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
+	12, // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
+	2,  // 2: triflow.diagnosis.v1.IncidentRecord.baseline:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
+	8,  // 3: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	4,  // 4: triflow.diagnosis.v1.IncidentRecord.support:type_name -> triflow.diagnosis.v1.IncidentRecord.Support
+	12, // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
+	5,  // 6: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
+	6,  // 7: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
 	0,  // 8: triflow.diagnosis.v1.IncidentRecord.at_disposition:type_name -> triflow.diagnosis.v1.IncidentRecord
-	7,  // 9: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	1,  // 10: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	10, // 11: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
-	2,  // 12: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	13, // 9: triflow.diagnosis.v1.IncidentRecord.operations:type_name -> triflow.diagnosis.v1.HarmedOperation
+	9,  // 10: triflow.diagnosis.v1.IncidentRecord.resources:type_name -> triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
+	11, // 11: triflow.diagnosis.v1.IncidentRecord.grade:type_name -> triflow.diagnosis.v1.Incident
+	14, // 12: triflow.diagnosis.v1.RulesRecord.rules:type_name -> triflow.diagnosis.v1.Rule
+	10, // 13: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	2,  // 14: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
+	15, // 15: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
+	3,  // 16: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
+	7,  // 17: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Resource
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_record_proto_init() }
@@ -583,7 +734,7 @@ func file_triflow_diagnosis_v1_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_record_proto_rawDesc), len(file_triflow_diagnosis_v1_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

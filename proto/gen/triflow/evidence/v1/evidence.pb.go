@@ -423,7 +423,9 @@ type Resource struct {
 	Cluster     string `protobuf:"bytes,15,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Commit      string `protobuf:"bytes,16,opt,name=commit,proto3" json:"commit,omitempty"`
 	// As in the Kubernetes API, such as "Deployment".
-	WorkloadKind  string `protobuf:"bytes,17,opt,name=workload_kind,json=workloadKind,proto3" json:"workload_kind,omitempty"`
+	WorkloadKind string `protobuf:"bytes,17,opt,name=workload_kind,json=workloadKind,proto3" json:"workload_kind,omitempty"`
+	// service.criticality.
+	Criticality   string `protobuf:"bytes,18,opt,name=criticality,proto3" json:"criticality,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -573,6 +575,13 @@ func (x *Resource) GetCommit() string {
 func (x *Resource) GetWorkloadKind() string {
 	if x != nil {
 		return x.WorkloadKind
+	}
+	return ""
+}
+
+func (x *Resource) GetCriticality() string {
+	if x != nil {
+		return x.Criticality
 	}
 	return ""
 }
@@ -2285,7 +2294,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\tselection\x18\x03 \x01(\x04R\tselection\"\xcd\x03\n" +
+	"\tselection\x18\x03 \x01(\x04R\tselection\"\xef\x03\n" +
 	"\bResource\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -2307,7 +2316,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06target\x18\x0e \x01(\tR\x06target\x12\x18\n" +
 	"\acluster\x18\x0f \x01(\tR\acluster\x12\x16\n" +
 	"\x06commit\x18\x10 \x01(\tR\x06commit\x12#\n" +
-	"\rworkload_kind\x18\x11 \x01(\tR\fworkloadKind\"\xfe\x04\n" +
+	"\rworkload_kind\x18\x11 \x01(\tR\fworkloadKind\x12 \n" +
+	"\vcriticality\x18\x12 \x01(\tR\vcriticality\"\xfe\x04\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
 	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +

@@ -143,10 +143,13 @@ func (*ListReceiversRequest) Descriptor() ([]byte, []int) {
 
 // ListReceiversResponse lists the receivers.
 type ListReceiversResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Receivers     []*Receiver            `protobuf:"bytes,1,rep,name=receivers,proto3" json:"receivers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Receivers []*Receiver            `protobuf:"bytes,1,rep,name=receivers,proto3" json:"receivers,omitempty"`
+	// The incidents above the severity INFO that no receiver selects, latest first. It covers open incidents
+	// and those of the last 24 hours, and is empty if there are no receivers.
+	UnroutedIncidentIds []string `protobuf:"bytes,2,rep,name=unrouted_incident_ids,json=unroutedIncidentIds,proto3" json:"unrouted_incident_ids,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ListReceiversResponse) Reset() {
@@ -182,6 +185,13 @@ func (*ListReceiversResponse) Descriptor() ([]byte, []int) {
 func (x *ListReceiversResponse) GetReceivers() []*Receiver {
 	if x != nil {
 		return x.Receivers
+	}
+	return nil
+}
+
+func (x *ListReceiversResponse) GetUnroutedIncidentIds() []string {
+	if x != nil {
+		return x.UnroutedIncidentIds
 	}
 	return nil
 }
@@ -279,9 +289,10 @@ const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
 	"\apending\x18\x03 \x01(\x05R\apending\x12F\n" +
 	"\x11last_success_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastSuccessTime\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\"\x16\n" +
-	"\x14ListReceiversRequest\"W\n" +
+	"\x14ListReceiversRequest\"\x8b\x01\n" +
 	"\x15ListReceiversResponse\x12>\n" +
-	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers\"\x16\n" +
+	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers\x122\n" +
+	"\x15unrouted_incident_ids\x18\x02 \x03(\tR\x13unroutedIncidentIds\"\x16\n" +
 	"\x14TestReceiversRequest\"W\n" +
 	"\x15TestReceiversResponse\x12>\n" +
 	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers2\xc3\x02\n" +

@@ -85,6 +85,15 @@ const (
 	// DiagnosisServiceEndMuteProcedure is the fully-qualified name of the DiagnosisService's EndMute
 	// RPC.
 	DiagnosisServiceEndMuteProcedure = "/triflow.diagnosis.v1.DiagnosisService/EndMute"
+	// DiagnosisServiceGetRulesProcedure is the fully-qualified name of the DiagnosisService's GetRules
+	// RPC.
+	DiagnosisServiceGetRulesProcedure = "/triflow.diagnosis.v1.DiagnosisService/GetRules"
+	// DiagnosisServiceUpdateRulesProcedure is the fully-qualified name of the DiagnosisService's
+	// UpdateRules RPC.
+	DiagnosisServiceUpdateRulesProcedure = "/triflow.diagnosis.v1.DiagnosisService/UpdateRules"
+	// DiagnosisServicePreviewRulesProcedure is the fully-qualified name of the DiagnosisService's
+	// PreviewRules RPC.
+	DiagnosisServicePreviewRulesProcedure = "/triflow.diagnosis.v1.DiagnosisService/PreviewRules"
 	// DiagnosisServiceListServiceStatesProcedure is the fully-qualified name of the DiagnosisService's
 	// ListServiceStates RPC.
 	DiagnosisServiceListServiceStatesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
@@ -145,6 +154,14 @@ type DiagnosisServiceClient interface {
 	ListMutes(context.Context, *connect.Request[v1.ListMutesRequest]) (*connect.Response[v1.ListMutesResponse], error)
 	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
 	EndMute(context.Context, *connect.Request[v1.EndMuteRequest]) (*connect.Response[v1.EndMuteResponse], error)
+	// GetRules returns the rules that set the importance and the team of incidents.
+	GetRules(context.Context, *connect.Request[v1.GetRulesRequest]) (*connect.Response[v1.GetRulesResponse], error)
+	// UpdateRules replaces the rules and applies them to the open incidents. Errors: INVALID_ARGUMENT;
+	// ABORTED if the etag is not the current one.
+	UpdateRules(context.Context, *connect.Request[v1.UpdateRulesRequest]) (*connect.Response[v1.UpdateRulesResponse], error)
+	// PreviewRules grades the stored incidents with the current rules and with the given ones, and returns
+	// the differences. It changes nothing. Errors: INVALID_ARGUMENT.
+	PreviewRules(context.Context, *connect.Request[v1.PreviewRulesRequest]) (*connect.Response[v1.PreviewRulesResponse], error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
@@ -269,6 +286,24 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("EndMute")),
 			connect.WithClientOptions(opts...),
 		),
+		getRules: connect.NewClient[v1.GetRulesRequest, v1.GetRulesResponse](
+			httpClient,
+			baseURL+DiagnosisServiceGetRulesProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("GetRules")),
+			connect.WithClientOptions(opts...),
+		),
+		updateRules: connect.NewClient[v1.UpdateRulesRequest, v1.UpdateRulesResponse](
+			httpClient,
+			baseURL+DiagnosisServiceUpdateRulesProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("UpdateRules")),
+			connect.WithClientOptions(opts...),
+		),
+		previewRules: connect.NewClient[v1.PreviewRulesRequest, v1.PreviewRulesResponse](
+			httpClient,
+			baseURL+DiagnosisServicePreviewRulesProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("PreviewRules")),
+			connect.WithClientOptions(opts...),
+		),
 		listServiceStates: connect.NewClient[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse](
 			httpClient,
 			baseURL+DiagnosisServiceListServiceStatesProcedure,
@@ -309,6 +344,9 @@ type diagnosisServiceClient struct {
 	createMute          *connect.Client[v1.CreateMuteRequest, v1.CreateMuteResponse]
 	listMutes           *connect.Client[v1.ListMutesRequest, v1.ListMutesResponse]
 	endMute             *connect.Client[v1.EndMuteRequest, v1.EndMuteResponse]
+	getRules            *connect.Client[v1.GetRulesRequest, v1.GetRulesResponse]
+	updateRules         *connect.Client[v1.UpdateRulesRequest, v1.UpdateRulesResponse]
+	previewRules        *connect.Client[v1.PreviewRulesRequest, v1.PreviewRulesResponse]
 	listServiceStates   *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
 	listMetricMeanings  *connect.Client[v1.ListMetricMeaningsRequest, v1.ListMetricMeaningsResponse]
 	listTenants         *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
@@ -399,6 +437,21 @@ func (c *diagnosisServiceClient) EndMute(ctx context.Context, req *connect.Reque
 	return c.endMute.CallUnary(ctx, req)
 }
 
+// GetRules calls triflow.diagnosis.v1.DiagnosisService.GetRules.
+func (c *diagnosisServiceClient) GetRules(ctx context.Context, req *connect.Request[v1.GetRulesRequest]) (*connect.Response[v1.GetRulesResponse], error) {
+	return c.getRules.CallUnary(ctx, req)
+}
+
+// UpdateRules calls triflow.diagnosis.v1.DiagnosisService.UpdateRules.
+func (c *diagnosisServiceClient) UpdateRules(ctx context.Context, req *connect.Request[v1.UpdateRulesRequest]) (*connect.Response[v1.UpdateRulesResponse], error) {
+	return c.updateRules.CallUnary(ctx, req)
+}
+
+// PreviewRules calls triflow.diagnosis.v1.DiagnosisService.PreviewRules.
+func (c *diagnosisServiceClient) PreviewRules(ctx context.Context, req *connect.Request[v1.PreviewRulesRequest]) (*connect.Response[v1.PreviewRulesResponse], error) {
+	return c.previewRules.CallUnary(ctx, req)
+}
+
 // ListServiceStates calls triflow.diagnosis.v1.DiagnosisService.ListServiceStates.
 func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, req *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error) {
 	return c.listServiceStates.CallUnary(ctx, req)
@@ -464,6 +517,14 @@ type DiagnosisServiceHandler interface {
 	ListMutes(context.Context, *connect.Request[v1.ListMutesRequest]) (*connect.Response[v1.ListMutesResponse], error)
 	// EndMute ends a mute now. It is idempotent. Errors: NOT_FOUND.
 	EndMute(context.Context, *connect.Request[v1.EndMuteRequest]) (*connect.Response[v1.EndMuteResponse], error)
+	// GetRules returns the rules that set the importance and the team of incidents.
+	GetRules(context.Context, *connect.Request[v1.GetRulesRequest]) (*connect.Response[v1.GetRulesResponse], error)
+	// UpdateRules replaces the rules and applies them to the open incidents. Errors: INVALID_ARGUMENT;
+	// ABORTED if the etag is not the current one.
+	UpdateRules(context.Context, *connect.Request[v1.UpdateRulesRequest]) (*connect.Response[v1.UpdateRulesResponse], error)
+	// PreviewRules grades the stored incidents with the current rules and with the given ones, and returns
+	// the differences. It changes nothing. Errors: INVALID_ARGUMENT.
+	PreviewRules(context.Context, *connect.Request[v1.PreviewRulesRequest]) (*connect.Response[v1.PreviewRulesResponse], error)
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
@@ -584,6 +645,24 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		connect.WithSchema(diagnosisServiceMethods.ByName("EndMute")),
 		connect.WithHandlerOptions(opts...),
 	)
+	diagnosisServiceGetRulesHandler := connect.NewUnaryHandler(
+		DiagnosisServiceGetRulesProcedure,
+		svc.GetRules,
+		connect.WithSchema(diagnosisServiceMethods.ByName("GetRules")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceUpdateRulesHandler := connect.NewUnaryHandler(
+		DiagnosisServiceUpdateRulesProcedure,
+		svc.UpdateRules,
+		connect.WithSchema(diagnosisServiceMethods.ByName("UpdateRules")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServicePreviewRulesHandler := connect.NewUnaryHandler(
+		DiagnosisServicePreviewRulesProcedure,
+		svc.PreviewRules,
+		connect.WithSchema(diagnosisServiceMethods.ByName("PreviewRules")),
+		connect.WithHandlerOptions(opts...),
+	)
 	diagnosisServiceListServiceStatesHandler := connect.NewUnaryHandler(
 		DiagnosisServiceListServiceStatesProcedure,
 		svc.ListServiceStates,
@@ -638,6 +717,12 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceListMutesHandler.ServeHTTP(w, r)
 		case DiagnosisServiceEndMuteProcedure:
 			diagnosisServiceEndMuteHandler.ServeHTTP(w, r)
+		case DiagnosisServiceGetRulesProcedure:
+			diagnosisServiceGetRulesHandler.ServeHTTP(w, r)
+		case DiagnosisServiceUpdateRulesProcedure:
+			diagnosisServiceUpdateRulesHandler.ServeHTTP(w, r)
+		case DiagnosisServicePreviewRulesProcedure:
+			diagnosisServicePreviewRulesHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListServiceStatesProcedure:
 			diagnosisServiceListServiceStatesHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListMetricMeaningsProcedure:
@@ -719,6 +804,18 @@ func (UnimplementedDiagnosisServiceHandler) ListMutes(context.Context, *connect.
 
 func (UnimplementedDiagnosisServiceHandler) EndMute(context.Context, *connect.Request[v1.EndMuteRequest]) (*connect.Response[v1.EndMuteResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.EndMute is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) GetRules(context.Context, *connect.Request[v1.GetRulesRequest]) (*connect.Response[v1.GetRulesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.GetRules is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) UpdateRules(context.Context, *connect.Request[v1.UpdateRulesRequest]) (*connect.Response[v1.UpdateRulesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.UpdateRules is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) PreviewRules(context.Context, *connect.Request[v1.PreviewRulesRequest]) (*connect.Response[v1.PreviewRulesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.PreviewRules is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error) {

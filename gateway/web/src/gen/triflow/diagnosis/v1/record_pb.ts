@@ -6,7 +6,7 @@ import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
-import type { Incident, ReportOutcomeRequest } from "./diagnosis_pb";
+import type { HarmedOperation, Incident, ReportOutcomeRequest, Rule } from "./diagnosis_pb";
 import { file_triflow_diagnosis_v1_diagnosis } from "./diagnosis_pb";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/record.proto.
  */
 export const file_triflow_diagnosis_v1_record: GenFile = /*@__PURE__*/
-  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIqcJCg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI8CghiYXNlbGluZRgDIAMoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEkQKCHN5bXB0b21zGAQgAygLMjIudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXNFbnRyeRI9CgdzdXBwb3J0GAUgASgLMiwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3VwcG9ydBIwCgxkaXNwdXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjwKB3NpZ25hbHMYByADKAsyKy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TaWduYWwSRgoMcmVtZWRpYXRpb25zGAggAygLMjAudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVtZWRpYXRpb24SEgoKbWFudWFsX2VuZBgJIAEoAxI8Cg5hdF9kaXNwb3NpdGlvbhgKIAEoCzIkLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkGiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAxqNAQoIU3ltcHRvbXMSTwoJc3RyZW5ndGhzGAEgAygLMjwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXMuU3RyZW5ndGhzRW50cnkaMAoOU3RyZW5ndGhzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4ARpxCgdTdXBwb3J0EjkKBXJhbmdlGAEgASgLMioudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmFuZ2USDgoGcG9pbnRzGAIgASgDEg0KBXNwYW5zGAMgASgIEgwKBGxvZ3MYBCABKAgahAEKBlNpZ25hbBIMCgRraW5kGAEgASgJEg4KBmVudGl0eRgCIAEoCRIMCgRwZWVyGAMgASgJEgwKBGhhcm0YBCABKAkSEQoJb3BlcmF0aW9uGAUgASgJEg0KBW1pbm9yGAYgASgIEg0KBXN0YXJ0GAcgASgDEg8KB2Nocm9uaWMYCCABKAgaVgoLUmVtZWRpYXRpb24SCgoCaWQYASABKAkSOwoHb3V0Y29tZRgCIAEoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlcG9ydE91dGNvbWVSZXF1ZXN0Gl4KDVN5bXB0b21zRW50cnkSCwoDa2V5GAEgASgJEjwKBXZhbHVlGAIgASgLMi0udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXM6AjgBQuABChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCC1JlY29yZFByb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
+  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIu4LCg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI8CghiYXNlbGluZRgDIAMoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEkQKCHN5bXB0b21zGAQgAygLMjIudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXNFbnRyeRI9CgdzdXBwb3J0GAUgASgLMiwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3VwcG9ydBIwCgxkaXNwdXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjwKB3NpZ25hbHMYByADKAsyKy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TaWduYWwSRgoMcmVtZWRpYXRpb25zGAggAygLMjAudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVtZWRpYXRpb24SEgoKbWFudWFsX2VuZBgJIAEoAxI8Cg5hdF9kaXNwb3NpdGlvbhgKIAEoCzIkLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkEjkKCm9wZXJhdGlvbnMYCyADKAsyJS50cmlmbG93LmRpYWdub3Npcy52MS5IYXJtZWRPcGVyYXRpb24SRgoJcmVzb3VyY2VzGAwgAygLMjMudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVzb3VyY2VzRW50cnkSLQoFZ3JhZGUYDSABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBojCgVSYW5nZRINCgVzdGFydBgBIAEoAxILCgNlbmQYAiABKAMajQEKCFN5bXB0b21zEk8KCXN0cmVuZ3RocxgBIAMoCzI8LnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zLlN0cmVuZ3Roc0VudHJ5GjAKDlN0cmVuZ3Roc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAToCOAEacQoHU3VwcG9ydBI5CgVyYW5nZRgBIAEoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEg4KBnBvaW50cxgCIAEoAxINCgVzcGFucxgDIAEoCBIMCgRsb2dzGAQgASgIGoQBCgZTaWduYWwSDAoEa2luZBgBIAEoCRIOCgZlbnRpdHkYAiABKAkSDAoEcGVlchgDIAEoCRIMCgRoYXJtGAQgASgJEhEKCW9wZXJhdGlvbhgFIAEoCRINCgVtaW5vchgGIAEoCBINCgVzdGFydBgHIAEoAxIPCgdjaHJvbmljGAggASgIGlYKC1JlbWVkaWF0aW9uEgoKAmlkGAEgASgJEjsKB291dGNvbWUYAiABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5SZXBvcnRPdXRjb21lUmVxdWVzdBoyCghSZXNvdXJjZRIRCgluYW1lc3BhY2UYASABKAkSEwoLY3JpdGljYWxpdHkYAiABKAkaXgoNU3ltcHRvbXNFbnRyeRILCgNrZXkYASABKAkSPAoFdmFsdWUYAiABKAsyLS50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TeW1wdG9tczoCOAEaXwoOUmVzb3VyY2VzRW50cnkSCwoDa2V5GAEgASgJEjwKBXZhbHVlGAIgASgLMi0udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVzb3VyY2U6AjgBIjgKC1J1bGVzUmVjb3JkEikKBXJ1bGVzGAEgAygLMhoudHJpZmxvdy5kaWFnbm9zaXMudjEuUnVsZULgAQoYY29tLnRyaWZsb3cuZGlhZ25vc2lzLnYxQgtSZWNvcmRQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
 
 /**
  * IncidentRecord is the storage format of an incident. It is not part of the API.
@@ -23,7 +23,8 @@ export const file_triflow_diagnosis_v1_record: GenFile = /*@__PURE__*/
  */
 export type IncidentRecord = Message<"triflow.diagnosis.v1.IncidentRecord"> & {
   /**
-   * The state and end are those of the symptoms, even after a manual resolution.
+   * The state and end are those of the symptoms, even after a manual resolution. The severity is that of
+   * the harm, without its importance.
    *
    * @generated from field: triflow.diagnosis.v1.Incident incident = 1;
    */
@@ -91,6 +92,27 @@ export type IncidentRecord = Message<"triflow.diagnosis.v1.IncidentRecord"> & {
    * @generated from field: triflow.diagnosis.v1.IncidentRecord at_disposition = 10;
    */
   atDisposition?: IncidentRecord | undefined;
+
+  /**
+   * All harmed operations, without their importance. Empty in the records of earlier versions.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.HarmedOperation operations = 11;
+   */
+  operations: HarmedOperation[];
+
+  /**
+   * By entity ID, for the entities that have one of the attributes.
+   *
+   * @generated from field: map<string, triflow.diagnosis.v1.IncidentRecord.Resource> resources = 12;
+   */
+  resources: { [key: string]: IncidentRecord_Resource };
+
+  /**
+   * The fields of the incident that depend on the rules. They replace those of incident in the API.
+   *
+   * @generated from field: triflow.diagnosis.v1.Incident grade = 13;
+   */
+  grade?: Incident | undefined;
 };
 
 /**
@@ -264,4 +286,51 @@ export type IncidentRecord_Remediation = Message<"triflow.diagnosis.v1.IncidentR
  */
 export const IncidentRecord_RemediationSchema: GenMessage<IncidentRecord_Remediation> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_record, 0, 4);
+
+/**
+ * Resource has the attributes of an entity that rules need and that its ID lacks.
+ *
+ * @generated from message triflow.diagnosis.v1.IncidentRecord.Resource
+ */
+export type IncidentRecord_Resource = Message<"triflow.diagnosis.v1.IncidentRecord.Resource"> & {
+  /**
+   * The Kubernetes namespace.
+   *
+   * @generated from field: string namespace = 1;
+   */
+  namespace: string;
+
+  /**
+   * service.criticality.
+   *
+   * @generated from field: string criticality = 2;
+   */
+  criticality: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.IncidentRecord.Resource.
+ * Use `create(IncidentRecord_ResourceSchema)` to create a new message.
+ */
+export const IncidentRecord_ResourceSchema: GenMessage<IncidentRecord_Resource> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 5);
+
+/**
+ * RulesRecord is the storage format of the rules of a tenant. It is not part of the API.
+ *
+ * @generated from message triflow.diagnosis.v1.RulesRecord
+ */
+export type RulesRecord = Message<"triflow.diagnosis.v1.RulesRecord"> & {
+  /**
+   * @generated from field: repeated triflow.diagnosis.v1.Rule rules = 1;
+   */
+  rules: Rule[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.RulesRecord.
+ * Use `create(RulesRecordSchema)` to create a new message.
+ */
+export const RulesRecordSchema: GenMessage<RulesRecord> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_record, 1);
 

@@ -1,0 +1,134 @@
+package rules
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/triflow/triflow/internal/strictyaml"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const maxRules, maxFieldBytes = 500, 256
+
+type field struct{ name, value string }
+
+func fieldsOf(r *diagnosisv1.Rule) []field {
+	return []field{
+		{"environment", r.GetEnvironment()},
+		{"namespace", r.GetNamespace()},
+		{"service", r.GetService()},
+		{"route", r.GetRoute()},
+		{"importance", r.GetImportance()},
+		{"team", r.GetTeam()},
+	}
+}
+
+// ETag returns a nonempty digest of the contents of l.
+func (l List) ETag() string {
+	var text []byte
+	for _, r := range l {
+		text = fmt.Appendf(text, "%q", fieldsOf(r))
+	}
+
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:8])
+}
+
+// Validate returns an error that names the first invalid rule and its field.
+func (l List) Validate() error {
+	if len(l) > maxRules {
+		return fmt.Errorf("must have at most %d rules, got %d", maxRules, len(l))
+	}
+
+	for i, r := range l {
+		if err := validate(r); err != nil {
+			return fmt.Errorf("rule %d: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+func validate(r *diagnosisv1.Rule) error {
+	for _, f := range fieldsOf(r) {
+		if len(f.value) > maxFieldBytes {
+			return fmt.Errorf("%s must be at most %d bytes, got %d", f.name, maxFieldBytes, len(f.value))
+		}
+		if strings.TrimSpace(f.value) != f.value || strings.ContainsFunc(f.value, unicode.IsControl) {
+			return fmt.Errorf("%s must not have control characters or surrounding spaces, got %q", f.name, f.value)
+		}
+	}
+
+	switch importance := r.GetImportance(); {
+	case importance == "" && r.GetTeam() == "":
+		return errors.New("importance or team is required")
+	case importance != "" && !IsImportance(importance):
+		return fmt.Errorf("importance must be one of critical, high, medium and low, got %q", importance)
+	case strings.Contains(r.GetService(), ",namespace="), strings.Contains(r.GetService(), ",environment="):
+		return errors.New("service must be a name, not an ID; set namespace and environment separately")
+	}
+	return nil
+}
+
+// Parse decodes and validates a YAML or JSON document with the list "rules". It also returns the optional
+// field "etag", which the response of GetRules has. Unknown fields are errors.
+func Parse(text []byte) (list List, etag string, err error) {
+	errNoRules := errors.New(`rules is required; write "rules: []" for an empty list`)
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+
+	var root yaml.Node
+	switch err := decoder.Decode(&root); {
+	case errors.Is(err, io.EOF):
+		return nil, "", errNoRules
+	case err != nil:
+		return nil, "", err
+	case !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
+		return nil, "", errors.New("must have only one YAML document")
+	}
+
+	var document struct {
+		Rules []yaml.Node `yaml:"rules"`
+		ETag  string      `yaml:"etag"`
+	}
+	if err := strictyaml.Decode(root.Content[0], &document); err != nil {
+		return nil, "", err
+	}
+	if document.Rules == nil {
+		return nil, "", errNoRules
+	}
+
+	for i := range document.Rules {
+		r, err := decodeRule(&document.Rules[i])
+		if err != nil {
+			return nil, "", err
+		}
+
+		list = append(list, r)
+	}
+	return list, document.ETag, list.Validate()
+}
+
+func decodeRule(node *yaml.Node) (*diagnosisv1.Rule, error) {
+	var r struct {
+		Environment string `yaml:"environment"`
+		Namespace   string `yaml:"namespace"`
+		Service     string `yaml:"service"`
+		Route       string `yaml:"route"`
+		Importance  string `yaml:"importance"`
+		Team        string `yaml:"team"`
+	}
+	if err := strictyaml.Decode(node, &r); err != nil {
+		return nil, err
+	}
+
+	return &diagnosisv1.Rule{
+		Environment: r.Environment, Namespace: r.Namespace, Service: r.Service, Route: r.Route, Importance: r.Importance, Team: r.Team,
+	}, nil
+}

@@ -1,0 +1,59 @@
+package rules
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+)
+
+func TestMatchAgreesWithRegexp(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		pattern := rapid.StringMatching(`[a/{*]{0,5}`).Draw(t, "pattern")
+		text := rapid.StringMatching(`[a/{]{0,5}`).Draw(t, "text")
+		reference := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$")
+
+		require.Equal(t, reference.MatchString(text), Match(pattern, text))
+	})
+}
+
+func TestFirstRuleThatSetsAnOutputWins(t *testing.T) {
+	list, _, err := Parse([]byte(`rules:
+- {environment: stag*, importance: low}
+- {route: "/orders/{id}", importance: critical, team: orders}
+- {namespace: shop, service: web, team: web}`))
+	require.NoError(t, err)
+
+	for target, want := range map[Target][2]Setting{
+		{Environment: "staging", Route: "GET /orders/{id}"}:                      {{Low, 1}, {"orders", 2}},
+		{Route: "GET /orders/{id}", Criticality: Low}:                            {{Critical, 2}, {"orders", 2}},
+		{Service: "web", ServiceNamespace: "shop", Criticality: Medium}:          {{Medium, 0}, {"web", 3}},
+		{Service: "web", KubernetesNamespace: "shop"}:                            {{}, {"web", 3}},
+		{Service: "web", Route: "GET /orders/{id}/items", Criticality: "tier-1"}: {},
+	} {
+		require.Equal(t, want, [2]Setting{list.Importance(target), list.Team(target)}, target)
+	}
+}
+
+func TestParseNamesTheInvalidField(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                                 "rules is required",
+		"rules:":                           "rules is required",
+		"- team: a":                        "must be a mapping",
+		"rules: []\n---\nrules: []":        "only one YAML document",
+		"rules:\n- {env: a, team: b}":      "line 2: env: unknown field",
+		"rules: [{team: a}, {service: b}]": "rule 2: importance or team is required",
+		"rules: [{importance: urgent}]":    "importance must be one of",
+		"rules: [{team: 'a '}]":            "team must not have",
+		"rules: [{team: " + strings.Repeat("a", 257) + "}]": "team must be at most 256 bytes",
+	} {
+		_, _, err := Parse([]byte(text))
+		require.ErrorContains(t, err, want)
+	}
+
+	_, etag, err := Parse([]byte(`{"rules": [], "etag": "e1"}`))
+	require.NoError(t, err)
+	require.Equal(t, "e1", etag)
+}
