@@ -37,7 +37,12 @@ func (c listReceiversCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list receivers: %w", err)
 	}
-	return c.Write(out, resp.Msg, formatReceivers(resp.Msg.GetReceivers()))
+
+	text := formatReceivers(resp.Msg.GetReceivers())
+	if ids := resp.Msg.GetUnroutedIncidentIds(); len(ids) > 0 {
+		text += "\nNo receiver selects these incidents: " + cli.Join(", ", ids...) + "\n"
+	}
+	return c.Write(out, resp.Msg, text)
 }
 
 type testReceiversCmd struct{ flags }

@@ -12,14 +12,15 @@ import (
 const receiverKey = attribute.Key("receiver")
 
 type metrics struct {
-	requests, dropped metric.Int64Counter
-	registration      metric.Registration
+	requests, dropped, unrouted metric.Int64Counter
+	registration                metric.Registration
 }
 
 func newMetrics(meter metric.Meter, pending func() map[string]int64) (m metrics, err error) {
 	set := instrument.NewSet(meter, "triflow.remediation.notifications.")
 	m.requests = set.Counter("requests", "{request}", "Delivery attempts, by receiver and result.")
 	m.dropped = set.Counter("dropped", "{notification}", "Notifications that were not delivered, by receiver and reason.")
+	m.unrouted = set.Counter("unrouted", "{incident}", "Incidents above the severity info that no receiver selects.")
 	gauge := set.Gauge("pending", "{notification}", "Notifications that await delivery, by receiver.")
 	m.registration, err = set.Observe(func(_ context.Context, o metric.Observer) error {
 		for name, count := range pending() {

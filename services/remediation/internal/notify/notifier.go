@@ -149,7 +149,7 @@ func (n *Notifier) Observe(ctx context.Context, incidents []*diagnosisv1.Inciden
 	if incidents, err = n.addUnlisted(ctx, incidents, state.OpenIncidents()); err != nil {
 		return err
 	}
-	return n.update(o, event.Snapshot{Incidents: incidents, Plans: plans})
+	return n.update(ctx, o, event.Snapshot{Incidents: incidents, Plans: plans})
 }
 
 // ObservePlans is like Observe for a tenant whose incidents are unavailable.
@@ -158,12 +158,17 @@ func (n *Notifier) ObservePlans(ctx context.Context, plans []*remediationv1.Reme
 	if err != nil {
 		return err
 	}
-	return n.update(o, event.Snapshot{Plans: plans, PlansOnly: true})
+	return n.update(ctx, o, event.Snapshot{Plans: plans, PlansOnly: true})
 }
 
-func (n *Notifier) update(o *outbox, snapshot event.Snapshot) error {
+func (n *Notifier) update(ctx context.Context, o *outbox, snapshot event.Snapshot) error {
+	before, oldVersion := o.state()
 	if err := o.update(snapshot, n.deps.Now().UTC()); err != nil {
 		return err
+	}
+
+	if after, version := o.state(); version != oldVersion {
+		n.reportUnrouted(ctx, o, before, after)
 	}
 
 	for _, wake := range n.wake {

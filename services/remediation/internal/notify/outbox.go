@@ -165,6 +165,19 @@ func (o *outbox) filter(r receiver.Receiver, e event.Event) (event.Event, bool) 
 	return all.filter(r, e)
 }
 
+// hasSubscriber reports whether a receiver other than an Alertmanager was sent an incident.
+func (o *outbox) hasSubscriber(id string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for _, all := range o.current.Subscriptions {
+		if _, ok := all[id]; ok {
+			return true
+		}
+	}
+	return false
+}
+
 // recordSent records that a receiver has accepted e. The next call of advance stores that.
 func (o *outbox) recordSent(name string, e event.Event) {
 	o.mu.Lock()

@@ -22,6 +22,11 @@ func (n *Notifier) ListReceivers(ctx context.Context, _ *remediationv1.ListRecei
 	for _, r := range n.receiversOf(tenant.FromContext(ctx)) {
 		resp.Receivers = append(resp.Receivers, n.describe(ctx, r))
 	}
+
+	if o := n.allOutboxes()[tenant.FromContext(ctx)]; o != nil {
+		state, _ := o.state()
+		resp.UnroutedIncidentIds = n.unrouted(o, state)
+	}
 	return resp, nil
 }
 

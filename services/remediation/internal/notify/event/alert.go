@@ -3,6 +3,7 @@ package event
 import (
 	"time"
 
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
@@ -11,11 +12,13 @@ import (
 const AlertTTL = 5 * time.Minute
 
 // Labels identify an alert. They change only with a reported cause change, a rise in severity or a
-// location that becomes known, which ends the alert and starts another.
+// location that becomes known, which ends the alert and starts another. An edit of the rules ends no
+// alert: a new team gets its own alert, and that of the previous team continues.
 type Labels struct {
 	Name, IncidentID, PlanID, Severity string
 	Fault                              Fault
 	Location                           Location
+	Team, Importance, Environment      string `json:",omitempty"`
 }
 
 // Alert is a condition that requires attention: an open incident, or one of its plans that awaits
@@ -24,6 +27,8 @@ type Alert struct {
 	Labels Labels
 	// Event describes the latest state of the condition. Its time is the start of the incident.
 	Event Event
+	// Scope has the team of Labels, and the other values that the incident has had since it paged.
+	Scope Scope `json:",omitzero"`
 	// EndTime is zero while the alert is firing.
 	EndTime time.Time
 }
@@ -84,11 +89,57 @@ func (r *record) updateLocation() {
 	}
 }
 
-func (r record) alerts(plans []*remediationv1.Remediation) []Alert {
-	a := Alert{
-		Labels: Labels{Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: enumWord(r.PeakSeverity, "SEVERITY_"), Fault: r.Reported, Location: r.Location},
-		Event:  Event{Type: Opened, Time: r.Incident.StartTime, Incident: r.Incident},
+// relabel updates the labels that must not start a new alert by themselves. It precedes an event that starts one.
+func (r *record) relabel() {
+	r.Importance = r.Incident.Importance
+	r.Environment = r.Incident.Environment
+	r.updateScope()
+}
+
+// updateScope precedes an event by which receivers select the incident.
+func (r *record) updateScope() {
+	r.ReportedScope = r.Incident.Scope()
+
+	// Alerts keep the peak severity, so they must not reach further receivers once a rule has ended the page.
+	isLowered := r.hasPaged() && r.selectedSeverity() == diagnosisv1.Severity_SEVERITY_INFO
+	if !isLowered {
+		r.AlertScope = r.AlertScope.union(r.ReportedScope)
 	}
+}
+
+// Pages returns the alerts of each open or recent incident that was reported above the severity info, by incident ID.
+func (s State) Pages() map[string][]Alert {
+	pages := map[string][]Alert{}
+	for id, r := range s.Records {
+		if r.hasPaged() && !r.Held {
+			pages[id] = r.alerts(nil)
+		}
+	}
+	return pages
+}
+
+func (r record) alerts(plans []*remediationv1.Remediation) (all []Alert) {
+	if len(r.AlertScope.Teams) == 0 { // the record is from an earlier version
+		return r.alertsOf("", plans)
+	}
+
+	for _, team := range r.AlertScope.Teams {
+		all = append(all, r.alertsOf(team, plans)...)
+	}
+	return all
+}
+
+func (r record) alertsOf(team string, plans []*remediationv1.Remediation) []Alert {
+	a := Alert{
+		Labels: Labels{
+			Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: enumWord(r.PeakSeverity, "SEVERITY_"), Fault: r.Reported, Location: r.Location,
+			Team: team, Importance: r.Importance, Environment: r.Environment,
+		},
+		Event: Event{Type: Opened, Time: r.Incident.StartTime, Incident: r.Incident},
+		Scope: r.AlertScope,
+	}
+	a.Scope.Teams = []string{team}
+
 	alerts := []Alert{a}
 	for _, p := range plans {
 		a.Labels.PlanID, a.Event.Plan = p.GetId(), summarizePlan(p)

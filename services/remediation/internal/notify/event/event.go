@@ -37,7 +37,7 @@ const (
 	Recovered        Type = "triflow.recovered"
 	Heartbeat        Type = "triflow.heartbeat"
 	Test             Type = "test"
-	// Located reports a new namespace. It is never sent, but may make a receiver select the incident.
+	// Located reports a new namespace or Scope. It is never sent, but may make a receiver select the incident.
 	Located Type = "incident.located"
 )
 
@@ -64,6 +64,7 @@ func (e Event) Masked() Event {
 	in, cause := &e.Incident, &e.Incident.Cause
 	texts := []*string{
 		&e.Condition.Summary, &in.Title, &in.Impact, &in.Operation, &in.ReopenReason, &in.UndoneRevert, &in.History,
+		&in.ImportanceReason,
 		&cause.Explanation, &cause.ErrorText, &cause.OtherErrors, &cause.Cohort, &cause.Change, &cause.NextStep,
 		&cause.Hotspot, &cause.Control, &cause.Frame, &cause.Candidates,
 	}
@@ -99,6 +100,12 @@ type Incident struct {
 	Severity string `json:"severity"`
 	Verdict  string `json:"verdict"`
 	Impact   string `json:"impact"`
+	// Importance and Team are set by rules. ImportanceReason names the rule or the attribute.
+	Importance       string `json:"importance,omitempty"`
+	ImportanceReason string `json:"importanceReason,omitempty"`
+	Team             string `json:"team,omitempty"`
+	// Operations has the harmed operations. An incident that pages omits those whose own harm would not.
+	Operations []Operation `json:"operations,omitempty"`
 	// Operation is the worst affected operation, and FailureRatio the share of its requests that failed.
 	Operation    string  `json:"operation,omitempty"`
 	FailureRatio float64 `json:"failureRatio,omitempty"`
@@ -211,6 +218,13 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		Adopted:      in.GetAdopted(),
 		ReopenReason: clip(in.GetReopenReason()),
 		UndoneRevert: clip(incidentreport.DescribeUndoneRevert(in)),
+		Importance:   in.GetImportance(), ImportanceReason: clip(in.GetImportanceReason()), Team: clip(in.GetTeam()),
+		Operations: summarizeOperations(in),
+	}
+	if op := outrankingOperation(in); op != nil {
+		out.Operation = clip(op.GetOperation())
+		out.Impact = clip(op.GetSummary())
+		out.FailureRatio = 0
 	}
 	if in.GetFeedback() != nil {
 		out.Verdict = "confirmed"
@@ -225,6 +239,20 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		}
 	}
 	return out
+}
+
+// outrankingOperation returns the operation that determines the severity because it is more important than the one
+// with the worst harm, or nil.
+func outrankingOperation(in *diagnosisv1.Incident) *diagnosisv1.HarmedOperation {
+	all := in.GetHarmedOperations()
+
+	for _, op := range all {
+		isWorst := op.GetServiceId() == in.GetImpact().GetServiceId() && op.GetOperation() == in.GetImpact().GetOperation()
+		if isWorst && op.GetImportance() != in.GetImportance() && all[0].GetSummary() != "" {
+			return all[0]
+		}
+	}
+	return nil
 }
 
 func summarizeCause(in *diagnosisv1.Incident, c *diagnosisv1.Cause) Cause {

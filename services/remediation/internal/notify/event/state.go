@@ -2,11 +2,13 @@ package event
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
@@ -46,6 +48,12 @@ type record struct {
 	ReportedNamespace string
 	// ReportedAffected has the affected namespaces of the last such event for the reported cause.
 	ReportedAffected []string `json:",omitempty"`
+	// ReportedScope is the scope that receivers have last selected by.
+	ReportedScope Scope `json:",omitzero"`
+	// AlertScope adds the earlier scopes since the incident paged, so that a receiver keeps its alert until the end.
+	AlertScope Scope `json:",omitzero"`
+	// Importance and Environment are those of the alerts. They change only together with other labels.
+	Importance, Environment string `json:",omitempty"`
 	// IsCohortReported is true once an event has had a cohort.
 	IsCohortReported bool
 	// UndoTime is the time of the latest undo of a remediation, and ReportedUndoTime that of the latest reported one.
@@ -173,6 +181,10 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 
 	escalated := !muted && in.GetSeverity() > r.PeakSeverity
 	if escalated {
+		if !r.hasPaged() {
+			r.AlertScope = Scope{}
+		}
+
 		r.PeakSeverity = in.GetSeverity()
 	}
 
@@ -186,10 +198,13 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.ReportedAffected = r.Incident.AffectedNamespaces
 		r.IsCohortReported = r.Incident.Cause.Cohort != ""
 		r.ReportedUndoTime = r.UndoTime
+		r.AlertScope = Scope{}
+		r.relabel()
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
 		hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
 		if escalated {
+			r.relabel()
 			t.emit(Escalated, r.Incident, Plan{})
 
 			hold = 0 // the escalation has already named the first cause
@@ -210,7 +225,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 
 	r.updateLocation()
 	if open && !muted {
-		t.reportNamespace(&r)
+		t.reportScope(&r)
 	}
 	t.updatePlans(&r, plans)
 
@@ -250,13 +265,14 @@ func addNamespaces(known, serviceIDs []string) []string {
 	return slices.Compact(all)
 }
 
-// reportNamespace emits Located if the incident has moved to the namespace of its alerts, or if its
-// reported cause affects another namespace.
-func (t *Transition) reportNamespace(r *record) {
+// reportScope emits Located if the incident has moved to the namespace of its alerts, or if its
+// reported cause affects another namespace or has another scope.
+func (t *Transition) reportScope(r *record) {
 	namespace := r.Location.Namespace
 	hasMoved := namespace != r.ReportedNamespace && namespace == r.Incident.Namespace
 	hasSpread := r.Incident.Cause.Fault == r.Reported && !slices.Equal(r.ReportedAffected, r.Incident.AffectedNamespaces)
-	if !hasMoved && !hasSpread {
+	hasNewScope := r.Incident.Cause.Fault == r.Reported && !reflect.DeepEqual(r.ReportedScope, r.Incident.Scope())
+	if !hasMoved && !hasSpread && !hasNewScope {
 		return
 	}
 
@@ -266,12 +282,22 @@ func (t *Transition) reportNamespace(r *record) {
 	if hasSpread {
 		r.ReportedAffected = r.Incident.AffectedNamespaces
 	}
+	if hasNewScope {
+		r.updateScope()
+	}
 
 	// A return to the peak causes no event, so receivers must select by the peak.
 	located := r.Incident
-	located.Severity = enumWord(r.PeakSeverity, "SEVERITY_")
+	located.Severity = enumWord(r.selectedSeverity(), "SEVERITY_")
 	t.emit(Located, located, Plan{})
 }
+
+// selectedSeverity returns the peak severity, unless a rule has lowered the importance since.
+func (r record) selectedSeverity() diagnosisv1.Severity {
+	return min(r.PeakSeverity, rules.Weigh(r.PeakSeverity, r.Incident.Importance))
+}
+
+func (r record) hasPaged() bool { return r.PeakSeverity > diagnosisv1.Severity_SEVERITY_INFO }
 
 // updateCause reports a cause that has ranked first for the hold time, or that a user stated.
 func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident, hold time.Duration) {
@@ -292,6 +318,7 @@ func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident, hold time.
 	if stated || t.now.Sub(r.CandidateSince) >= hold {
 		r.Reported = first
 		r.CauseChanges++
+		r.relabel()
 		t.emit(CauseChanged, r.Incident, Plan{})
 	}
 }

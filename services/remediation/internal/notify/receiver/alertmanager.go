@@ -81,7 +81,7 @@ func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
 		Labels: withoutEmpty(map[string]string{
 			"alertname": l.Name, "tenant": m.Tenant, "incident_id": l.IncidentID, "plan_id": l.PlanID, "severity": l.Severity,
 			"service": l.Fault.Service, "service_id": l.Fault.ServiceID, "fault_type": l.Fault.FaultType,
-			"namespace": namespace, "cluster": cluster,
+			"namespace": namespace, "cluster": cluster, "environment": l.Environment, "team": l.Team, "importance": l.Importance,
 		}),
 		Annotations: withoutEmpty(map[string]string{
 			"summary": m.Summary, "description": strings.Join(description, "\n"), "cause": m.cause(), "impact": m.Incident.Impact,

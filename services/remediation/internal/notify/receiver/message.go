@@ -106,7 +106,7 @@ func (m message) headline() string {
 	return strings.Join(nonEmpty(strings.ToUpper(m.Incident.Severity), m.place(), m.harm()), separator)
 }
 
-// place returns the environment, cluster, namespace and tenant, as far as they are set.
+// place returns the environment, cluster, namespace, tenant and team, as far as they are set.
 func (m message) place() string {
 	parts := nonEmpty(m.Incident.Environment)
 	if m.cluster != "" {
@@ -117,6 +117,9 @@ func (m message) place() string {
 	}
 	if m.Tenant != tenant.Default {
 		parts = append(parts, "tenant "+m.Tenant)
+	}
+	if m.Incident.Team != "" {
+		parts = append(parts, "team "+m.Incident.Team)
 	}
 	return strings.Join(parts, ", ")
 }
@@ -158,6 +161,7 @@ func (m message) details() []string {
 		labeled("Candidates", in.Cause.Candidates),
 		labeled("Action", m.action()),
 		labeled("Plan status", p.Reason),
+		labeled("Importance", in.ImportanceReason),
 		labeled("History", in.History),
 	}
 

@@ -6,15 +6,19 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 )
 
 // Selector selects the incidents of a receiver. It does not apply to tests and conditions.
+// An incident must match one pattern of each list that is not empty. See rules.Match.
 type Selector struct {
 	MinSeverity string
 	// Namespaces has Kubernetes namespaces or values of service.namespace. If it is empty, all
 	// incidents match. The empty string matches those without a Kubernetes namespace.
 	Namespaces []string
+	// Scope has the other patterns. The empty pattern matches an unset value.
+	Scope event.Scope
 }
 
 // ParseSelector parses a query string such as "min-severity=critical&namespace=a&namespace=b". The
@@ -34,14 +38,30 @@ func ParseSelector(query string) (Selector, error) {
 			}
 
 			s.MinSeverity = list[0]
-		case "namespace":
-			if slices.Contains(list, "") {
-				return Selector{}, errors.New("namespace must not be empty")
+		case "importance":
+			if slices.ContainsFunc(list, func(v string) bool { return v != "" && !rules.IsImportance(v) }) {
+				return Selector{}, errors.New("importance must be empty or one of critical, high, medium and low")
 			}
 
+			s.Scope.Importances = list
+		case "team":
+			s.Scope.Teams = list
+		case "environment":
+			s.Scope.Environments = list
+		case "namespace":
 			s.Namespaces = list
+		case "service":
+			s.Scope.Services = list
+		case "route":
+			s.Scope.Routes = list
 		default:
-			return Selector{}, errors.New("selector must contain only min-severity and namespace")
+			return Selector{}, errors.New("selector must contain only min-severity, team, importance, environment, namespace, service and route")
+		}
+	}
+
+	for _, name := range []string{"namespace", "service", "route"} {
+		if slices.Contains(values[name], "") {
+			return Selector{}, errors.New(name + " must not be empty")
 		}
 	}
 	return s, nil
@@ -49,14 +69,14 @@ func ParseSelector(query string) (Selector, error) {
 
 // MatchesIncident reports whether s selects an incident.
 func (s Selector) MatchesIncident(in event.Incident) bool {
-	return s.matches(in.Severity, in.Location, in.Cause.Fault, in.AffectedNamespaces)
+	return s.matchesScope(in.Scope()) && s.matches(in.Severity, in.Location, in.Cause.Fault, in.AffectedNamespaces)
 }
 
 // FilterAlerts returns the alerts whose labels s selects.
 func (s Selector) FilterAlerts(alerts []event.Alert) []event.Alert {
 	var selected []event.Alert
 	for _, a := range alerts {
-		if s.matches(a.Labels.Severity, a.Labels.Location, a.Labels.Fault, a.Event.Incident.AffectedNamespaces) {
+		if s.matchesScope(a.Scope) && s.matches(a.Labels.Severity, a.Labels.Location, a.Labels.Fault, a.Event.Incident.AffectedNamespaces) {
 			selected = append(selected, a)
 		}
 	}
@@ -67,14 +87,32 @@ func (s Selector) matches(severity string, location event.Location, cause event.
 	if event.SeverityRank(severity) < event.SeverityRank(s.MinSeverity) {
 		return false
 	}
-	if len(s.Namespaces) == 0 || slices.Contains(s.Namespaces, location.Namespace) {
+	if selects(s.Namespaces, rules.Match, location.Namespace) {
 		return true
 	}
 
 	if namespace := entity.ParseService(cause.ServiceID).Namespace; namespace != "" {
-		return slices.Contains(s.Namespaces, namespace)
+		return selects(s.Namespaces, rules.Match, namespace)
 	}
 
 	// A cause without a namespace, such as a shared database, concerns every namespace that it affects.
-	return slices.ContainsFunc(affected, func(namespace string) bool { return slices.Contains(s.Namespaces, namespace) })
+	return selects(s.Namespaces, rules.Match, affected...)
+}
+
+func (s Selector) matchesScope(scope event.Scope) bool {
+	return selects(s.Scope.Teams, rules.Match, scope.Teams...) &&
+		selects(s.Scope.Importances, rules.Match, scope.Importances...) &&
+		selects(s.Scope.Environments, rules.Match, scope.Environments...) &&
+		selects(s.Scope.Services, rules.Match, scope.Services...) &&
+		selects(s.Scope.Routes, rules.MatchRoute, scope.Routes...)
+}
+
+// selects reports whether there are no patterns, or one of them matches one of the values.
+func selects(patterns []string, match func(pattern, value string) bool, values ...string) bool {
+	for _, pattern := range patterns {
+		if slices.ContainsFunc(values, func(value string) bool { return match(pattern, value) }) {
+			return true
+		}
+	}
+	return len(patterns) == 0
 }

@@ -1,0 +1,96 @@
+package notify
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+func TestRuleEditsNeitherRepeatNorEndAPage(t *testing.T) {
+	cfg := Config{Slack: URLs{"http://a#team=a", "http://b#team=b", "http://c#team=c", "http://all"}}
+
+	withNotifier(t, cfg, func(_ *testing.T, f *fixture) {
+		s := f.newScenario("cart")
+		s.incident.Team = "a"
+		s.open(critical, planWait)
+
+		s.incident.Team = "c"
+		s.incident.Importance = "low"
+		s.open(info, planWait)
+		f.restart()
+
+		s.incident.Team = "b"
+		s.incident.Importance = ""
+		s.open(critical, planWait)
+		f.expect("a", "CRITICAL.*team a")
+		f.expect("all", "CRITICAL.*team a")
+		f.expect("b", "CRITICAL.*team b")
+
+		s.resolve()
+		f.expect("c")
+
+		for _, host := range []string{"a", "b", "all"} {
+			f.expect(host, "Resolved")
+		}
+	})
+}
+
+func TestRuleEditsEndNoAlert(t *testing.T) {
+	withNotifier(t, Config{Alertmanager: URLs{"http://a#team=a&importance=high", "http://b#team=b"}}, func(t *testing.T, f *fixture) {
+		s := f.newScenario("cart")
+		s.incident.Team = "a"
+		s.incident.Importance = "high"
+		s.open(critical, time.Second)
+
+		s.incident.Team = "b"
+		s.open(critical, time.Second)
+
+		s.incident.Team = "c"
+		s.incident.Importance = "low"
+		s.open(info, time.Second)
+
+		const labels = `"importance":"high".*"severity":"critical","team":`
+		for _, body := range append(f.expect("a", labels+`"a"`, labels+`"a"`, labels+`"a"`), f.expect("b", labels+`"b"`, labels+`"b"`)...) {
+			require.Equal(t, 1, strings.Count(body, "alertname"))
+		}
+
+		state, _ := f.allOutboxes()[tenant.Default].state()
+		require.Len(t, state.Alerts, 2)
+
+		for _, a := range state.Alerts {
+			require.Zero(t, a.EndTime)
+		}
+	})
+}
+
+func TestPageIsUnroutedUntilItHarmsASelectedRoute(t *testing.T) {
+	withNotifier(t, Config{Slack: URLs{"http://a#route=/checkout*&service=web&environment=prod&team="}}, func(t *testing.T, f *fixture) {
+		unrouted := func() []string {
+			resp, err := f.ListReceivers(t.Context(), nil)
+			require.NoError(t, err)
+			return resp.GetUnroutedIncidentIds()
+		}
+
+		s := f.newScenario("cart")
+		s.open(info, planWait)
+		require.Empty(t, unrouted())
+
+		s.incident.HarmedOperations = []*diagnosisv1.HarmedOperation{
+			{ServiceId: "web,environment=prod", Operation: "GET /cart", Severity: warning},
+			{ServiceId: "web,environment=prod", Operation: "POST /checkout", Severity: info},
+		}
+		s.open(warning, planWait)
+		f.expect("a")
+		require.Equal(t, []string{"cart"}, unrouted())
+
+		s.incident.HarmedOperations[1].Severity = warning
+		s.open(warning, planWait)
+		f.expect("a", "WARNING")
+		require.Empty(t, unrouted())
+	})
+}

@@ -1,0 +1,41 @@
+package notify
+
+import (
+	"context"
+	"slices"
+
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+)
+
+// unrouted returns the IDs of the pages in a state of o that no receiver selects, latest first. A tenant without
+// receivers has none.
+func (n *Notifier) unrouted(o *outbox, state event.State) (ids []string) {
+	receivers := n.receiversOf(o.tenant)
+	if len(receivers) == 0 {
+		return nil
+	}
+
+	for id, alerts := range state.Pages() {
+		selects := func(r receiver.Receiver) bool { return len(r.Selector.FilterAlerts(alerts)) > 0 }
+		if !slices.ContainsFunc(receivers, selects) && !o.hasSubscriber(id) {
+			ids = append(ids, id)
+		}
+	}
+
+	slices.Sort(ids)
+	slices.Reverse(ids)
+	return ids
+}
+
+// reportUnrouted logs and counts the pages that have become unrouted between two states.
+func (n *Notifier) reportUnrouted(ctx context.Context, o *outbox, before, after event.State) {
+	known := n.unrouted(o, before)
+
+	for _, id := range n.unrouted(o, after) {
+		if !slices.Contains(known, id) {
+			n.deps.Log.Warn("no receiver selects the incident", "tenant", o.tenant, "incident", id)
+			n.metrics.unrouted.Add(ctx, 1)
+		}
+	}
+}
