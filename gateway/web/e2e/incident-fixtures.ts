@@ -7,9 +7,11 @@ import {
   type DiagnoseRequest,
   IncidentMessageKind,
   IncidentState,
+  type Rule,
   type SetDispositionRequest,
   Severity,
   type SubmitFeedbackRequest,
+  type UpdateRulesRequest,
   Verdict,
 } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
 import { timestamp } from "../src/model/time";
@@ -137,6 +139,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
 
   let feedback: object | undefined;
   let mute: object | undefined;
+  let rules: Rule[] = [];
 
   return {
     "DiagnosisService/ListIncidents": () => ({
@@ -145,6 +148,15 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     }),
     "DiagnosisService/GetIncident": () => ({ incident: { ...incident, feedback, mute } }),
     "DiagnosisService/GetIncidentReport": () => ({ markdown: "# cart is slow\n\n100 % → café\n" }),
+    "DiagnosisService/GetRules": () => ({ rules, etag: "e1" }),
+    "DiagnosisService/UpdateRules": (request) => {
+      rules = (request as UpdateRulesRequest).rules;
+      return {};
+    },
+    "DiagnosisService/PreviewRules": () => ({
+      comparedIncidents: 3,
+      effects: [{ incidentId: "i1", title: "cart is slow", description: "No page: info instead of critical." }],
+    }),
     "DiagnosisService/ListMutes": () => ({ mutes: mute ? [mute] : [] }),
     "DiagnosisService/CreateMute": (request) => {
       const { service, namespace, environment, reason, endTime } = request as CreateMuteRequest;

@@ -231,6 +231,25 @@ test("mutes the namespace of an incident and ends the mute", async () => {
   await page.getByRole("row", { name: /Service ads in environment staging Migration/ }).waitFor();
 });
 
+test("previews, adds and removes a rule", async () => {
+  const page = await open("/incidents/i1");
+  const dialog = page.getByRole("dialog");
+  await page.getByRole("button", { name: "Add rule" }).click();
+  const service = await dialog.getByLabel("Service").inputValue();
+  expect(service).not.toBe("");
+
+  await dialog.getByRole("combobox").selectOption("low");
+  await dialog.getByText("No page: info instead of critical.").waitFor();
+  await dialog.getByRole("button", { name: "Save rule" }).click();
+  await dialog.waitFor({ state: "hidden" });
+
+  await page.goto("/settings");
+  const row = page.getByRole("row", { name: new RegExp(`service ${service}.*low importance`) });
+  await row.getByRole("button", { name: "Remove" }).click();
+  await dialog.getByRole("button", { name: "Remove" }).click();
+  await page.getByText("No rules").waitFor();
+});
+
 test("copies and downloads the report", async () => {
   const report = "# cart is slow\n\n100 % → café\n";
   const page = await open("/incidents/i1");

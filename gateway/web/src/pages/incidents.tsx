@@ -152,7 +152,7 @@ export function IncidentStatus({ state }: { state: IncidentState }) {
 }
 
 export function IncidentBadges({ incident }: { incident: Incident }) {
-  const { state, acknowledgement, live, mute, disposition, downgrade, history } = incident;
+  const { state, acknowledgement, live, mute, disposition, downgrade, history, importance, team } = incident;
 
   return (
     <>
@@ -166,6 +166,8 @@ export function IncidentBadges({ incident }: { incident: Incident }) {
           Lowered
         </Status>
       )}
+      {importance === "low" && <span class="muted">Low importance</span>}
+      {team && <span class="muted">{`Team ${team}`}</span>}
       {history && <span class="muted">{`Seen ${history.count}× before`}</span>}
       {acknowledgement && state === IncidentState.OPEN && (
         <Status tone="busy" soft>

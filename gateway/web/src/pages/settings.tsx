@@ -5,12 +5,14 @@ import { Page } from "../components/page";
 import { ClusterView } from "./cluster";
 import { Playbooks } from "./remediation/playbooks";
 import { Receivers } from "./remediation/receivers";
+import { Rules } from "./rules";
 import { Tenants } from "./tenants";
 
 export function NotificationsPage() {
   return (
     <Page title="Notifications">
       <Receivers />
+      <Rules />
     </Page>
   );
 }

@@ -8,6 +8,7 @@ import { verdictLabels } from "../../model/labels";
 import { formatTimestamp, millis } from "../../model/time";
 import { IncidentSeverity, IncidentStatus } from "../incidents";
 import { MuteNote } from "../mutes";
+import { UnroutedNote } from "../remediation/receivers";
 import { Answers } from "./answers";
 import { viewHref, viewLabels } from "./links";
 import { ReviewNotes } from "./review";
@@ -28,6 +29,8 @@ export function Summary({
   action: ComponentChildren;
   children?: ComponentChildren;
 }) {
+  const reasons = `${incident.importanceReason} ${incident.teamReason}`.trim();
+
   return (
     <>
       <div class="incident-stack">
@@ -35,6 +38,8 @@ export function Summary({
         <p class="incident-lead" aria-hidden="true">
           {harmSummary(incident)}
         </p>
+        {reasons && <p class="muted name">{reasons}</p>}
+        {incident.live && <UnroutedNote id={incident.id} />}
         <ReviewNotes incident={incident} />
         <UserActionNote verb="Acknowledged" action={incident.acknowledgement} />
         <UserActionNote verb="Resolved" action={incident.manualResolution} />
@@ -64,6 +69,7 @@ function Facts({ incident }: { incident: Incident }) {
       {incident.id && <IncidentStatus state={incident.state} />}
       {incident.id && <IncidentSeverity severity={incident.severity} />}
       {place && <strong>{place}</strong>}
+      {incident.team && <strong class="name">Team {incident.team}</strong>}
       {verdict && incident.feedback?.confirmed !== false && (
         <Status tone={isDoubtful(incident) ? "warn" : "off"} soft>
           {verdict}

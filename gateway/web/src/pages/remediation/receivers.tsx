@@ -4,11 +4,12 @@ import { transport } from "../../api";
 import { useReadOnly } from "../../components/auth";
 import { RelativeTime, Section } from "../../components/page";
 import { Empty, QueryView } from "../../components/states";
-import { Status } from "../../components/status";
+import { Status, StatusIcon } from "../../components/status";
 import { type Column, Table } from "../../components/table";
 import { NotificationService, type Receiver } from "../../gen/triflow/remediation/v1/notification_pb";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
+import { incidentHref } from "../incident/links";
 
 const notifications = createClient(NotificationService, transport);
 
@@ -34,11 +35,24 @@ const testColumns: Column<Receiver>[] = [
   { title: "Test result", cell: (r) => (r.error ? errorText(r) : <Status tone="good">Delivered</Status>) },
 ];
 
+function useReceivers() {
+  return useQuery("receivers", (signal) => notifications.listReceivers({}, { signal }), { intervalMillis: 10_000 });
+}
+
+/** Warns if no receiver selects an incident that pages. */
+export function UnroutedNote({ id }: { id: string }) {
+  if (!useReceivers().data?.unroutedIncidentIds.includes(id)) return null;
+
+  return (
+    <p>
+      <StatusIcon tone="warn" /> Nobody was notified, because no <a href="/settings">receiver</a> selects this incident.
+    </p>
+  );
+}
+
 /** The notification receivers, with a button that sends a test to each. */
 export function Receivers() {
-  const list = useQuery("receivers", (signal) => notifications.listReceivers({}, { signal }), {
-    intervalMillis: 10_000,
-  });
+  const list = useReceivers();
 
   const [tests, setTests] = useState(0);
   const test = useQuery(tests > 0 ? `test ${tests}` : "", (signal) => notifications.testReceivers({}, { signal }));
@@ -66,6 +80,11 @@ export function Receivers() {
           )
         }
       </QueryView>
+      {list.data?.unroutedIncidentIds.map((id) => (
+        <p key={id} class="unrouted">
+          <StatusIcon tone="warn" /> No receiver selects the incident <a href={incidentHref(id)}>{id}</a>.
+        </p>
+      ))}
       <QueryView query={test} rows={2}>
         {({ receivers }) => <Table label="Test results" rows={receivers} id={(r) => r.name} columns={testColumns} />}
       </QueryView>

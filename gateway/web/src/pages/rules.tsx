@@ -1,0 +1,239 @@
+import { create } from "@bufbuild/protobuf";
+import { useEffect, useState } from "preact/hooks";
+import { diagnosis } from "../api";
+import { useReadOnly } from "../components/auth";
+import { FormDialog } from "../components/form-dialog";
+import { RelativeTime, Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { StatusIcon } from "../components/status";
+import { Table } from "../components/table";
+import { type GetRulesResponse, type Incident, type Rule, RuleSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
+import { notifyChange } from "../live";
+import { pluralize } from "../model/labels";
+import { parseServiceId } from "../model/service";
+import { millis } from "../model/time";
+import { useQuery } from "../query";
+import { incidentHref } from "./incident/links";
+
+const patterns = [
+  ["environment", "Environment"],
+  ["namespace", "Namespace"],
+  ["service", "Service"],
+  ["route", "Route"],
+] as const;
+
+const importances = {
+  "": "Not set",
+  critical: "Critical: every page is critical",
+  high: "High: the harm decides",
+  medium: "Medium: at most a warning",
+  low: "Low: never pages",
+};
+
+/** The pause in typing after which the preview is updated. */
+const previewDelayMillis = 300;
+
+/** Returns a rule that matches the operation that determines the severity of an incident. */
+function ruleFor(incident: Incident | undefined): Rule {
+  const harmed = incident?.harmedOperations[0] ?? incident?.impact;
+  const { name, namespace, environment } = parseServiceId(harmed?.serviceId || (incident?.serviceIds[0] ?? ""));
+
+  return create(RuleSchema, { environment, namespace, service: name, route: harmed?.operation ?? "" });
+}
+
+function matchLabel(rule: Rule): string {
+  const parts = patterns.filter(([name]) => rule[name]).map(([name]) => `${name} ${rule[name]}`);
+  return parts.join(", ") || "everything";
+}
+
+function effectLabel({ importance, team }: Rule): string {
+  return [importance && `${importance} importance`, team && `team ${team}`].filter(Boolean).join(", ");
+}
+
+/** A button that adds a rule before all others. With an incident, the rule initially matches it. */
+export function AddRuleButton({ incident }: { incident?: Incident }) {
+  // The dialog keeps the rule that the user saw, even if the diagnosis is revised meanwhile.
+  const [initial, setInitial] = useState<Rule>();
+  if (useReadOnly()) return null;
+
+  return (
+    <>
+      <button type="button" class="button" onClick={() => setInitial(ruleFor(incident))}>
+        Add rule
+      </button>
+      {initial && <AddRuleDialog initial={initial} onClose={() => setInitial(undefined)} />}
+    </>
+  );
+}
+
+function AddRuleDialog({ initial, onClose }: { initial: Rule; onClose: () => void }) {
+  const [rule, setRule] = useState(initial);
+  const current = useQuery("rules", (signal) => diagnosis.getRules({}, { signal }));
+  const proposed = [rule, ...(current.data?.rules ?? [])];
+
+  const edit = (name: keyof Rule) => (e: { currentTarget: { value: string } }) => {
+    const value = e.currentTarget.value.trim();
+    setRule((old) => ({ ...old, [name]: value }));
+  };
+
+  const submit = async () => {
+    try {
+      await save(proposed, current.data?.etag ?? "");
+    } catch (error) {
+      current.reload(); // after a conflict, the preview and the next attempt use the new list
+      throw error;
+    }
+  };
+
+  return (
+    <FormDialog title="Set importance or team" label="Save rule" onSubmit={submit} onClose={onClose}>
+      <p>
+        The rule precedes the <a href="/settings">existing rules</a>. In a pattern, * matches any text.
+      </p>
+      <div class="rule-fields">
+        {patterns.map(([name, label]) => (
+          <label key={name} class="field">
+            {label}
+            <input autocomplete="off" placeholder="All" defaultValue={initial[name]} onInput={edit(name)} />
+          </label>
+        ))}
+        <label class="field">
+          Importance
+          <select required={!rule.team} onChange={edit("importance")}>
+            {Object.entries(importances).map(([value, label]) => (
+              <option key={value} value={value}>
+                {label}
+              </option>
+            ))}
+          </select>
+        </label>
+        <label class="field">
+          Team
+          <input autocomplete="off" placeholder="Not set" onInput={edit("team")} />
+        </label>
+      </div>
+      <QueryView query={current} rows={1}>
+        {() =>
+          effectLabel(rule) ? (
+            <Preview rules={proposed} />
+          ) : (
+            <p class="muted">Set an importance or a team to see the past pages that would have changed.</p>
+          )
+        }
+      </QueryView>
+    </FormDialog>
+  );
+}
+
+async function save(rules: Rule[], etag: string): Promise<void> {
+  await diagnosis.updateRules({ rules, etag });
+  notifyChange(ChangeKind.INCIDENT, "");
+}
+
+/** Lists the past incidents that a list of rules would have changed. */
+function Preview({ rules }: { rules: Rule[] }) {
+  const key = JSON.stringify(rules);
+  const [settled, setSettled] = useState(key);
+
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(key), previewDelayMillis);
+    return () => clearTimeout(timer);
+  }, [key]);
+
+  const preview = useQuery(settled, (signal) => diagnosis.previewRules({ rules }, { signal }));
+
+  return (
+    <QueryView query={preview} rows={2}>
+      {({ effects, comparedIncidents, warnings }) => (
+        <>
+          <strong role="status">
+            This would have changed {effects.length} of {pluralize(comparedIncidents, "past incident")}.
+          </strong>
+          {effects.length > 0 && (
+            <ul class="rule-effects">
+              {effects.map((e) => (
+                <li key={e.incidentId}>
+                  <a href={incidentHref(e.incidentId)}>{e.title}</a>{" "}
+                  <span class="muted">
+                    <RelativeTime ms={millis(e.startTime)} />
+                  </span>
+                  <div>{e.description}</div>
+                </li>
+              ))}
+            </ul>
+          )}
+          {warnings.map((text) => (
+            <p key={text}>
+              <StatusIcon tone="warn" /> {text}
+            </p>
+          ))}
+        </>
+      )}
+    </QueryView>
+  );
+}
+
+function RemoveRuleButton({ list, index }: { list: GetRulesResponse; index: number }) {
+  // The dialog keeps the list that the user saw, so that a concurrent edit causes a conflict.
+  const [seen, setSeen] = useState<GetRulesResponse>();
+  if (useReadOnly()) return null;
+
+  const remaining = seen?.rules.filter((_, i) => i !== index) ?? [];
+
+  return (
+    <>
+      <button type="button" class="button is-small" onClick={() => setSeen(list)}>
+        Remove
+      </button>
+      {seen && (
+        <FormDialog
+          title={`Remove rule ${index + 1}?`}
+          label="Remove"
+          onSubmit={() => save(remaining, seen.etag)}
+          onClose={() => setSeen(undefined)}
+        >
+          <Preview rules={remaining} />
+        </FormDialog>
+      )}
+    </>
+  );
+}
+
+/** Lists the rules in order. */
+export function Rules() {
+  const result = useQuery("rules", (signal) => diagnosis.getRules({}, { signal }), {
+    refreshOn: ChangeKind.INCIDENT,
+    intervalMillis: 30_000,
+  });
+
+  return (
+    <Section title="Importance and teams" flush note="The first match applies" actions={<AddRuleButton />}>
+      <QueryView query={result} rows={2}>
+        {(list) =>
+          list.rules.length === 0 ? (
+            <Empty title="No rules">Add a rule to stop pages for a route or an environment, or to assign a team.</Empty>
+          ) : (
+            <Table
+              label="Rules"
+              rows={list.rules.map((rule, index) => ({ rule, index }))}
+              id={({ index }) => String(index)}
+              columns={[
+                {
+                  title: "Rule",
+                  cell: ({ rule, index }) => <span class="name">{`${index + 1}. ${matchLabel(rule)}`}</span>,
+                },
+                { title: "Sets", cell: ({ rule }) => <strong class="name">{effectLabel(rule)}</strong> },
+                {
+                  title: "Action",
+                  width: "100px",
+                  cell: ({ index }) => <RemoveRuleButton list={list} index={index} />,
+                },
+              ]}
+            />
+          )
+        }
+      </QueryView>
+    </Section>
+  );
+}
