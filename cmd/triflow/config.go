@@ -146,6 +146,9 @@ func (r yamlResolver) Validate(app *kong.Application) error {
 	for _, command := range cli.TopLevelCommands(app) {
 		for _, flag := range command.Flags {
 			known[flag.Name] = flag
+			if former := formerName(flag); former != "" {
+				known[former] = flag
+			}
 		}
 	}
 
@@ -179,8 +182,15 @@ func (r yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 			return nil, nil
 		}
 	}
+	if _, set := formerVariable(flag); set {
+		return nil, nil
+	}
 
 	value := r.values[flag.Name]
+	if value == nil {
+		value = r.values[formerName(flag)]
+	}
+
 	if _, isSection := value.(map[string]any); !isSection && strings.Contains(fmt.Sprint(value), settings.Redacted) {
 		return nil, fmt.Errorf("the value in %s is redacted (%s); replace it or set %s", r.name, settings.Redacted, strings.Join(flag.Envs, " or "))
 	}

@@ -125,13 +125,13 @@ func TestDefaultConfigChangesNoServerCommand(t *testing.T) {
 }
 
 func TestRedactedSecretIsNotLoaded(t *testing.T) {
-	_, config, _ := triflow("config", "--remediation-notify-slack", "https://slack.example/hook")
+	_, config, _ := triflow("config", "--notify-slack", "https://slack.example/hook")
 	path := writeConfig(t, config)
 	code, _, stderr := triflow("config", "--config", path)
 	require.Equal(t, cli.ExitUsage, code)
-	require.Contains(t, stderr, "is redacted (***); replace it or set TRIFLOW_REMEDIATION_NOTIFY_SLACK")
+	require.Contains(t, stderr, "is redacted (***); replace it or set TRIFLOW_NOTIFY_SLACK")
 
-	t.Setenv("TRIFLOW_REMEDIATION_NOTIFY_SLACK", "https://slack.example/hook")
+	t.Setenv("TRIFLOW_NOTIFY_SLACK", "https://slack.example/hook")
 
 	code, again, stderr := triflow("config", "--config", path)
 	require.Zero(t, code, stderr)

@@ -8,7 +8,7 @@ func (commonFlags) PrimaryFlags() []string {
 		"data", "log-level", "clickhouse", "demo", "demo-fault", "listen", "discovery", "peer",
 		"ingestion-grpc", "ingestion-http",
 		"assembly-retention", "logs-retention", "anomaly-series-retention",
-		"remediation-playbooks", "remediation-notify-alertmanager", "remediation-notify-slack", "remediation-notify-webhook",
+		"remediation-playbooks", "notify-alertmanager", "notify-slack", "notify-webhook",
 		"gateway-listen", "tls-cert-file", "tls-key-file", "auth-file",
 	}
 }

@@ -19,8 +19,8 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 	for name, redacted := range map[string]string{
 		"redis": "redis://***@host", "consul": "https://host?***", "clickhouse": "***",
 		"anomaly-remote-write-url": "***", "anomaly-remote-query-url": "***",
-		"remediation-notify-alertmanager": "***", "remediation-notify-slack": "https://a.example,***", "remediation-notify-webhook": "***",
-		"remediation-notify-webhook-secret": "***", "remediation-webhook-secret": "***",
+		"notify-alertmanager": "***", "notify-slack": "https://a.example,***", "notify-webhook": "***",
+		"notify-webhook-secret": "***", "remediation-webhook-secret": "***",
 	} {
 		args = append(args, "--"+name, url)
 		file := filepath.Join(t.TempDir(), "triflow.yaml")
@@ -37,7 +37,7 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 	require.Zero(t, code, stderr)
 	require.NotContains(t, stdout, "hunter2")
 
-	for _, name := range []string{"assembly-forward", "remediation-notify-external-url"} {
+	for _, name := range []string{"assembly-forward", "notify-external-url"} {
 		code, _, stderr = triflow("config", "--"+name, url)
 		require.Equal(t, cli.ExitUsage, code, name)
 		require.NotContains(t, stderr, "hunter2")
@@ -49,7 +49,7 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 
 func TestErrorsOmitMisplacedSecrets(t *testing.T) {
 	for _, line := range []string{
-		"config --remediation-notify-slack https://a.example/1 https://a.example/hunter2",
+		"config --notify-slack https://a.example/1 https://a.example/hunter2",
 		"config --remediation-webhook-secret= hunter2",
 		"documents https://a.example/hunter2 https://a.example/hunter2",
 		"documents list --server u:hunter2@host",

@@ -135,7 +135,7 @@ func testChart(t *testing.T, kubeconfig string) {
 	require.Equal(t, tokens, get[corev1.Secret](r, "secret/triflow-tokens").Data, "an upgrade must keep the tokens")
 	pod := get[corev1.Pod](r, "pod/triflow-0")
 	require.Equal(t, "triflow:v2", pod.Spec.Containers[0].Image)
-	require.Contains(t, pod.Spec.Containers[0].Env, corev1.EnvVar{Name: "TRIFLOW_REMEDIATION_NOTIFY_EXTERNAL_URL", Value: "https://triflow.example.com"})
+	require.Contains(t, pod.Spec.Containers[0].Env, corev1.EnvVar{Name: "TRIFLOW_NOTIFY_EXTERNAL_URL", Value: "https://triflow.example.com"})
 	service := get[corev1.Service](r, "service/triflow").Spec
 	require.Subset(t, pod.Labels, service.Selector)
 

@@ -82,9 +82,9 @@ func install(t *testing.T, namespaces []string) *cluster {
 		"resources":   map[string]any{"requests": map[string]string{"cpu": "100m"}},
 		"remediation": map[string]any{"namespaces": namespaces},
 		"env": map[string]string{
-			"TRIFLOW_INGESTION_ROUTES":                  "/etc/routes/routes.yaml",
-			"TRIFLOW_REMEDIATION_NOTIFY_WEBHOOK":        c.sink.webhookURL + "#min-severity=info",
-			"TRIFLOW_REMEDIATION_NOTIFY_WEBHOOK_SECRET": "the signatures are not checked by this test",
+			"TRIFLOW_INGESTION_ROUTES":      "/etc/routes/routes.yaml",
+			"TRIFLOW_NOTIFY_WEBHOOK":        c.sink.webhookURL + "#min-severity=info",
+			"TRIFLOW_NOTIFY_WEBHOOK_SECRET": "the signatures are not checked by this test",
 		},
 		"extraVolumes":      []any{map[string]any{"name": "routes", "configMap": map[string]string{"name": "routes"}}},
 		"extraVolumeMounts": []any{map[string]string{"name": "routes", "mountPath": "/etc/routes"}},

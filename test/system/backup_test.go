@@ -35,7 +35,7 @@ func TestBackupAndRestore(t *testing.T) {
 	source.gateway.stop()
 
 	receiver, notifications := startNotificationSink(t)
-	s := startAll(t, t.TempDir(), append(receiver, "--remediation-notify-alertmanager", receiver[1])...)
+	s := startAll(t, t.TempDir(), append(receiver, "--notify-alertmanager", receiver[1])...)
 	c := s.client(seeded.vars)
 	valid, err := os.ReadFile(file)
 	require.NoError(t, err)

@@ -125,7 +125,7 @@ func TestIntegrationDiagnosisAndRemediationFailOver(t *testing.T) {
 		"diagnosis": {"--clickhouse", incidentDB.URL},
 		"remediation": {
 			"--clickhouse", planDB.URL, "--remediation-playbooks", playbooks, "--remediation-webhook-allow=127.0.0.1", "--remediation-webhook-secret=key",
-			"--remediation-notify-webhook", target.URL + "/notify", "--remediation-notify-webhook-secret=key",
+			"--notify-webhook", target.URL + "/notify", "--notify-webhook-secret=key",
 		},
 	})
 	holders := []*process{startReplica("diagnosis", 0), startReplica("remediation", 0)}

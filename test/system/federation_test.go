@@ -35,8 +35,8 @@ func TestIntegrationKubePrometheusStack(t *testing.T) {
 	interval := cmp.Or(os.Getenv("TRIFLOW_TEST_SCRAPE_INTERVAL"), "2s")
 	guide, ports := readStackGuide(t), freePorts(t, 2)
 	prometheus, alertmanager := "127.0.0.1:"+ports[0], "127.0.0.1:"+ports[1]
-	s := startAll(t, tempPath(t, "data"), "--auth-file", writeTenantTokens(t), "--remediation-notify-alertmanager=http://"+alertmanager,
-		"--remediation-notify-external-url=https://triflow.example.com", "--remediation-notify-namespace=triflow")
+	s := startAll(t, tempPath(t, "data"), "--auth-file", writeTenantTokens(t), "--notify-alertmanager=http://"+alertmanager,
+		"--notify-external-url=https://triflow.example.com", "--notify-namespace=triflow")
 	reader := &tenantClient{system: s, client: http.DefaultClient, header: http.Header{"Authorization": {"Bearer read-default"}}}
 	get := func(target string) string { return reader.do(http.MethodGet, target, "").text }
 

@@ -76,7 +76,7 @@ func TestIntegrationNoOutputHasCredentials(t *testing.T) {
 	good := releaseCart(t, cluster, "1", "3s")
 
 	flags, notifications := startNotificationSink(t)
-	flags = append(flags, "--remediation-notify-alertmanager", flags[1], "--remediation-notify-slack", flags[1])
+	flags = append(flags, "--notify-alertmanager", flags[1], "--notify-slack", flags[1])
 	data := tempPath(t, "data")
 	s := startAll(t, data, append(flags, "--remediation-kube-config", cluster.TriflowConfig,
 		"--remediation-kube-namespaces", "shop", "--remediation-kube-cluster", "eu/prod")...)

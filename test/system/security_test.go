@@ -38,7 +38,7 @@ func doRequest(t *testing.T, method, url, body string, header ...string) (int, s
 func TestListenersRejectForeignHostsAndOrigins(t *testing.T) {
 	t.Parallel()
 
-	args := []string{"--allowed-hosts=proxy.example", "--remediation-notify-external-url=https://links.example/", "--demo", "--demo-fault=none"}
+	args := []string{"--allowed-hosts=proxy.example", "--notify-external-url=https://links.example/", "--demo", "--demo-fault=none"}
 	flags := []string{"--ingestion-http", "--sampling-opamp", "--sampling-remote-http", "--admin", "--demo-control"}
 	base := make(map[string]string)
 	for i, port := range freePorts(t, len(flags)) {
@@ -96,7 +96,7 @@ func TestDocumentsRecordCredentialAndHideSecrets(t *testing.T) {
 	file := tempPath(t, "access.yaml")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "tokens: [{name: ann, role: operate, sha256: %x}, {name: bo, role: read, sha256: %x}]",
 		sha256.Sum256([]byte("ann")), sha256.Sum256([]byte("bo"))), 0o600))
-	s := startAll(t, t.TempDir(), "--auth-file", file, "--remediation-notify-slack", "https://slack.example/hunter2")
+	s := startAll(t, t.TempDir(), "--auth-file", file, "--notify-slack", "https://slack.example/hunter2")
 	as := func(token, method, path, body string) string {
 		_, text := doRequest(t, method, s.rest+"/api/v1"+path, body, "Authorization", "Bearer "+token)
 		return text

@@ -106,7 +106,7 @@ func (s *supervisor) start(ctx context.Context) error {
 		Dir: s.dir, Binary: "triflow", Replicas: replicas, DefaultPorts: true,
 		Flags: map[string][]string{"remediation": {
 			"--remediation-playbooks=demo/shop/playbooks.yaml", "--remediation-cooldown=0s", "--remediation-webhook-allow=127.0.0.1",
-			"--remediation-webhook-secret=" + secret, "--remediation-notify-external-url=http://" + gatewayAddress,
+			"--remediation-webhook-secret=" + secret, "--notify-external-url=http://" + gatewayAddress,
 		}},
 	})
 	if err != nil {

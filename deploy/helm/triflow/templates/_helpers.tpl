@@ -41,9 +41,9 @@ TRIFLOW_AUTH_FILE: /secrets/access/access.yaml
 TRIFLOW_TLS_CERT_FILE: /secrets/tls/tls.crt
 TRIFLOW_TLS_KEY_FILE: /secrets/tls/tls.key
 {{- end }}
-TRIFLOW_REMEDIATION_NOTIFY_EXTERNAL_URL: {{ include "triflow.externalURL" . | quote }}
-TRIFLOW_REMEDIATION_NOTIFY_NAMESPACE: {{ .Release.Namespace | quote }}
-TRIFLOW_REMEDIATION_NOTIFY_ALERTMANAGER: {{ join "," .Values.alertmanager.urls | quote }}
+TRIFLOW_NOTIFY_EXTERNAL_URL: {{ include "triflow.externalURL" . | quote }}
+TRIFLOW_NOTIFY_NAMESPACE: {{ .Release.Namespace | quote }}
+TRIFLOW_NOTIFY_ALERTMANAGER: {{ join "," .Values.alertmanager.urls | quote }}
 TRIFLOW_REMEDIATION_KUBE_NAMESPACES: {{ join "," .Values.remediation.namespaces | quote }}
 TRIFLOW_REMEDIATION_KUBE_CLUSTER: {{ .Values.remediation.cluster | quote }}
 TRIFLOW_REMEDIATION_KUBE_NODE_TENANTS: {{ join "," .Values.remediation.nodeTenants | quote }}

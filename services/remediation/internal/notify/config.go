@@ -37,7 +37,7 @@ func (u URLs) String() string {
 func (c Config) Validate() error {
 	isValidURL := parseHTTP(c.ExternalURL) != nil && !strings.ContainsAny(c.ExternalURL, "?#@|<> ")
 	if c.ExternalURL != "" && !isValidURL {
-		return errors.New("remediation.notify-external-url must be an http or https URL without credentials, query or fragment")
+		return errors.New("notify-external-url must be an http or https URL without credentials, query or fragment")
 	}
 
 	_, err := c.receivers()
@@ -49,7 +49,7 @@ func (c Config) Validate() error {
 func (c Config) receivers() ([]receiver.Receiver, error) {
 	key, err := signature.ParseKey(string(c.WebhookSecret))
 	if err != nil && len(c.Webhook) > 0 {
-		return nil, fmt.Errorf("remediation.notify-webhook-secret: %w", err)
+		return nil, fmt.Errorf("notify-webhook-secret: %w", err)
 	}
 	var all []receiver.Receiver
 	for _, list := range []struct {
@@ -65,12 +65,12 @@ func (c Config) receivers() ([]receiver.Receiver, error) {
 
 			r.URL = parseHTTP(address)
 			if r.URL == nil {
-				return nil, fmt.Errorf("remediation.notify-%s: entry %d must be an http or https URL, optionally preceded by TENANT=", list.kind, i+1)
+				return nil, fmt.Errorf("notify-%s: entry %d must be an http or https URL, optionally preceded by TENANT=", list.kind, i+1)
 			}
 
 			r.Selector, err = c.selector(r.URL)
 			if err != nil {
-				return nil, fmt.Errorf("remediation.notify-%s: entry %d: %w", list.kind, i+1, err)
+				return nil, fmt.Errorf("notify-%s: entry %d: %w", list.kind, i+1, err)
 			}
 
 			all = append(all, r)

@@ -76,7 +76,7 @@ func notificationRound(ctx context.Context, binary, dir string) (_ map[string]ti
 	}))
 	defer hook.Close()
 
-	t, err := startTriflow(ctx, binary, dir, "--remediation-notify-webhook", hook.URL, "--remediation-notify-webhook-secret=key")
+	t, err := startTriflow(ctx, binary, dir, "--notify-webhook", hook.URL, "--notify-webhook-secret=key")
 	if err != nil {
 		return nil, err
 	}

@@ -30,8 +30,8 @@ kubectl create secret generic triflow-access --from-file=access.yaml=/dev/stdin 
 END
 kubectl create secret tls triflow-tls --cert="$tls_dir/tls.crt" --key="$tls_dir/tls.key"
 kubectl create secret generic triflow-watcher --from-literal=token="$send_token"
-kubectl create secret generic triflow-webhook --from-literal=TRIFLOW_REMEDIATION_NOTIFY_WEBHOOK="$webhook_url#min-severity=info" \
-	--from-literal=TRIFLOW_REMEDIATION_NOTIFY_WEBHOOK_SECRET='the signatures are not checked by this test'
+kubectl create secret generic triflow-webhook --from-literal=TRIFLOW_NOTIFY_WEBHOOK="$webhook_url#min-severity=info" \
+	--from-literal=TRIFLOW_NOTIFY_WEBHOOK_SECRET='the signatures are not checked by this test'
 
 kubectl apply -k "$overlay"
 kubectl -n separate-services create rolebinding triflow --clusterrole triflow-remediation --serviceaccount triflow-services:triflow-remediation
