@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/remediation/internal/notify/event"
@@ -167,9 +166,6 @@ func (m message) details() []string {
 
 	for _, warning := range p.Warnings {
 		lines = append(lines, labeled("Warning", warning))
-	}
-	if p.IsPending() {
-		lines = append(lines, labeled("Expires", p.ExpireTime.Format(time.RFC3339)))
 	}
 	if m.harm() != in.Impact {
 		lines = append(lines, labeled("Impact", in.Impact))

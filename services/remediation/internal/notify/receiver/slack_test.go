@@ -39,7 +39,6 @@ Requests: Those of one customer.
 Error: currency is missing
 Change: Deploy of checkout from 1 to 2
 Action: Roll back checkout (requires approval)
-Expires: 2025-01-02T04:00:00Z
 Impact: 60 of 119 requests to web (POST /checkout) failed.`
 	require.Equal(t, "*"+headline+"*\n"+details+"\n"+incidentLink, strings.Join(slackLines(t, badDeploy()), "\n"))
 
