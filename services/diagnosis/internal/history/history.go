@@ -37,12 +37,15 @@ func Apply(i *diagnosisv1.Incident, record *diagnosisv1.IncidentRecord, preceden
 	}
 
 	i.History = &diagnosisv1.History{Count: int32(count)}
-	if !current.isJudged() {
-		judged := judgments(similar, current)
-		if wasCorrected(judged) && !current.isFixVerified {
-			doubt(i)
-		}
+	judged := judgments(similar, current)
 
+	// Marking an incident as a false alarm says nothing in favor of its cause.
+	isCauseKnown := current.stated != fault{} || current.isFixVerified
+	if wasCorrected(judged) && !isCauseKnown {
+		doubt(i)
+	}
+
+	if !current.isJudged() {
 		i.History.FalseAlarm = applyFalseAlarm(i, current, record.GetCreateTime().AsTime(), judged)
 	}
 

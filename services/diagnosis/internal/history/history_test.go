@@ -222,3 +222,8 @@ func TestLaterConfirmationOverridesFalseAlarm(t *testing.T) {
 	i, _ = apply(falseAlarm(1), stated(2, "cart", "errors", ""), failures(3))
 	require.Nil(t, i.GetDowngrade())
 }
+
+func TestFalseAlarmDoesNotRaiseTheVerdict(t *testing.T) {
+	i, _ := apply(stated(1, "cart", "bad_config", ""), falseAlarm(2))
+	require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, i.GetVerdict())
+}
