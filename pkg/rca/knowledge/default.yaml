@@ -293,7 +293,7 @@ faults:
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:
-      - flame_graph: Check {entity} for locks, slow queries and resource limits.
+      - flame_graph: Check the load and the limits of {entity}, or its status page if a provider runs it.
 
   - kind: unavailable_dependency
     title: '{entity} is unavailable'
