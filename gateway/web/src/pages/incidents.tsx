@@ -115,7 +115,7 @@ export function IncidentTable({ rows }: { rows: Incident[] }) {
             </span>
           ),
         },
-        { title: "State", width: "116px", cell: (i) => <IncidentStatus state={i.state} /> },
+        { title: "State", width: "116px", cell: (i) => <IncidentStatus incident={i} /> },
         { title: "Severity", width: "116px", cell: (i) => <IncidentSeverity severity={i.severity} /> },
         { title: "Cause", width: "270px", hideMedium: true, cell: causeText },
         { title: "Verdict", width: "180px", hideSmall: true, cell: verdictText },
@@ -147,8 +147,9 @@ export function IncidentSeverity({ severity }: { severity: Severity }) {
   return <Status tone={tone}>{label}</Status>;
 }
 
-export function IncidentStatus({ state }: { state: IncidentState }) {
-  return state === IncidentState.OPEN ? <Status tone="bad">Open</Status> : <Status tone="good">Resolved</Status>;
+export function IncidentStatus({ incident: { state, severity } }: { incident: Incident }) {
+  const [tone] = incidentSeverityLabels[severity];
+  return state === IncidentState.OPEN ? <Status tone={tone}>Open</Status> : <Status tone="good">Resolved</Status>;
 }
 
 export function IncidentBadges({ incident }: { incident: Incident }) {

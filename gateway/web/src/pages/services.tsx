@@ -12,7 +12,7 @@ import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { causeHeading, faultLabel, formatPosterior } from "../model/incident";
-import { nodeLabels, pluralize, type Tone } from "../model/labels";
+import { incidentSeverityLabels, nodeLabels, pluralize, type Tone } from "../model/labels";
 import { formatPercent, formatRate } from "../model/number";
 import { absolute, type Bounds, closedBounds, last, refreshMillis, statisticsTimes } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
@@ -231,10 +231,11 @@ function OpenIncidents({ hasServices }: { hasServices: boolean }) {
 
 function IncidentCard({ incident, plan }: { incident: Incident; plan: string | undefined }) {
   const cause = incident.causes[0];
+  const [tone] = incidentSeverityLabels[incident.severity];
 
   return (
-    <article class="alert-card">
-      <StatusIcon tone="bad" />
+    <article class={`alert-card is-${tone}`}>
+      <StatusIcon tone={tone} />
       <div class="alert-main">
         <h2>
           <a data-row class="row-link" href={`/incidents/${incident.id}`}>

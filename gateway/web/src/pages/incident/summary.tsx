@@ -66,7 +66,7 @@ function Facts({ incident }: { incident: Incident }) {
 
   return (
     <p class="incident-facts">
-      {incident.id && <IncidentStatus state={incident.state} />}
+      {incident.id && <IncidentStatus incident={incident} />}
       {incident.id && <IncidentSeverity severity={incident.severity} />}
       {place && <strong>{place}</strong>}
       {incident.team && <strong class="name">Team {incident.team}</strong>}
