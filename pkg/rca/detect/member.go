@@ -213,7 +213,13 @@ func (a *Alert) SeverityOf(h harm.Harm) harm.Severity {
 	op := profile.OperationOf(h.Entry)
 
 	for _, m := range a.Members {
-		if m.Operation == op && m.Severity > harm.Info {
+		if m.Operation != op {
+			continue
+		}
+
+		// Later harm may still turn out to be news with an alert of its own, so only its own tests grade it.
+		beganLater := m.Since.Sub(a.Range.Start) > baseline.Propagation+imprecision(a.Step)
+		if m.Severity > harm.Info || beganLater {
 			return m.Severity
 		}
 	}
