@@ -59,7 +59,11 @@ export function AddRuleButton({ incident }: { incident?: Incident }) {
 
   return (
     <>
-      <button type="button" class="button" onClick={() => setInitial(ruleFor(incident))}>
+      <button
+        type="button"
+        class={incident ? "button is-small" : "button"}
+        onClick={() => setInitial(ruleFor(incident))}
+      >
         Add rule
       </button>
       {initial && <AddRuleDialog initial={initial} onClose={() => setInitial(undefined)} />}

@@ -242,9 +242,12 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
             {incident.title}
           </a>
         </h2>
-        <p class="alert-note">
-          Started <RelativeTime ms={millis(incident.startTime)} /> · {pluralize(incident.services.length, "service")}{" "}
-          affected <IncidentBadges incident={incident} />
+        <p class="alert-note links">
+          <span>
+            Started <RelativeTime ms={millis(incident.startTime)} /> · {pluralize(incident.services.length, "service")}{" "}
+            affected
+          </span>
+          <IncidentBadges incident={incident} />
         </p>
       </div>
       {cause && (

@@ -16,7 +16,6 @@ import { AnomalyTable } from "../anomalies";
 import { MuteButton } from "../mutes";
 import { PlanTable } from "../remediation/list";
 import { Plan } from "../remediation/plan";
-import { AddRuleButton } from "../rules";
 import { ExportButton } from "./export";
 import { History } from "./history";
 import { incidentHref, viewHref } from "./links";
@@ -44,7 +43,6 @@ export function IncidentPage({ id }: { id: string }) {
       </a>
       {!readOnly && <StateButtons incident={result.data} />}
       {!(result.data.mute && result.data.state === IncidentState.OPEN) && <MuteButton incident={result.data} />}
-      <AddRuleButton incident={result.data} />
       <ExportButton id={id} />
     </div>
   );

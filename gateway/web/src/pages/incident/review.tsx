@@ -13,6 +13,7 @@ import { causeLabel, dispositionLabel } from "../../model/incident";
 import { causeLabels, incidentSeverityLabels } from "../../model/labels";
 import { formatTimestamp, millis } from "../../model/time";
 import { useQuery } from "../../query";
+import { AddRuleButton } from "../rules";
 import { incidentHref } from "./links";
 import { ServiceInput } from "./service-input";
 import { UserActionNote } from "./state";
@@ -114,6 +115,7 @@ export function Review({ incident }: { incident: Incident }) {
                 <DuplicateButton id={id} />
               </>
             )}
+            <AddRuleButton incident={incident} />
           </div>
         )}
       </div>
