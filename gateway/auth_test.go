@@ -93,9 +93,9 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
 	"AcknowledgeIncident", "AddNote", "ApproveRemediation", "CreateBackup", "CreateMute", "DeleteDocument", "DeleteLogs", "DeleteTraces", "EndMute",
-	"RejectRemediation", "ReportChange",
-	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SetDisposition", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
-	"PreviewRules", "UpdateRules", "UpdateStopSwitch", "UpdateVoters",
+	"PreviewRules", "RejectRemediation", "ReportChange",
+	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SetDisposition", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateRules",
+	"UpdateShadow", "UpdateStopSwitch", "UpdateVoters",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {

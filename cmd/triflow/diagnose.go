@@ -41,6 +41,14 @@ type diagnoseCmd struct {
 	Open      bool             `env:"-" help:"Show the result for files or a backend in the web UI, until Ctrl-C."`
 	Paths     []string         `arg:"" optional:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf), JSON exports of the backends, directories of them, or one evidence bundle. Files may use gzip or zstd."`
 	Diagnosis diagnosis.Config `embed:"" prefix:"diagnosis-"`
+
+	RulesFile string `name:"diagnosis-rules-file" placeholder:"FILE" help:"Rules for importance and teams, as for 'triflow rules apply'."`
+}
+
+// AfterApply is a Kong hook. A server gets its rules through the API, so only this command has the flag.
+func (c *diagnoseCmd) AfterApply() error {
+	c.Diagnosis.RulesFile = c.RulesFile
+	return nil
 }
 
 // Help returns the long help text.

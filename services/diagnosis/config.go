@@ -15,7 +15,8 @@ const maxIncidents = 1000
 // Config configures the diagnosis service.
 type Config struct {
 	KnowledgeFiles []string `name:"knowledge-files" help:"YAML files that add or replace fault types and symptoms in the knowledge base. They are read at startup." placeholder:"FILE,…"`
-	RulesFile      string   `name:"rules-file" help:"YAML file of rules for importance and teams. It is read at startup, and applies to each tenant until its rules are edited." placeholder:"FILE"`
+	// RulesFile has the rules of the tenants that have stored none. Only "triflow diagnose" sets it.
+	RulesFile string `kong:"-"`
 
 	maxIncidents int // replaces the default in tests
 }
