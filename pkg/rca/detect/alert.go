@@ -119,8 +119,9 @@ func (a *Alert) concerns(s Subject) bool {
 type Member struct {
 	profile.Operation
 	Since evidence.Time
-	// Severity is the highest that its own tests have reached.
+	// Severity is the highest that its own tests have reached, and Until the end of the harm that they have found.
 	Severity harm.Severity
+	Until    evidence.Time
 	// Before is the summary of its profile when it became a member, or zero. It is immutable.
 	Before profile.Profile
 }
@@ -280,6 +281,7 @@ func (st *step) addHarm(s Subject, t *Test) {
 		m := st.addMember(a, t.Operation, t.Range.Start)
 		if !s.isPooled() {
 			m.Severity = max(m.Severity, severity)
+			m.Until = st.End
 		}
 	}
 }

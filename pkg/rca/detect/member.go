@@ -78,6 +78,10 @@ func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
 		return !st.beganWith(t, a)
 	}
 
+	if s.Kind == harm.Failed && a.hasRecovered(s.Operation, p, t.Range.Start) {
+		return true
+	}
+
 	// One slowdown reaches the operations of an application at different times.
 	if s.Kind != harm.Failed || s.Level != Gross || !p.WasNormalAfter(a.Burst.Add(baseline.Propagation+imprecision(a.Step))) {
 		return false
@@ -89,6 +93,17 @@ func (st *step) isNews(s Subject, t *Test, a *Alert) bool {
 		}
 	}
 	return true
+}
+
+// hasRecovered reports whether a member that has paged was working for a lasting time before an onset, while the harm
+// to other members continued. That harm may be tolerated for days, and must not hide the next outage.
+func (a *Alert) hasRecovered(op profile.Operation, p *profile.Profile, onset evidence.Time) bool {
+	for _, m := range a.Members {
+		if m.Operation == op && m.Severity > harm.Info && onset.Sub(m.Until) >= lasting {
+			return p.WasNormalAfter(max(m.Until, a.Burst).Add(baseline.Propagation + imprecision(a.Step)))
+		}
+	}
+	return false
 }
 
 // beganWith reports whether the harm of a test may have begun with the latest period of an alert, or with other gross

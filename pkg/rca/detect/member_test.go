@@ -24,3 +24,15 @@ func TestLaterMemberIsGradedOnlyByItsOwnTests(t *testing.T) {
 	a.Members[0].Severity = harm.Critical
 	require.Equal(t, harm.Critical, a.SeverityOf(checkout))
 }
+
+func TestSecondOutageOfARecoveredMemberIsNews(t *testing.T) {
+	beacon := route{name: "GET /beacon", perSecond: 2, faults: []fault{{from: 5 * minute, to: hour, failing: 1}}}
+	checkout := route{name: "POST /checkout", perSecond: 2, faults: []fault{
+		{from: 5 * minute, to: 7 * minute, failing: 1},
+		{from: 15 * minute, to: hour, failing: 1},
+	}}
+
+	periods := ledger{routes: []route{beacon, checkout}}.periods(20 * minute)
+	require.Len(t, periods, 2)
+	require.Greater(t, periods[1].paged, 15*minute)
+}
