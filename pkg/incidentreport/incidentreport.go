@@ -165,3 +165,17 @@ func EnumWord(value protoreflect.Enum) string {
 	prefix := strings.TrimSuffix(string(zero.Name()), "UNSPECIFIED")
 	return strings.ToLower(strings.TrimPrefix(fmt.Sprint(value), prefix))
 }
+
+// OutrankingOperation returns the operation that determines the severity because it is more important than the one
+// with the worst harm, or nil.
+func OutrankingOperation(in *diagnosisv1.Incident) *diagnosisv1.HarmedOperation {
+	all := in.GetHarmedOperations()
+
+	for _, op := range all {
+		isWorst := op.GetServiceId() == in.GetImpact().GetServiceId() && op.GetOperation() == in.GetImpact().GetOperation()
+		if isWorst && op.GetImportance() != in.GetImportance() && all[0].GetSummary() != "" {
+			return all[0]
+		}
+	}
+	return nil
+}

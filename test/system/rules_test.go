@@ -46,7 +46,7 @@ func TestRulePagesForTheImportantRouteOfALowService(t *testing.T) {
 	file := tempPath(t, "rules.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("rules: [{route: /checkout, importance: critical, team: payments}]"), 0o600))
 	s.gateway.await(time.Minute, "the preview", func() bool {
-		return strings.Contains(s.mustRun("rules", "apply", "--dry-run", file), "New page: critical instead of info.")
+		return strings.Contains(s.mustRun("rules", "apply", "--dry-run", file), "Would page: critical instead of info.")
 	})
 	require.Equal(t, "No rules.\n", s.mustRun("rules"))
 	require.NotContains(t, notifications.String(), "incident.opened")

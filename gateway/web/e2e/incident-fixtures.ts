@@ -155,7 +155,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     },
     "DiagnosisService/PreviewRules": () => ({
       comparedIncidents: 3,
-      effects: [{ incidentId: "i1", title: "cart is slow", description: "No page: info instead of critical." }],
+      effects: [{ incidentId: "i1", title: "cart is slow", description: "Would not page: info instead of critical." }],
     }),
     "DiagnosisService/ListMutes": () => ({ mutes: mute ? [mute] : [] }),
     "DiagnosisService/CreateMute": (request) => {

@@ -239,7 +239,7 @@ test("previews, adds and removes a rule", async () => {
   expect(service).not.toBe("");
 
   await dialog.getByRole("combobox").selectOption("low");
-  await dialog.getByText("No page: info instead of critical.").waitFor();
+  await dialog.getByText("Would not page: info instead of critical.").waitFor();
   await dialog.getByRole("button", { name: "Save rule" }).click();
   await dialog.waitFor({ state: "hidden" });
 

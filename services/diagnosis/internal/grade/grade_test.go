@@ -84,8 +84,17 @@ func TestPreviewReportsOldIncidentsAndUnusedRules(t *testing.T) {
 
 	got := p.Result()
 	require.Len(t, got.GetEffects(), 1)
-	require.Equal(t, "No page: info instead of critical. Importance low instead of none.", got.GetEffects()[0].GetDescription())
+	require.Equal(t, "Would not page: info instead of critical. Importance low instead of none.", got.GetEffects()[0].GetDescription())
 	require.Len(t, got.GetWarnings(), 2)
 	require.Contains(t, got.GetWarnings()[0], "1 of 3 incidents cannot be compared")
 	require.Contains(t, got.GetWarnings()[1], "Rule 2 applies to no past incident")
+}
+
+func TestImpactBeginsWithTheOperationThatDeterminesTheSeverity(t *testing.T) {
+	record := newRecord("web", warning)
+	record.Incident.Impact = &diagnosisv1.Impact{ServiceId: "web", Operation: "POST /beacon", Summary: "Beacons fail."}
+	record.Operations[1].Summary = "Checkouts fail."
+	record.Grade = Of(record, rules.List{{Route: "/beacon", Importance: rules.Low}})
+
+	require.Equal(t, "Checkouts fail. Beacons fail.", report.Public(record).GetImpact().GetSummary())
 }

@@ -91,9 +91,9 @@ func describeEffect(before, after *diagnosisv1.Incident) string {
 	label := "Severity"
 	switch diagnosisv1.Severity_SEVERITY_INFO {
 	case after.GetSeverity():
-		label = "No page:"
+		label = "Would not page:"
 	case before.GetSeverity():
-		label = "New page:"
+		label = "Would page:"
 	default:
 	}
 

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -63,6 +64,10 @@ func Graded(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
 	i := proto.CloneOf(record.GetIncident())
 	if grade := record.GetGrade(); grade != nil {
 		proto.Merge(i, grade)
+	}
+
+	if op := incidentreport.OutrankingOperation(i); op != nil && i.GetImpact() != nil {
+		i.Impact.Summary = op.GetSummary() + " " + i.GetImpact().GetSummary()
 	}
 	return i
 }

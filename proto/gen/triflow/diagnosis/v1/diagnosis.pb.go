@@ -1684,7 +1684,7 @@ type RuleEffect struct {
 	// With the current and with the proposed rules. A severity above INFO pages.
 	SeverityBefore Severity `protobuf:"varint,4,opt,name=severity_before,json=severityBefore,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity_before,omitempty"`
 	SeverityAfter  Severity `protobuf:"varint,5,opt,name=severity_after,json=severityAfter,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity_after,omitempty"`
-	// All differences in words, such as "No page: info instead of critical. Importance low instead of none."
+	// All differences in words, such as "Would not page: info instead of critical. Importance low instead of none."
 	Description   string `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

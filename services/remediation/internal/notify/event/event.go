@@ -221,7 +221,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		Importance:   in.GetImportance(), ImportanceReason: clip(in.GetImportanceReason()), Team: clip(in.GetTeam()),
 		Operations: summarizeOperations(in),
 	}
-	if op := outrankingOperation(in); op != nil {
+	if op := incidentreport.OutrankingOperation(in); op != nil {
 		out.Operation = clip(op.GetOperation())
 		out.Impact = clip(op.GetSummary())
 		out.FailureRatio = 0
@@ -239,20 +239,6 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		}
 	}
 	return out
-}
-
-// outrankingOperation returns the operation that determines the severity because it is more important than the one
-// with the worst harm, or nil.
-func outrankingOperation(in *diagnosisv1.Incident) *diagnosisv1.HarmedOperation {
-	all := in.GetHarmedOperations()
-
-	for _, op := range all {
-		isWorst := op.GetServiceId() == in.GetImpact().GetServiceId() && op.GetOperation() == in.GetImpact().GetOperation()
-		if isWorst && op.GetImportance() != in.GetImportance() && all[0].GetSummary() != "" {
-			return all[0]
-		}
-	}
-	return nil
 }
 
 func summarizeCause(in *diagnosisv1.Incident, c *diagnosisv1.Cause) Cause {

@@ -595,7 +595,7 @@ export type RuleEffect = Message<"triflow.diagnosis.v1.RuleEffect"> & {
   severityAfter: Severity;
 
   /**
-   * All differences in words, such as "No page: info instead of critical. Importance low instead of none."
+   * All differences in words, such as "Would not page: info instead of critical. Importance low instead of none."
    *
    * @generated from field: string description = 6;
    */
