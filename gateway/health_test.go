@@ -28,6 +28,7 @@ func TestGRPCHealthFollowsReadiness(t *testing.T) {
 	for code, want := range map[int]string{http.StatusOK: "SERVING", http.StatusServiceUnavailable: "NOT_SERVING"} {
 		admin := http.NewServeMux()
 		admin.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) })
+
 		base, _ := start(t, &pubsub.Bus{}, func(d *gateway.Deps) { d.Admin = admin })
 
 		resp, err := checkHealth(t, base, "")
