@@ -49,7 +49,7 @@ func messagesFor(before, after *diagnosisv1.Incident, at evidence.Time) []*diagn
 	}}
 }
 
-// peakSeverity returns the highest severity of an incident since it last opened.
+// peakSeverity returns the highest severity of an incident since it last opened, as far as its importance still allows.
 func peakSeverity(i *diagnosisv1.Incident) diagnosisv1.Severity {
 	peak := i.GetSeverity()
 
@@ -61,7 +61,7 @@ func peakSeverity(i *diagnosisv1.Incident) diagnosisv1.Severity {
 		}
 	}
 
-	return peak
+	return min(peak, rules.Weigh(peak, i.GetImportance()))
 }
 
 // addMessages adds messages to an incident, which keeps its first one and the latest others.

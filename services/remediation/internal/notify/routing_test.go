@@ -11,7 +11,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-func TestRuleEditsNeitherRepeatNorEndAPage(t *testing.T) {
+func TestNewTeamNeitherRepeatsNorEndsAPage(t *testing.T) {
 	cfg := Config{Slack: URLs{"http://a#team=a", "http://b#team=b", "http://c#team=c", "http://all"}}
 
 	withNotifier(t, cfg, func(_ *testing.T, f *fixture) {
@@ -19,13 +19,9 @@ func TestRuleEditsNeitherRepeatNorEndAPage(t *testing.T) {
 		s.incident.Team = "a"
 		s.open(critical, planWait)
 
-		s.incident.Team = "c"
-		s.incident.Importance = "low"
-		s.open(info, planWait)
 		f.restart()
 
 		s.incident.Team = "b"
-		s.incident.Importance = ""
 		s.open(critical, planWait)
 		f.expect("a", "CRITICAL.*team a")
 		f.expect("all", "CRITICAL.*team a")
@@ -40,7 +36,26 @@ func TestRuleEditsNeitherRepeatNorEndAPage(t *testing.T) {
 	})
 }
 
-func TestRuleEditsEndNoAlert(t *testing.T) {
+func TestImportantHarmPagesAfterARuleHasLoweredTheIncident(t *testing.T) {
+	for importance, lowered := range map[string]diagnosisv1.Severity{"low": info, "medium": warning} {
+		withNotifier(t, Config{Slack: URLs{"http://all"}}, func(_ *testing.T, f *fixture) {
+			s := f.newScenario("cart")
+			s.open(critical, planWait)
+
+			s.incident.Importance = importance
+			s.open(lowered, planWait)
+			f.expect("all", "CRITICAL")
+			f.restart()
+
+			s.incident.Importance = ""
+			s.open(critical, planWait)
+			s.open(critical, planWait)
+			f.expect("all", "CRITICAL")
+		})
+	}
+}
+
+func TestOnlyLowImportanceEndsAnAlert(t *testing.T) {
 	withNotifier(t, Config{Alertmanager: URLs{"http://a#team=a&importance=high", "http://b#team=b"}}, func(t *testing.T, f *fixture) {
 		s := f.newScenario("cart")
 		s.incident.Team = "a"
@@ -50,12 +65,8 @@ func TestRuleEditsEndNoAlert(t *testing.T) {
 		s.incident.Team = "b"
 		s.open(critical, time.Second)
 
-		s.incident.Team = "c"
-		s.incident.Importance = "low"
-		s.open(info, time.Second)
-
 		const labels = `"importance":"high".*"severity":"critical","team":`
-		for _, body := range append(f.expect("a", labels+`"a"`, labels+`"a"`, labels+`"a"`), f.expect("b", labels+`"b"`, labels+`"b"`)...) {
+		for _, body := range append(f.expect("a", labels+`"a"`, labels+`"a"`), f.expect("b", labels+`"b"`)...) {
 			require.Equal(t, 1, strings.Count(body, "alertname"))
 		}
 
@@ -64,6 +75,16 @@ func TestRuleEditsEndNoAlert(t *testing.T) {
 
 		for _, a := range state.Alerts {
 			require.Zero(t, a.EndTime)
+		}
+
+		s.incident.Importance = "low"
+		s.open(info, time.Second)
+		f.expect("a", labels)
+		f.expect("b", labels)
+
+		state, _ = f.allOutboxes()[tenant.Default].state()
+		for _, a := range state.Alerts {
+			require.Equal(t, a.Labels.Severity == "info", a.EndTime.IsZero())
 		}
 	})
 }

@@ -3,7 +3,6 @@ package event
 import (
 	"time"
 
-	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
@@ -12,8 +11,8 @@ import (
 const AlertTTL = 5 * time.Minute
 
 // Labels identify an alert. They change only with a reported cause change, a rise in severity or a
-// location that becomes known, which ends the alert and starts another. An edit of the rules ends no
-// alert: a new team gets its own alert, and that of the previous team continues.
+// location that becomes known, which ends the alert and starts another. So does a rule that sets
+// low importance. A new team gets its own alert, and that of the previous team continues.
 type Labels struct {
 	Name, IncidentID, PlanID, Severity string
 	Fault                              Fault
@@ -99,12 +98,7 @@ func (r *record) relabel() {
 // updateScope precedes an event by which receivers select the incident.
 func (r *record) updateScope() {
 	r.ReportedScope = r.Incident.Scope()
-
-	// Alerts keep the peak severity, so they must not reach further receivers once a rule has ended the page.
-	isLowered := r.hasPaged() && r.selectedSeverity() == diagnosisv1.Severity_SEVERITY_INFO
-	if !isLowered {
-		r.AlertScope = r.AlertScope.union(r.ReportedScope)
-	}
+	r.AlertScope = r.AlertScope.union(r.ReportedScope)
 }
 
 // Pages returns the alerts of each open or recent incident that was reported above the severity info, by incident ID.

@@ -48,6 +48,8 @@ type record struct {
 	ReportedNamespace string
 	// ReportedAffected has the affected namespaces of the last such event for the reported cause.
 	ReportedAffected []string `json:",omitempty"`
+	// Lowered is the severity to which the importance has limited the incident after it was reported, if it has.
+	Lowered diagnosisv1.Severity `json:",omitempty"`
 	// ReportedScope is the scope that receivers have last selected by.
 	ReportedScope Scope `json:",omitzero"`
 	// AlertScope adds the earlier scopes since the incident paged, so that a receiver keeps its alert until the end.
@@ -188,9 +190,13 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.PeakSeverity = in.GetSeverity()
 	}
 
+	// Users consider a page settled once a rule has lowered it, so greater harm is reported as a new one.
+	hasRisen := open && r.Lowered != diagnosisv1.Severity_SEVERITY_UNSPECIFIED && in.GetSeverity() > r.Lowered
+
 	switch {
 	case muted: // its end is reported if its start was, and so are the plans that have started
-	case isNew, open && !wasOpen:
+	case isNew, open && !wasOpen, hasRisen:
+		r.Lowered = diagnosisv1.Severity_SEVERITY_UNSPECIFIED
 		r.PeakSeverity = in.GetSeverity() // receivers select a reopened incident anew
 		r.Reported = r.Incident.Cause.Fault
 		r.Candidate = r.Incident.Cause.Fault
@@ -202,6 +208,8 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.relabel()
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
+		t.applyImportance(&r)
+
 		hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
 		if escalated {
 			r.relabel()
@@ -290,6 +298,23 @@ func (t *Transition) reportScope(r *record) {
 	located := r.Incident
 	located.Severity = enumWord(r.selectedSeverity(), "SEVERITY_")
 	t.emit(Located, located, Plan{})
+}
+
+// applyImportance records that a rule has lowered the severity. If the incident no longer pages, its alerts become
+// info too, because Alertmanager would otherwise repeat the page.
+func (t *Transition) applyImportance(r *record) {
+	limit := r.selectedSeverity()
+	if limit == r.PeakSeverity || limit == r.Lowered {
+		return
+	}
+
+	r.Lowered = limit
+	t.Changed = true
+
+	if limit == diagnosisv1.Severity_SEVERITY_INFO {
+		r.PeakSeverity = limit
+		r.Importance = r.Incident.Importance
+	}
 }
 
 // selectedSeverity returns the peak severity, unless a rule has lowered the importance since.
