@@ -197,7 +197,7 @@ func (st *step) addMembers(a *Alert) {
 			isOwn := a.concerns(s) && s.Level == level && !s.isPooled() && t.Alert == 0
 			contributes := isOwn && t.Evidence > minEvidence && t.Range.End > a.Range.Start
 
-			if !contributes || st.alertOf(s, s.Operation) != 0 || st.isChronic(s) || st.isScan(s, t) {
+			if !contributes || st.alertOf(s, s.Operation) != 0 || st.isChronic(s) || st.isScan(s, t) || st.mayBecomeNews(s, a) {
 				continue
 			}
 
@@ -212,6 +212,16 @@ func (st *step) addMembers(a *Alert) {
 			st.addMember(a, s.Operation, st.Tests[s].Range.Start)
 		}
 	}
+}
+
+// mayBecomeNews reports whether an operation has just begun to fail, and would get its own alert if its test fired.
+// If it joined a lasting alert meanwhile, the incident of that alert would keep it, and nobody would be paged.
+func (st *step) mayBecomeNews(s Subject, a *Alert) bool {
+	gross := s.of(s.Operation, Gross)
+	t := st.Tests[gross]
+
+	isPending := t != nil && st.End.Sub(t.Range.Start) <= maxBurst
+	return isPending && !a.isBurst() && len(a.Members) > 0 && st.isNews(gross, t, a)
 }
 
 // addMember returns the member of a for an operation, and adds it if necessary.

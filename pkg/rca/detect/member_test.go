@@ -2,6 +2,7 @@ package detect_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -35,4 +36,20 @@ func TestSecondOutageOfARecoveredMemberIsNews(t *testing.T) {
 	periods := ledger{routes: []route{beacon, checkout}}.periods(20 * minute)
 	require.Len(t, periods, 2)
 	require.Greater(t, periods[1].paged, 15*minute)
+}
+
+func TestNewOutageNeverJoinsALastingAlert(t *testing.T) {
+	beacon := route{name: "GET /beacon", perSecond: 2, faults: []fault{{from: 5 * minute, to: hour, failing: 0.9}}}
+	checkout := route{name: "POST /checkout", perSecond: 2, faults: []fault{{from: 12 * minute, to: hour, failing: 0.5}}}
+
+	state := detect.NewState()
+	for at := time.Duration(0); at < 14*minute; at += 5 * time.Second {
+		ledger{routes: []route{beacon, checkout}}.fold(state, at, at+5*time.Second)
+
+		for _, a := range state.Alerts {
+			require.Len(t, a.Members, 1, at)
+		}
+	}
+
+	require.Len(t, state.Alerts, 2)
 }
