@@ -266,7 +266,7 @@ func (d *download) advance(tasks float64) {
 	defer d.mu.Unlock()
 
 	d.done += tasks
-	d.progress(d.step, d.done/d.total)
+	d.progress(d.step, min(1, d.done/d.total))
 }
 
 // forEach calls visit concurrently, and stops at the first error.

@@ -19,20 +19,36 @@ const (
 	maxSampledSearches = 600 * requestsPerSecond
 )
 
-// jaegerSource searches each service, because a search must name one.
+// jaegerSource reads all traces of the entries, which are the services in which traces begin. A search must name a
+// service and returns whole traces, so reading every service would download each trace many times. The others are
+// only checked for traces that bypass the entries; see jaeger_inner.go.
 type jaegerSource struct {
 	*jaegerAPI
-	services []*jaegerService
+	names          []string
+	entries, inner []*jaegerService
+
+	// The lock of the download guards these. isRead has the operations of the selected traces.
+	selected *selection
+	isRead   map[operation]bool
 }
 
+// jaegerService is the search of a service, or of one of its operations.
 type jaegerService struct {
 	search[jaegerTrace]
+	name string
 	// probedTraces is the number of its traces in the probes.
 	probedTraces int
 }
 
+func (j *jaegerSource) newSearch(op operation) *jaegerService {
+	query := func(ctx context.Context, r Range) ([]jaegerTrace, error) {
+		return j.find(ctx, jaegerQuery{Range: r, operation: op, limit: jaegerLimit})
+	}
+	return &jaegerService{name: op.service, search: search[jaegerTrace]{query: query, resolution: time.Millisecond}}
+}
+
 func connectJaeger(ctx context.Context, c *client) (source, error) {
-	j := &jaegerSource{jaegerAPI: &jaegerAPI{client: c}}
+	j := &jaegerSource{jaegerAPI: &jaegerAPI{client: c}, isRead: map[operation]bool{}}
 
 	names, err := j.listServices(ctx)
 	if err != nil {
@@ -47,14 +63,17 @@ func connectJaeger(ctx context.Context, c *client) (source, error) {
 			continue
 		}
 
-		query := func(ctx context.Context, r Range) ([]jaegerTrace, error) { return j.find(ctx, name, r) }
-		j.services = append(j.services, &jaegerService{search: search[jaegerTrace]{query: query, resolution: time.Millisecond}})
+		j.names = append(j.names, name)
 	}
 	return j, nil
 }
 
 // read samples a large range by time, because Jaeger cannot select traces by a hash of their ID.
 func (j *jaegerSource) read(ctx context.Context, d *download) error {
+	if err := j.findEntries(ctx, d); err != nil {
+		return err
+	}
+
 	estimate, err := j.estimateSpans(ctx, d)
 	if err != nil {
 		return err
@@ -79,7 +98,7 @@ func (j *jaegerSource) read(ctx context.Context, d *download) error {
 	}
 
 	searches := 0
-	for _, s := range j.services {
+	for _, s := range j.entries {
 		searches += len(rangesOf(s))
 	}
 	if searches > maxSampledSearches {
@@ -88,33 +107,45 @@ func (j *jaegerSource) read(ctx context.Context, d *download) error {
 
 	d.begin("Reading traces from Jaeger", searches)
 
-	selected := newSelection(sample)
-	return forEach(ctx, j.services, func(ctx context.Context, s *jaegerService) error {
-		defer s.warnIfTruncated(d)
+	j.selected = newSelection(sample)
 
-		return s.scan(ctx, d, rangesOf(s), func(w *convert.Writer, t jaegerTrace) error {
-			if !selected.add(t) {
-				return nil
-			}
-			if limit := overrun * d.limits.spans; selected.spans > limit {
-				return fmt.Errorf("the range has more than %d spans; choose a shorter range", limit)
-			}
+	err = forEach(ctx, j.entries, func(ctx context.Context, s *jaegerService) error { return j.copyTraces(ctx, d, s, rangesOf(s)) })
+	if err != nil {
+		return err
+	}
+	return j.readInner(ctx, d)
+}
 
-			traces, err := t.decode()
-			if err != nil {
-				return err
-			}
-			return w.WriteTraces(traces)
-		})
+// copyTraces writes the selected traces that a search finds in some ranges.
+func (j *jaegerSource) copyTraces(ctx context.Context, d *download, s *jaegerService, ranges []Range) error {
+	defer s.warnIfTruncated(d)
+
+	return s.scan(ctx, d, ranges, func(w *convert.Writer, t jaegerTrace) error {
+		if !j.selected.add(t) {
+			return nil
+		}
+		if limit := overrun * d.limits.spans; j.selected.spans > limit {
+			return fmt.Errorf("the range has more than %d spans; choose a shorter range", limit)
+		}
+
+		traces, err := t.decode()
+		if err != nil {
+			return err
+		}
+
+		for op := range operationsOf(traces) {
+			j.isRead[op] = true
+		}
+		return w.WriteTraces(traces)
 	})
 }
 
 func (j *jaegerSource) estimateSpans(ctx context.Context, d *download) (int, error) {
 	share := probes / d.whole.duration().Seconds()
 	selected := newSelection(sampleTime(d.whole, d.whole.duration()/probes, share))
-	d.begin("Estimating the number of traces in Jaeger", len(j.services)*len(selected.ranges))
+	d.begin("Estimating the number of traces in Jaeger", len(j.entries)*len(selected.ranges))
 
-	err := forEach(ctx, j.services, func(ctx context.Context, s *jaegerService) error {
+	err := forEach(ctx, j.entries, func(ctx context.Context, s *jaegerService) error {
 		// Learning the result limit first saves splitting each short search.
 		traces, err := s.query(ctx, d.whole)
 		if err != nil && !errors.Is(err, errTooLarge) {

@@ -22,7 +22,7 @@ import (
 )
 
 // jaegerLimit is low because results contain all spans.
-const jaegerLimit = 200
+const jaegerLimit = 500
 
 var (
 	errDraftOTLP = errors.New("API v3 returns a draft of OTLP/JSON")
@@ -37,6 +37,16 @@ type jaegerAPI struct {
 	*client
 	usesFallback atomic.Bool
 }
+
+// jaegerQuery selects the traces in which a span starts in a range.
+type jaegerQuery struct {
+	Range
+	operation
+	limit int
+}
+
+// operation is a span name of a service. In a query, an empty name matches all.
+type operation struct{ service, name string }
 
 type jaegerTrace struct {
 	id    string
@@ -67,25 +77,46 @@ func (a *jaegerAPI) listServices(ctx context.Context) ([]string, error) {
 	return response.Data, err
 }
 
-// find returns traces in which a span of the service starts in r.
-func (a *jaegerAPI) find(ctx context.Context, service string, r Range) ([]jaegerTrace, error) {
+// listOperations returns the span names that a service has had at any time.
+func (a *jaegerAPI) listOperations(ctx context.Context, service string) (all []operation, err error) {
+	path := "/api/v3/operations"
+	if a.usesFallback.Load() {
+		path = "/api/operations"
+	}
+
+	var response struct{ Operations, Data []struct{ Name string } }
+	if err := a.getJSON(ctx, path, url.Values{"service": {service}}, &response); err != nil {
+		return nil, err
+	}
+
+	for _, op := range append(response.Operations, response.Data...) {
+		all = append(all, operation{service: service, name: op.Name})
+	}
+	return all, nil
+}
+
+func (a *jaegerAPI) find(ctx context.Context, q jaegerQuery) ([]jaegerTrace, error) {
 	if !a.usesFallback.Load() {
-		traces, err := a.findV3(ctx, service, r)
+		traces, err := a.findV3(ctx, q)
 		if !errors.Is(err, errDraftOTLP) {
 			return traces, err
 		}
 		a.usesFallback.Store(true)
 	}
-	return a.findFallback(ctx, service, r)
+	return a.findFallback(ctx, q)
 }
 
-func (a *jaegerAPI) findV3(ctx context.Context, service string, r Range) ([]jaegerTrace, error) {
+func (a *jaegerAPI) findV3(ctx context.Context, q jaegerQuery) ([]jaegerTrace, error) {
 	body, err := a.get(ctx, "/api/v3/traces", url.Values{
-		"query.service_name":   {service},
-		"query.start_time_min": {r.Start.UTC().Format(time.RFC3339Nano)},
-		"query.start_time_max": {r.End.UTC().Format(time.RFC3339Nano)},
-		"query.search_depth":   {strconv.Itoa(jaegerLimit)},
-		"query.num_traces":     {strconv.Itoa(jaegerLimit)}, // its former name
+		// Otherwise Jaeger adjusts clocks and sorts attributes. The in-memory store of 2.12 shares its traces
+		// between searches, so concurrent ones can then damage them. See findings/jaeger-memory-read-modifies-trace.sh.
+		"query.raw_traces":     {"true"},
+		"query.service_name":   {q.service},
+		"query.operation_name": {q.name},
+		"query.start_time_min": {q.Start.UTC().Format(time.RFC3339Nano)},
+		"query.start_time_max": {q.End.UTC().Format(time.RFC3339Nano)},
+		"query.search_depth":   {strconv.Itoa(q.limit)},
+		"query.num_traces":     {strconv.Itoa(q.limit)}, // its former name
 	}, "application/json")
 
 	switch {
@@ -109,7 +140,7 @@ func (a *jaegerAPI) findV3(ctx context.Context, service string, r Range) ([]jaeg
 			err = mergeChunk(data, chunk)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("search for %s: %w", service, err)
+			return nil, fmt.Errorf("search for %s: %w", q.service, err)
 		}
 	}
 }
@@ -160,23 +191,24 @@ func splitTraces(data *tracev1.TracesData) (traces []jaegerTrace) {
 	return traces
 }
 
-func (a *jaegerAPI) findFallback(ctx context.Context, service string, r Range) (traces []jaegerTrace, err error) {
+func (a *jaegerAPI) findFallback(ctx context.Context, q jaegerQuery) (traces []jaegerTrace, err error) {
 	var response struct {
 		Data   []jsontext.Value
 		Errors []struct{ Msg string }
 	}
 
 	err = a.getJSON(ctx, "/api/traces", url.Values{
-		"service": {service},
-		"start":   {strconv.FormatInt(r.Start.UnixMicro(), 10)},
-		"end":     {strconv.FormatInt(r.End.UnixMicro(), 10)},
-		"limit":   {strconv.Itoa(jaegerLimit)},
+		"service":   {q.service},
+		"operation": {q.name},
+		"start":     {strconv.FormatInt(q.Start.UnixMicro(), 10)},
+		"end":       {strconv.FormatInt(q.End.UnixMicro(), 10)},
+		"limit":     {strconv.Itoa(q.limit)},
 	}, &response)
 	if err != nil {
 		return nil, err
 	}
 	if len(response.Errors) > 0 && len(response.Data) == 0 {
-		return nil, fmt.Errorf("search for %s: %.300s", service, response.Errors[0].Msg)
+		return nil, fmt.Errorf("search for %s: %.300s", q.service, response.Errors[0].Msg)
 	}
 
 	for _, text := range response.Data {
@@ -185,7 +217,7 @@ func (a *jaegerAPI) findFallback(ctx context.Context, service string, r Range) (
 			Spans   []struct{ StartTime uint64 }
 		}
 		if err := unmarshal(text, &summary); err != nil {
-			return nil, fmt.Errorf("search for %s: %w", service, err)
+			return nil, fmt.Errorf("search for %s: %w", q.service, err)
 		}
 
 		t := jaegerTrace{id: summary.TraceID, decode: func() (*tracev1.TracesData, error) { return jaeger.Read(fmt.Appendf(nil, "[%s]", text)) }}
