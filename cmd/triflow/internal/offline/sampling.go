@@ -21,13 +21,12 @@ import (
 const (
 	// maxSamplingEntries limits each map of a samplingCheck. Further entries are ignored.
 	maxSamplingEntries = 200_000
+	// maxRootNames limits the operations that are compared separately.
+	maxRootNames = 50
 	// minHarmed is the number of failed or slow requests below which a comparison is not made.
 	minHarmed = 20
 	// minZScore is the significance that a change of the request rate needs, for Poisson arrivals.
 	minZScore = 3
-	// minGrowth is the factor by which the rate must also rise. In unsampled recordings whose baseline
-	// includes a start-up, it rose by a factor of 1.2.
-	minGrowth = 1.5
 	// slowRequest is below the usual thresholds of sampling policies.
 	slowRequest = 250 * time.Millisecond
 	// comparedBaseline is the time before a fault whose requests are compared with it.
@@ -43,8 +42,9 @@ type samplingCheck struct {
 	minWeight, maxWeight float64
 	// tailPolicy and jaegerSampler are the first values of the attributes that name a sampler.
 	tailPolicy, jaegerSampler string
-	// roots counts the root spans of requests by window.
-	roots map[int64]*rootCounts
+	// roots counts the root spans of requests by name. The empty name has all of them.
+	roots       map[string]rootWindows
+	rootEntries int
 	// traced counts server spans, and measured the requests of each metric.
 	traced, measured map[countKey]requestCounts
 	// counters has the last value of each cumulative series.
@@ -58,12 +58,15 @@ type countKey struct {
 }
 
 // rootCounts separates the failed or slow requests from the others.
+// rootWindows is keyed by window.
+type rootWindows map[int64]*rootCounts
+
 type rootCounts struct{ normal, harmed float64 }
 
 func newSamplingCheck() *samplingCheck {
 	return &samplingCheck{
 		minWeight: math.Inf(1),
-		roots:     map[int64]*rootCounts{},
+		roots:     map[string]rootWindows{},
 		traced:    map[countKey]requestCounts{},
 		measured:  map[countKey]requestCounts{},
 		counters:  map[uint64]float64{},
@@ -104,7 +107,8 @@ func (c *samplingCheck) observeSpans(body []byte) error {
 		key := countKey{service: view.Service(span.Resource), window: windowOf(int64(span.Start))}
 		addRequests(c.traced, key, 1, span.Status == otlp.StatusError)
 		if span.Parent.IsZero() {
-			c.observeRoot(key.window, span)
+			c.observeRoot("", key.window, span)
+			c.observeRoot(key.service+" "+string(view.BytesOf(span.Name)), key.window, span)
 		}
 	}
 	return nil
@@ -128,12 +132,18 @@ func (c *samplingCheck) observeAttributes(view *otlp.Traces, span *otlp.Span) {
 	}
 }
 
-func (c *samplingCheck) observeRoot(window int64, span *otlp.Span) {
-	if c.roots[window] == nil && len(c.roots) < maxSamplingEntries {
-		c.roots[window] = new(rootCounts)
+func (c *samplingCheck) observeRoot(name string, window int64, span *otlp.Span) {
+	if c.roots[name] == nil && len(c.roots) < maxRootNames {
+		c.roots[name] = rootWindows{}
 	}
 
-	switch counts := c.roots[window]; {
+	windows := c.roots[name]
+	if windows != nil && windows[window] == nil && c.rootEntries < maxSamplingEntries {
+		windows[window] = new(rootCounts)
+		c.rootEntries++
+	}
+
+	switch counts := windows[window]; {
 	case counts == nil:
 	case span.Status == otlp.StatusError, span.End > span.Start+uint64(slowRequest):
 		counts.harmed++
@@ -238,9 +248,12 @@ func (c *samplingCheck) warning(faults []backend.Range) string {
 		return fmt.Sprintf("the traces may be a biased sample: the sampler %s keeps a fixed number per second, so it hides changes of traffic and favors rare operations", c.jaegerSampler)
 	}
 
+	// The variation of healthy operations can hide the traces that were added to another.
 	for _, fault := range faults {
-		if text := c.compareWithBaseline(fault); text != "" {
-			return text
+		for _, name := range slices.Sorted(maps.Keys(c.roots)) {
+			if text := c.roots[name].compareWithBaseline(fault); text != "" {
+				return text
+			}
 		}
 	}
 	return ""
@@ -310,9 +323,13 @@ func sumWindows(counts map[countKey]requestCounts, key countKey, first, last int
 
 // compareWithBaseline describes failed or slow traces that were added to the usual number of traces.
 // In an unbiased sample they replace normal ones.
-func (c *samplingCheck) compareWithBaseline(fault backend.Range) string {
-	before, secondsBefore := c.sumRoots(fault.Start.Add(-comparedBaseline), fault.Start)
-	during, seconds := c.sumRoots(fault.Start, fault.End)
+func (w rootWindows) compareWithBaseline(fault backend.Range) string {
+	// The first third of the baseline may be a start-up with less traffic.
+	_, available := w.sumRoots(fault.Start.Add(-comparedBaseline), fault.Start)
+	settled := fault.Start.Add(-time.Duration(available*2/3) * time.Second)
+
+	before, secondsBefore := w.sumRoots(settled, fault.Start)
+	during, seconds := w.sumRoots(fault.Start, fault.End)
 	if secondsBefore == 0 || seconds == 0 {
 		return ""
 	}
@@ -326,7 +343,7 @@ func (c *samplingCheck) compareWithBaseline(fault backend.Range) string {
 	total := during.normal + during.harmed
 	totalBefore := before.normal + before.harmed
 	addedHarmed := during.harmed - scale*before.harmed
-	hasMoreTraces := total >= minGrowth*scale*totalBefore && zScore(total, totalBefore) >= minZScore
+	hasMoreTraces := zScore(total, totalBefore) >= minZScore
 	isNormalSteady := math.Abs(during.normal-scale*before.normal) < addedHarmed/2 && zScore(during.normal, before.normal) < minZScore
 	if addedHarmed < minHarmed || !hasMoreTraces || !isNormalSteady {
 		return ""
@@ -338,10 +355,10 @@ func (c *samplingCheck) compareWithBaseline(fault backend.Range) string {
 }
 
 // sumRoots returns the root spans of a range, and the time from the first of them to the last.
-func (c *samplingCheck) sumRoots(start, end time.Time) (sum rootCounts, seconds float64) {
+func (w rootWindows) sumRoots(start, end time.Time) (sum rootCounts, seconds float64) {
 	var windows []int64
 
-	for window, counts := range c.roots {
+	for window, counts := range w {
 		if window < windowOf(start.UnixNano()) || window >= windowOf(end.UnixNano()) {
 			continue
 		}
