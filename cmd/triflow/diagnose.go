@@ -262,11 +262,8 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 	if c.JSON() {
 		cli.Warn(stderr, caveats.Warnings()...)
 	}
-	if err := c.writeIncidents(out, incidents, caveats); err != nil {
-		return err
-	}
 	if hasFiles || c.JSON() || len(c.matching(incidents)) > 0 {
-		return nil
+		return c.writeIncidents(out, incidents, caveats)
 	}
 
 	// A fault may be too small for an incident and still have a clear cause.
@@ -274,7 +271,11 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 	if err != nil {
 		return fmt.Errorf("diagnose: %w", err)
 	}
-	return c.Write(out, resp.Msg, "\nThe range compared with the time before --start: "+incidentcmd.FormatDiagnosis(resp.Msg))
+
+	outcome := cmp.Or(caveats.Text(), incidentcmd.FormatIncidents(nil))
+	comparison := "The range compared with the time before --start: " + incidentcmd.FormatDiagnosis(resp.Msg)
+
+	return c.Write(out, resp.Msg, cli.Join("\n", outcome, comparison, caveats.Gaps.Summary()))
 }
 
 // writeIncidents prints a table of the matching incidents, their messages, their details and
@@ -290,7 +291,9 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident,
 
 	sections = append(sections, incidentcmd.FormatMessages(incidents))
 
-	for _, i := range incidents {
+	bySeverity := func(a, b *diagnosisv1.Incident) int { return cmp.Compare(b.GetSeverity(), a.GetSeverity()) }
+
+	for _, i := range slices.SortedStableFunc(slices.Values(incidents), bySeverity) {
 		sections = append(sections, incidentcmd.FormatIncident(i))
 	}
 
@@ -306,6 +309,7 @@ func runOffline(ctx context.Context, cfg diagnosis.Config, inputEnd <-chan struc
 	all.Diagnosis = cfg
 	all.LogLevel = "error"
 	all.Ingestion.Durability = "none"
+	all.Assembly.TraceMaxWait = all.Assembly.TraceIdleTimeout // a root that the input lacks will not arrive
 	all.Ingestion.HTTP, all.Gateway.Listen = offline.OTLPAddress, offline.GatewayAddress
 	all.Sampling.OpAMP = ""
 	all.Sampling.RemoteGRPC = ""
