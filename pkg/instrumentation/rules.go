@@ -62,6 +62,11 @@ func when(isViolated bool) count {
 }
 
 func (f *facts) hasLowTraffic() bool {
+	// Some libraries report the calls to a store under the name of that store.
+	if f.entries == 0 && f.spans >= minSpans {
+		return false
+	}
+
 	// Jobs without a server or consumer span are known only from the sample.
 	isRare := f.Requests > 0 && f.Requests < int(f.Observed.Minutes())
 	return f.HasTraces && (isRare || max(f.Requests, f.entries) < minRequests)
