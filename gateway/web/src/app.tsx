@@ -9,7 +9,7 @@ import { LiveIndicator } from "./components/live-indicator";
 import { Page } from "./components/page";
 import { ReadinessWarning } from "./components/readiness";
 import { Empty } from "./components/states";
-import { IncidentState } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
+import { IncidentState, Severity } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { moveRow, useKeys } from "./keys";
 import { incidentsPlace, locate, places } from "./navigation";
@@ -238,6 +238,7 @@ function Sidebar({ onHelp }: { onHelp: () => void }) {
   const awaiting = usePlansAwaitingApproval().length;
 
   const openCount = open.data?.incidents.length ?? 0;
+  const isCritical = open.data?.incidents.some((i) => i.severity === Severity.CRITICAL);
 
   return (
     <header class="sidebar">
@@ -257,7 +258,7 @@ function Sidebar({ onHelp }: { onHelp: () => void }) {
             <span class="sidebar-label">{place.label}</span>
             {place === incidentsPlace && openCount + awaiting > 0 ? (
               <span class="sidebar-counts">
-                <Count value={openCount} tone="bad" label="open" />
+                <Count value={openCount} tone={isCritical ? "bad" : "warn"} label="open" />
                 <Count value={awaiting} tone="warn" label="awaiting approval" />
               </span>
             ) : (
