@@ -125,7 +125,11 @@ func (g *grader) weigh(harmed *diagnosisv1.HarmedOperation, measured diagnosisv1
 	op := operation{HarmedOperation: proto.CloneOf(harmed), target: target, measured: measured, importance: g.list.Importance(target), source: target}
 
 	// A backend can raise the importance of its callers' harm, but cannot lower it: a minor service may break checkout.
-	if ofCause := g.causeImportance(); op.importance.Value == "" && rules.CompareImportance(ofCause.Value, "") > 0 {
+	// Only a rule for the caller overrides that.
+	ofCause := g.causeImportance()
+	isHigher := rules.CompareImportance(ofCause.Value, "") > 0 && rules.CompareImportance(ofCause.Value, op.importance.Value) > 0
+
+	if isHigher && op.importance.Rule == 0 {
 		op.importance = ofCause
 		op.source = g.cause
 	}

@@ -98,3 +98,11 @@ func TestImpactBeginsWithTheOperationThatDeterminesTheSeverity(t *testing.T) {
 
 	require.Equal(t, "Checkouts fail. Beacons fail.", report.Public(record).GetImpact().GetSummary())
 }
+
+func TestCriticalBackendPagesUnlessARuleLowersItsCaller(t *testing.T) {
+	record := newRecord("orders", warning)
+	record.Resources = map[string]*diagnosisv1.IncidentRecord_Resource{"web": {Criticality: rules.Low}, "orders": {Criticality: rules.Critical}}
+
+	require.Equal(t, critical, Of(record, nil).GetSeverity())
+	require.Equal(t, info, Of(record, rules.List{{Service: "web", Importance: rules.Low}}).GetSeverity())
+}
