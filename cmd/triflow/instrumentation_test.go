@@ -50,3 +50,29 @@ func TestDiagnoseNamesInstrumentationGapsInOrderOfEffect(t *testing.T) {
 	require.Contains(t, out, "Faults may go undetected")
 	require.Contains(t, out, "Node.js: ")
 }
+
+func TestDiagnoseExpectsRoutesOfAFrontEndButNotOfAProxy(t *testing.T) {
+	testenv.SkipIfShort(t)
+
+	const request = `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":%q}}]},"scopeSpans":[{"spans":[` +
+		`{"traceId":"%032x","spanId":"%016x","parentSpanId":%q,"name":%q,"kind":2,"startTimeUnixNano":%d,"endTimeUnixNano":%d,` +
+		`"attributes":[{"key":"http.request.method","value":{"stringValue":"GET"}},{"key":"url.path","value":{"stringValue":%q}}]}]}]}]}`
+
+	var lines []string
+
+	for i := range 200 {
+		start := recordingStart.Add(time.Duration(i) * time.Second).UnixNano()
+
+		service, path := "proxy", "/api/stock"
+		if i%2 == 0 {
+			service, path = "web", "/item"
+		}
+
+		lines = append(lines,
+			fmt.Sprintf(request, service, i+1, 1, "", "GET", start, start+9e6, path),
+			fmt.Sprintf(request, "stock", i+1, 2, "0000000000000001", "GET /stock", start+1e6, start+8e6, "/stock"))
+	}
+
+	_, out, stderr := triflow("diagnose", writeRecording(t, lines))
+	require.Contains(t, out, "Requests have no route: web.", stderr)
+}

@@ -22,10 +22,16 @@ func InstrumentationSpans(trace id.Trace, tv *model.TraceView, facts Facts) (spa
 	t := tv.Tree
 	converted := Convert(trace, 1, tv, facts).GetSpans()
 	hasCallee := make([]bool, len(t.Spans))
+	calleePath := make([]string, len(t.Spans))
 
 	for position, i := range slices.Backward(breadthFirst(t)) {
 		if parent := t.Parent[i]; parent != tree.None && (hasCallee[i] || t.LocalRoot(i)) {
 			hasCallee[parent] = true
+			calleePath[parent] = calleePath[i]
+
+			if t.LocalRoot(i) {
+				calleePath[parent] = requestPath(tv, i)
+			}
 		}
 
 		if spanclass.Marks(converted[position].GetMarks())&spanclass.Excluded != 0 {
@@ -35,6 +41,13 @@ func InstrumentationSpans(trace id.Trace, tv *model.TraceView, facts Facts) (spa
 		s := instrumentationSpan(tv, i, converted[position])
 		s.Trace = trace
 		s.HasCallee = hasCallee[i]
+
+		// Diagnosis gives a request without a route that of its backend. That is right only for a proxy.
+		isForwarded := strings.HasSuffix(s.Path, calleePath[i]) || strings.HasSuffix(calleePath[i], s.Path)
+		if name := tv.Operation(i); !isForwarded && spanclass.LacksRoute(name) {
+			s.Name = name
+		}
+
 		spans = append(spans, s)
 	}
 
