@@ -148,12 +148,7 @@ func processes(in *Input) map[string][]*process {
 // observe sets started or stopped if one of the process's Items series is absent while its source
 // has data. A gap in all data shows neither.
 func (p *process) observe(times, windows []evidence.Time) {
-	pause := eventtime.Step
-	for i := 1; i < len(times); i++ {
-		pause = max(pause, times[i].Sub(times[i-1]))
-	}
-
-	absence := max(minAbsence, absenceFactor*pause)
+	absence := max(minAbsence, absenceFactor*longestPause(times, windows))
 	hasData := func(from evidence.Time) bool {
 		i, _ := slices.BinarySearch(windows, from)
 		return i < len(windows) && windows[i] <= from.Add(maxDowntime)
@@ -164,6 +159,34 @@ func (p *process) observe(times, windows []evidence.Time) {
 	if len(times) > 1 && hasData(p.seen.End.Add(absence)) {
 		p.stopped = true
 	}
+}
+
+// longestPause returns the longest time between two windows of a process. It omits one gap in all data of the source,
+// as after a stalled pipeline, if enough other windows show how often the process reports.
+func longestPause(times, windows []evidence.Time) time.Duration {
+	const minWindows = 10
+
+	longest, second := eventtime.Step, eventtime.Step
+	isShared := false
+
+	for i := 1; i < len(times); i++ {
+		pause := times[i].Sub(times[i-1])
+		second = max(second, min(longest, pause))
+
+		if pause > longest {
+			// The senders stop and resume up to a window apart.
+			from, _ := slices.BinarySearch(windows, times[i-1].Add(2*eventtime.Step))
+			to, _ := slices.BinarySearch(windows, times[i].Add(-eventtime.Step))
+
+			longest = pause
+			isShared = pause > minAbsence && from >= to
+		}
+	}
+
+	if isShared && len(times) >= minWindows {
+		return second
+	}
+	return longest
 }
 
 // processChanges returns the changes of one entity. The first telemetry of an entity is not a
