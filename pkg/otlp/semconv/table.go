@@ -6,6 +6,7 @@ const (
 	ServiceNamespace
 	ServiceVersion
 	ServiceInstanceID
+	ServiceCriticality
 	DeploymentEnvironment
 	SDKLanguage
 	SDKName
@@ -111,6 +112,7 @@ var spellings = [...][]string{
 	ServiceNamespace:      {"service.namespace"},
 	ServiceVersion:        {"service.version"},
 	ServiceInstanceID:     {"service.instance.id"},
+	ServiceCriticality:    {"service.criticality"},
 	DeploymentEnvironment: {"deployment.environment.name", "deployment.environment"},
 	SDKLanguage:           {"telemetry.sdk.language"},
 	SDKName:               {"telemetry.sdk.name"},

@@ -10,6 +10,7 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
 
 // The metrics that describe a Prometheus target.
@@ -20,15 +21,14 @@ const (
 
 // entityKeys lists the resource attributes that identify entities. Prometheus replaces their dots, and
 // may be configured to copy them from target_info to each series.
-var entityKeys = []string{
+var entityKeys = slices.Concat(semconv.DeploymentEnvironment.Keys(), semconv.Revision.Keys(), []string{
 	"service.name", "service.namespace", "service.instance.id", "service.version", "service.criticality",
-	"deployment.environment", "deployment.environment.name", "cloud.region", "cloud.availability_zone",
-	"host.name", "host.id", "container.name", "container.id", "process.pid", "process.executable.name",
+	"cloud.availability_zone", "host.name", "host.id", "container.name", "container.id", "process.pid", "process.executable.name",
 	"k8s.cluster.name", "k8s.cluster.uid", "k8s.namespace.name", "k8s.node.name", "k8s.container.name",
 	"k8s.pod.name", "k8s.pod.uid", "k8s.pod.ip", "k8s.deployment.name", "k8s.replicaset.name",
 	"k8s.statefulset.name", "k8s.daemonset.name", "k8s.cronjob.name", "k8s.job.name",
-	"vcs.repository.url.full", "vcs.ref.head.revision", "telemetry.sdk.name", "telemetry.sdk.language",
-}
+	"vcs.repository.url.full", "telemetry.sdk.name", "telemetry.sdk.language",
+})
 
 type targetKey struct{ job, instance string }
 
@@ -106,7 +106,7 @@ func resourceAttributes(series model.Metric, t *target, info *targetInfo) []*com
 
 	isScraped := t != nil && t.up != nil
 	if isScraped {
-		attributes["url.scheme"] = "http" // marks a scrape target, as in the Collector's receiver
+		attributes[semconv.URLScheme.Keys()[0]] = "http" // marks a scrape target, as in the Collector's receiver
 		attributes["k8s.namespace.name"] = string(t.up["namespace"])
 		attributes["k8s.pod.name"] = string(t.up["pod"])
 	} else {
