@@ -166,7 +166,7 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if err := printResult(); err != nil {
 			return err
 		}
-		return openUI(ctx, client, resultPage(c.matching(incidents), in.Extent()), k.Stderr)
+		return offline.OpenUI(ctx, client, offline.ResultPage(c.matching(incidents), in.Extent()), k.Stderr)
 	})
 	return errors.Join(err, printResult())
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
 	"github.com/triflow/triflow/cmd/triflow/internal/backend/backendtest"
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/internal/testing/clickhousetest"
 	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/internal/testing/testenv"
@@ -86,7 +87,7 @@ func TestBackendResultPageShowsTheWorstIncidentOfTheRange(t *testing.T) {
 		incident("overlapping", 8, diagnosisv1.Severity_SEVERITY_WARNING),
 		incident("later", 20, diagnosisv1.Severity_SEVERITY_CRITICAL),
 	})
-	require.Equal(t, "/incidents/overlapping?from=2026-01-01T00:10:00Z&to=2026-01-01T00:20:00Z", resultPage(incidents, backend.Range{Start: c.Start, End: c.End}))
+	require.Equal(t, "/incidents/overlapping?from=2026-01-01T00:10:00Z&to=2026-01-01T00:20:00Z", offline.ResultPage(incidents, backend.Range{Start: c.Start, End: c.End}))
 }
 
 func TestBackendExportIsNotBlamedForOtherSignals(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"github.com/triflow/triflow/pkg/security/origin"
 )
 
-// ServeUI exposes the gateway on a free loopback port until ctx is canceled. client must belong to the
+// serveUI exposes the gateway on a free loopback port until ctx is canceled. client must belong to the
 // Network of the gateway. onListen receives the URL, and must not wait for a response from it.
-func ServeUI(ctx context.Context, client *http.Client, onListen func(url string)) error {
+func serveUI(ctx context.Context, client *http.Client, onListen func(url string)) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return fmt.Errorf("serve the web UI: %w", err)

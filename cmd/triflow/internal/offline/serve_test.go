@@ -23,7 +23,7 @@ func TestServeUIReachesTheGatewayOnlyForLocalHostNames(t *testing.T) {
 
 	urls := make(chan string, 1)
 	result := make(chan error, 1)
-	go func() { result <- ServeUI(ctx, network.Client(), func(url string) { urls <- url }) }()
+	go func() { result <- serveUI(ctx, network.Client(), func(url string) { urls <- url }) }()
 
 	url := <-urls
 	for host, want := range map[string]int{"localhost": http.StatusNoContent, "other.example": http.StatusForbidden} {

@@ -1,4 +1,4 @@
-package main
+package offline
 
 import (
 	"context"
@@ -11,17 +11,16 @@ import (
 	"github.com/pkg/browser"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
-	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// openUI serves the web UI until ctx is canceled, and opens a page of it in a browser.
-func openUI(ctx context.Context, client *http.Client, page string, stderr io.Writer) error {
+// OpenUI serves the web UI until ctx is canceled, and opens a page of it in a browser.
+func OpenUI(ctx context.Context, client *http.Client, page string, stderr io.Writer) error {
 	// A text browser must not write to the result. Without any browser, the printed URL is sufficient.
 	browser.Stdout = nil
 	browser.Stderr = nil
 
-	return offline.ServeUI(ctx, client, func(base string) {
+	return serveUI(ctx, client, func(base string) {
 		fmt.Fprintf(stderr, "\nWeb UI: %s%s\nPress Ctrl-C to stop it and delete the temporary data.\n", base, page)
 
 		// Some launchers return only when the browser exits, so this ends with the process at the latest.
@@ -29,9 +28,9 @@ func openUI(ctx context.Context, client *http.Client, page string, stderr io.Wri
 	})
 }
 
-// resultPage returns the path of the most severe incident, or else that of the services. Its query
+// ResultPage returns the path of the most severe incident, or else that of the services. Its query
 // sets the time range of all pages.
-func resultPage(incidents []*diagnosisv1.Incident, r backend.Range) string {
+func ResultPage(incidents []*diagnosisv1.Incident, r backend.Range) string {
 	var worst *diagnosisv1.Incident
 	for _, i := range incidents {
 		if worst == nil || i.GetSeverity() > worst.GetSeverity() {
