@@ -241,3 +241,23 @@ func TestDeletedWorkloadExplainsAServiceWithoutPods(t *testing.T) {
 	assert.Equal(t, "Deployment shop/orders was deleted", c.Title)
 	assert.Len(t, c.NextSteps, 1)
 }
+
+func TestCordonIsBlamedOnlyIfTheSchedulerHasNoOtherReason(t *testing.T) {
+	for reasons, want := range map[string]string{
+		"1 node(s) were unschedulable.": "Node",
+		"1 node(s) were unschedulable, 2 node(s) didn't match Pod's node affinity/selector.": "Deployment",
+	} {
+		s := load(t, "orders-down")
+		s.Problems = []evidence.Problem{problemOf("orders", kube.Unschedulable, objectOf("Deployment", "orders"), "", 120, ledgerWindows)}
+		s.Problems[0].Message = reasons
+		s.Edits = []evidence.Edit{editOf("Node", "node-1", 119, "spec.unschedulable", "", "true")}
+
+		for _, e := range s.Entities {
+			for i := range e.Instances {
+				e.Instances[i].Host = "node-1"
+			}
+		}
+
+		assert.Equal(t, want, diagnosisOf(t, s).Causes[0].Object.Kind, reasons)
+	}
+}

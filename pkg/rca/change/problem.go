@@ -147,7 +147,10 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 // isCordonOf reports whether e cordons a node, and the scheduler gives that as its only reason for a problem.
 func isCordonOf(p *evidence.Problem, e *evidence.Edit) bool {
 	isCordon := slices.ContainsFunc(e.Fields, func(f kube.FieldChange) bool { return f.Path == "spec.unschedulable" && f.After == "true" })
-	return isCordon && p.Reason == kube.Unschedulable && p.Field == "" && strings.Contains(p.Message, "were unschedulable")
+
+	// The scheduler separates its reasons by commas.
+	isOnlyReason := strings.Contains(p.Message, "were unschedulable") && !strings.Contains(p.Message, ",")
+	return isCordon && p.Reason == kube.Unschedulable && isOnlyReason
 }
 
 // fieldOfProblem returns the field of e that the problem of the cause names.
