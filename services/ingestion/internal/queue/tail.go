@@ -15,9 +15,9 @@ const maxThrottle = 50 * time.Millisecond
 // maxThrottleLag is the lag, in multiples of the cache size, above which throttling stops.
 const maxThrottleLag = 16
 
-// stallTimeout is the time without progress after which the primary reader no longer delays appends.
-// A working consumer pauses for less, to commit or to pace a backlog.
-const stallTimeout = time.Second
+// maxPause is the longest time for which a working consumer stops reading, to commit or to pace a
+// backlog. A shorter lag delays no append, and neither does a reader that has stopped for longer.
+const maxPause = time.Second
 
 // tailSlots is the maximum number of cached records.
 const tailSlots = 1 << 12
@@ -38,7 +38,8 @@ type tailCache struct {
 	offset          uint64        // cumulative bytes put
 	primaryOffset   uint64        // offset of the last cached record that the primary reader took
 	primaryPosition uint64        // 0 before the first read
-	waitingSince    time.Time     // start of the first wait since the primary reader advanced, or zero
+	advanced        time.Time     // when the primary reader last read
+	laggingSince    time.Time     // zero if the primary reader has caught up since it last lagged
 	caughtUp        chan struct{} // closed when the primary reader catches up; nil without waiters
 }
 
@@ -104,20 +105,14 @@ func (t *tailCache) evict(s *slot) {
 	s.buffer, s.payload = nil, nil
 }
 
-// throttle briefly delays an append while the primary reader is about to fall out of the cache, or
-// just has. Reading from disk is slower, so under sustained load it would never catch up. A reader
-// that is stalled or far behind causes no delay.
+// throttle briefly delays an append if the primary reader is persistently slower than the senders.
+// Reading from disk is slower still, so it would never catch up. A reader that is stalled or far behind
+// causes no delay.
 func (t *tailCache) throttle(ctx context.Context) {
 	t.mu.Lock()
-	isStalled := !t.waitingSince.IsZero() && time.Since(t.waitingSince) >= stallTimeout
-	mayThrottle := !isStalled && t.limit != 0
-	isNearCacheEnd := t.lagExceeds(1, 4) && !t.lagExceeds(maxThrottleLag, 1)
-	if !mayThrottle || !isNearCacheEnd {
+	if !t.isOutrun() {
 		t.mu.Unlock()
 		return
-	}
-	if t.waitingSince.IsZero() {
-		t.waitingSince = time.Now()
 	}
 	if t.caughtUp == nil {
 		t.caughtUp = make(chan struct{})
@@ -136,6 +131,23 @@ func (t *tailCache) throttle(ctx context.Context) {
 	}
 }
 
+// isOutrun reports whether the primary reader has lagged for maxPause although it is reading. mu must be held.
+func (t *tailCache) isOutrun() bool {
+	if t.limit == 0 || !t.lagExceeds(1, 4) {
+		return false
+	}
+
+	now := time.Now()
+	if t.laggingSince.IsZero() {
+		t.laggingSince = now
+	}
+
+	isPersistent := now.Sub(t.laggingSince) >= maxPause
+	isReading := now.Sub(t.advanced) < maxPause
+
+	return isPersistent && isReading && !t.lagExceeds(maxThrottleLag, 1)
+}
+
 // lagExceeds reports whether the primary reader lags by more than n/denom of the cache capacity, in
 // bytes or records. mu must be held.
 func (t *tailCache) lagExceeds(n, denom int64) bool {
@@ -146,11 +158,16 @@ func (t *tailCache) lagExceeds(n, denom int64) bool {
 // reused. mu must be held.
 func (t *tailCache) advancePrimary(position uint64, s *slot) {
 	t.primaryPosition = position
-	t.waitingSince = time.Time{}
+	t.advanced = time.Now()
 	if s.position == position {
 		t.primaryOffset = max(t.primaryOffset, s.offset)
 	}
-	if t.caughtUp != nil && !t.lagExceeds(1, 8) {
+	if t.lagExceeds(1, 8) {
+		return
+	}
+
+	t.laggingSince = time.Time{}
+	if t.caughtUp != nil {
 		close(t.caughtUp)
 		t.caughtUp = nil
 	}

@@ -100,55 +100,50 @@ func TestThrottleByBytes(t *testing.T) {
 			require.True(t, ok)
 			s.buffer.Release()
 		}
-		start := time.Now()
+
 		fill(tail, pool, 1, 16)
-		tail.throttle(t.Context())
-		require.Zero(t, time.Since(start), "no delay up to a quarter of the cache")
+		require.Zero(t, throttleTime(t.Context(), tail), "no delay up to a quarter of the cache")
 
 		fill(tail, pool, 17, 4)
+		require.Zero(t, throttleTime(t.Context(), tail), "the lag has just begun")
 
-		waiting := make(chan struct{})
-		go func() { tail.throttle(t.Context()); close(waiting) }()
-		synctest.Wait()
+		time.Sleep(maxPause)
+		require.Zero(t, throttleTime(t.Context(), tail), "no delay for a stalled reader")
 
-		for p := uint64(1); p <= 12; p++ {
-			select {
-			case <-waiting:
-				t.Fatalf("throttle returned with the reader at %d", p)
-			default:
-			}
+		read(1)
+
+		waited := make(chan time.Duration, 1)
+		go func() { waited <- throttleTime(t.Context(), tail) }()
+
+		for p := uint64(2); p <= 12; p++ {
+			synctest.Wait()
+			require.Empty(t, waited, "throttle returned with the reader at %d", p)
 			read(p)
 		}
-		<-waiting
-		require.Zero(t, time.Since(start), "the wait ends when the reader catches up")
+		require.Zero(t, <-waited, "the wait ends when the reader catches up")
 
 		fill(tail, pool, 21, 20)
+		require.Zero(t, throttleTime(t.Context(), tail))
+
+		time.Sleep(maxPause / 2)
 		read(13)
-		tail.throttle(t.Context())
-		require.Equal(t, maxThrottle, time.Since(start), "the wait is bounded")
+		require.Zero(t, throttleTime(t.Context(), tail), "no delay for a pause of the reader")
 
-		for range 2 * stallTimeout / maxThrottle {
-			tail.throttle(t.Context())
-		}
-		require.Equal(t, stallTimeout, time.Since(start), "no delay for a stalled reader")
-
-		start = time.Now()
+		time.Sleep(maxPause / 2)
 		read(14)
+		require.Equal(t, maxThrottle, throttleTime(t.Context(), tail), "the wait is bounded")
 
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		tail.throttle(ended)
-		require.Zero(t, time.Since(start))
+		require.Zero(t, throttleTime(ended, tail))
 
 		fill(tail, pool, 41, 60)
 		_, ok := tail.take(t.Context(), 15, true)
 		require.False(t, ok, "the record was evicted")
-		tail.throttle(t.Context())
-		require.Equal(t, maxThrottle, time.Since(start), "a reader just outside the cache still throttles")
-		_, _ = tail.take(t.Context(), 16, true)
+		require.Equal(t, maxThrottle, throttleTime(t.Context(), tail), "a reader just outside the cache still throttles")
+
 		fill(tail, pool, 101, maxThrottleLag*64)
-		tail.throttle(t.Context())
-		require.Equal(t, maxThrottle, time.Since(start), "no delay for a reader that is far behind")
+		require.Zero(t, throttleTime(t.Context(), tail), "no delay for a reader that is far behind")
 		tail.clear()
 	})
 }
@@ -157,19 +152,25 @@ func TestThrottleByRecordCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pool := &buffer.Pool{}
 		tail := newTailCache(0, 32<<20, 1)
-		fill(tail, pool, 1, 10)
+		fill(tail, pool, 1, 10+tailSlots/4)
+		require.Zero(t, throttleTime(t.Context(), tail))
+
+		time.Sleep(maxPause)
+
 		s, ok := tail.take(t.Context(), 1, true)
 		require.True(t, ok)
 		s.buffer.Release()
 
-		start := time.Now()
-		tail.throttle(t.Context())
-		require.Zero(t, time.Since(start))
-		fill(tail, pool, 11, tailSlots/4)
-		tail.throttle(t.Context())
-		require.Equal(t, maxThrottle, time.Since(start))
+		require.Equal(t, maxThrottle, throttleTime(t.Context(), tail))
 		tail.clear()
 	})
+}
+
+// throttleTime returns the delay of one append on the clock of synctest.
+func throttleTime(ctx context.Context, tail *tailCache) time.Duration {
+	start := time.Now()
+	tail.throttle(ctx)
+	return time.Since(start)
 }
 
 func filled(pool *buffer.Pool, n int, value byte) *buffer.Buffer {
