@@ -13,7 +13,7 @@ func encodeSegment(payloads ...[]byte) []byte {
 	var batch []*request
 	for _, p := range payloads {
 		r := newRequest()
-		if err := r.init(1, [][]byte{p}, 1<<20, 0, 0); err != nil {
+		if err := r.init(1, [][]byte{p}, 1<<20); err != nil {
 			panic(err)
 		}
 

@@ -128,20 +128,9 @@ func open(d disk, o Options) (*Log, error) {
 // from then on. Append returns ErrFull, ErrTooLarge, ErrClosed, the context's error or an I/O
 // error. After an I/O error the record may still appear during crash recovery.
 func (l *Log) Append(ctx context.Context, weight int, parts ...[]byte) (position uint64, err error) {
-	return l.append(ctx, weight, parts, 0, 0)
-}
-
-// AppendWithChecksum is like Append but takes the precomputed CRC-32C of parts[0], which must
-// exist. A record with a wrong checksum is accepted but cannot be read back.
-func (l *Log) AppendWithChecksum(ctx context.Context, weight int, checksum uint32, parts ...[]byte) (position uint64, err error) {
-	return l.append(ctx, weight, parts, 1, checksum)
-}
-
-// append stores a record. sum is the checksum of parts[:summed].
-func (l *Log) append(ctx context.Context, weight int, parts [][]byte, summed int, sum uint32) (position uint64, err error) {
 	r := l.requests.Get().(*request)
 	defer l.recycle(r)
-	if err := r.init(weight, parts, l.opts.MaxRecordBytes, summed, sum); err != nil {
+	if err := r.init(weight, parts, l.opts.MaxRecordBytes); err != nil {
 		return 0, err
 	}
 	if !l.queue.add(r) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"sync"
@@ -77,21 +76,6 @@ func TestAppendAndRead(t *testing.T) {
 	require.Equal(t, uint64(3), mustAppend(t, l, 4, "x"))
 	require.Equal(t, []Record{{1, 3, 3, []byte("hello")}, {2, 0, 3, nil}, {3, 4, 7, []byte("x")}}, mustReadAll(t, l, 1))
 	require.Len(t, mustReadAll(t, l, 3), 1)
-}
-
-func TestAppendWithChecksum(t *testing.T) {
-	l := openLog(t, t.TempDir(), Options{})
-	first := []byte("he")
-	_, err := l.AppendWithChecksum(t.Context(), 1, crc32.Checksum(first, castagnoli), first, []byte("llo"))
-	require.NoError(t, err)
-	_, err = l.AppendWithChecksum(t.Context(), 1, 0, nil, []byte("hello"))
-	require.NoError(t, err)
-	_, err = l.AppendWithChecksum(t.Context(), 1, 1, first)
-	require.NoError(t, err)
-	require.Equal(t, uint64(4), mustAppend(t, l, 1, "hello"))
-	require.Equal(t, []Record{{1, 1, 1, []byte("hello")}, {2, 1, 2, []byte("hello")}, {4, 1, 4, []byte("hello")}}, mustReadAll(t, l, 1),
-		"the record with the wrong checksum is skipped")
-	require.Equal(t, uint64(1), l.Stats().Corruptions)
 }
 
 func TestPositionsContinueAfterFullRelease(t *testing.T) {

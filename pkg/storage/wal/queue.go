@@ -19,14 +19,14 @@ type request struct {
 
 func newRequest() *request { return &request{done: make(chan error, 1)} }
 
-// init validates the record and checksums it on the caller's goroutine. sum is the checksum of
-// parts[:summed]. The parts are referenced until done is signaled.
-func (r *request) init(weight int, parts [][]byte, limit, summed int, sum uint32) error {
+// init validates the record and checksums it on the caller's goroutine. The parts are referenced
+// until done is signaled.
+func (r *request) init(weight int, parts [][]byte, limit int) error {
 	if weight < 0 {
 		return fmt.Errorf("append: weight must not be negative, got %d", weight)
 	}
 
-	r.length, r.sum, r.weight = 0, sum, uint64(weight)
+	r.length, r.sum, r.weight = 0, 0, uint64(weight)
 	for _, p := range parts {
 		r.length += len(p)
 		if r.length > limit {
@@ -34,7 +34,7 @@ func (r *request) init(weight int, parts [][]byte, limit, summed int, sum uint32
 		}
 	}
 
-	for _, p := range parts[summed:] {
+	for _, p := range parts {
 		r.sum = crc32.Update(r.sum, castagnoli, p)
 	}
 

@@ -98,9 +98,8 @@ func countRecords(r *wal.Reader) map[string]uint64 {
 
 	items := make(map[string]uint64)
 	for rec, err := r.Next(ctx); err == nil; rec, err = r.Next(ctx) {
-		var e handoff.Entry
-		if decodeRecord(rec.Data, &e) == nil {
-			items[e.Tenant] += rec.Weight
+		if stored, err := parseRecord(rec.Data); err == nil {
+			items[stored.tenant] += rec.Weight
 		}
 	}
 	return items

@@ -1,9 +1,9 @@
 // Package queue stores accepted requests in a WAL and caches the newest records in memory.
 //
-// A record is the OTLP payload followed by a little-endian trailer. With the payload first, the WAL
-// can extend the payload's checksum instead of computing another.
+// A record is a body followed by a little-endian trailer. The body is the OTLP payload, compressed with
+// S2 unless that does not make it smaller. The version says which.
 //
-//	payload | tenant | tenant length (1) | items (4) | receive time in ns (8) | version (1)
+//	body | tenant | tenant length (1) | items (4) | receive time in ns (8) | version (1)
 package queue
 
 import (
@@ -67,8 +67,14 @@ func (q *Queue) Append(ctx context.Context, now time.Time, tenant string, items 
 		return err
 	}
 
-	digest := handoff.Checksum(payload) // computed once, while the payload is in the CPU cache
-	position, err := q.wal.AppendWithChecksum(ctx, items, digest, payload, appendTrailer(make([]byte, 0, 96), now, items, tenant))
+	digest := handoff.Checksum(payload) // computed while the payload is in the CPU cache
+
+	r := record{body: payload, tenant: tenant, items: items, received: now}
+	compressed := r.compress(q.buffers)
+	position, err := q.wal.Append(ctx, items, r.body, r.trailer())
+
+	compressed.Release()
+
 	if err != nil {
 		return err
 	}

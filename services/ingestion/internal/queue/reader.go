@@ -2,21 +2,14 @@ package queue
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/wal"
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
-)
-
-const (
-	recordVersion = 3
-	trailerBytes  = 14 // excluding the tenant
 )
 
 // Cursor tracks how far a consumer has processed the WAL.
@@ -92,9 +85,28 @@ func (r *Reader) nextEntry(ctx context.Context, after uint64) (handoff.Entry, er
 
 	r.next, r.total, r.totalKnown = rec.Position+1, rec.Total, true
 	e := handoff.Entry{Position: rec.Position, Total: rec.Total, Items: int(rec.Weight)}
-	e.Err = decodeRecord(rec.Data, &e)
+	e.Err = r.decode(rec.Data, &e)
 	e.Free, r.spare = r.spare.Release, nil
 	return e, nil
+}
+
+// decode sets the payload, tenant and receive time of e from data, which is in r.spare. So is the payload.
+func (r *Reader) decode(data []byte, e *handoff.Entry) error {
+	stored, err := parseRecord(data)
+	if err != nil {
+		return err
+	}
+
+	if stored.isCompressed {
+		defer r.spare.Release()
+
+		r.spare = nil
+	}
+
+	e.Tenant = stored.tenant
+	e.ReceiveTime = stored.received
+	e.Payload, err = stored.payload(r.allocate)
+	return err
 }
 
 // fromTail returns the record at position if it is cached. The cache has no cumulative item counts,
@@ -134,12 +146,15 @@ func (r *Reader) Read(ctx context.Context, position uint64) ([]byte, error) {
 	if rec.Position != position {
 		return nil, fmt.Errorf("WAL record %d is no longer readable", position)
 	}
-	var e handoff.Entry
-	if err := decodeRecord(rec.Data, &e); err != nil {
+
+	stored, err := parseRecord(rec.Data)
+	if err != nil {
 		return nil, err
 	}
-	return e.Payload, nil
+	return stored.payload(newBytes)
 }
+
+func newBytes(n int) []byte { return make([]byte, n) }
 
 // Released implements handoff.Source.
 func (r *Reader) Released() uint64 { return r.cursor.Released() }
@@ -151,27 +166,4 @@ func (r *Reader) Release(position uint64) error {
 		err = r.queue.accounts.release(position)
 	}
 	return errors.Join(err, r.cursor.Release(position)) // even after an error, to free a full disk
-}
-
-// appendTrailer appends a record's metadata to b. See the package comment for the layout.
-func appendTrailer(b []byte, at time.Time, items int, tenant string) []byte {
-	b = append(b, tenant...)
-	b = append(b, byte(len(tenant)))
-	b = binary.LittleEndian.AppendUint32(b, uint32(items))
-	b = binary.LittleEndian.AppendUint64(b, uint64(at.UnixNano()))
-	return append(b, recordVersion)
-}
-
-// decodeRecord sets the payload, tenant and receive time of e. The payload aliases record.
-func decodeRecord(record []byte, e *handoff.Entry) error {
-	n := len(record)
-	if n < trailerBytes || record[n-1] != recordVersion || n < trailerBytes+int(record[n-trailerBytes]) {
-		return fmt.Errorf("WAL record of %d bytes is truncated or not version %d", n, recordVersion)
-	}
-
-	end := n - trailerBytes
-	start := end - int(record[end])
-	e.Payload, e.Tenant = record[:start:start], string(record[start:end])
-	e.ReceiveTime = time.Unix(0, int64(binary.LittleEndian.Uint64(record[n-9:]))).UTC()
-	return nil
 }
