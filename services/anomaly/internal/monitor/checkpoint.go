@@ -7,12 +7,24 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/klauspost/compress/s2"
+
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
+const (
+	checkpointBlockBytes = 64 << 10
+	// s2StreamPrefix starts an S2 stream. In a gob stream, 0xff precedes only a length of 128 or more.
+	s2StreamPrefix = "\xff\x06"
+)
+
+func newCheckpointCompressor() *s2.Writer {
+	return s2.NewWriter(nil, s2.WriterConcurrency(1), s2.WriterBlockSize(checkpointBlockBytes))
+}
+
 // checkpoint tells a restart which windows to read. They bring the baselines of the last snapshot up to
 // date. It is stored as a gob stream in which the state of each group follows, so that the encoder
-// needs no large buffer.
+// needs no large buffer. Since format 7, that stream is compressed with S2.
 type checkpoint struct {
 	Groups      []groupState // only in older checkpoints
 	Watermarks  watermark.Checkpoint
@@ -41,7 +53,9 @@ func (m *Monitor) Save() error {
 	defer m.saveMu.Unlock()
 
 	encoded := bytes.NewBuffer(make([]byte, 0, m.checkpointBytes+m.checkpointBytes/8))
-	if err := m.encodeCheckpoint(gob.NewEncoder(encoded)); err != nil {
+	m.compressor.Reset(encoded)
+
+	if err := errors.Join(m.encodeCheckpoint(gob.NewEncoder(m.compressor)), m.compressor.Close()); err != nil {
 		return fmt.Errorf("encode checkpoint: %w", err)
 	}
 
@@ -68,7 +82,12 @@ func (m *Monitor) encodeCheckpoint(encoder *gob.Encoder) error {
 
 // decode reads a stored checkpoint and puts all of its groups in c.Groups.
 func (c *checkpoint) decode(encoded []byte) error {
-	decoder := gob.NewDecoder(bytes.NewReader(encoded))
+	var in io.Reader = bytes.NewReader(encoded)
+	if bytes.HasPrefix(encoded, []byte(s2StreamPrefix)) {
+		in = s2.NewReader(in, s2.ReaderMaxBlockSize(checkpointBlockBytes))
+	}
+
+	decoder := gob.NewDecoder(in)
 	if err := decoder.Decode(c); err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ const (
 	maxReads            = 32
 	maintenanceInterval = int64(5 * time.Second)
 	expiryInterval      = int64(time.Minute)
-	snapshotInterval    = int64(5 * time.Minute)
+	// A snapshot takes 600 bytes per series. After a crash, the points that follow it are evaluated again.
+	snapshotInterval = int64(20 * time.Minute)
 )
 
 // Evaluate advances all groups toward their watermarks and stores the changed anomalies. Call it

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/internal/fairshare"
@@ -79,8 +80,9 @@ type Monitor struct {
 	metricProgress progress.Tracker
 	completed      chan struct{} // see WindowCompleted
 
-	saveMu          sync.Mutex // keeps checkpoints in order and guards checkpointBytes
+	saveMu          sync.Mutex // keeps checkpoints in order and guards the next two fields
 	checkpointBytes int        // size of the last checkpoint
+	compressor      *s2.Writer
 
 	// mu guards the fields below and all groups. The only I/O under it is readSamples and that of the
 	// scratch file.
@@ -130,6 +132,7 @@ func New(opts Options) (*Monitor, error) {
 		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]int64{},
 	}
 	m.workspace = track.NewWorkspace(opts.Anomalies.Scratch())
+	m.compressor = newCheckpointCompressor()
 	m.completed = make(chan struct{}, 1)
 	m.started = m.now()
 	m.snapshotted = m.now()
