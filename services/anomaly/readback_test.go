@@ -152,7 +152,7 @@ func (h *harness) countReads() *countingStore {
 	store := &countingStore{Store: h.s.store}
 	m, err := monitor.New(monitor.Options{
 		Detector: h.cfg.options(), Multivariate: h.cfg.MultivariateMethod, ResolveTimeout: resolveTimeout, SeriesTTL: seriesTTL,
-		MaxSeries: h.cfg.detectedSeries(), Store: store, Anomalies: h.s.anomalies, Now: h.deps.Now,
+		MaxSeries: h.cfg.detectedSeries(nil), Store: store, Anomalies: h.s.anomalies, Now: h.deps.Now,
 	})
 	require.NoError(h.t, err)
 	h.s.monitor = m

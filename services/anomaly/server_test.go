@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
@@ -95,7 +96,7 @@ func TestListAnomaliesPaginationAndFilters(t *testing.T) {
 
 func TestConfigValidation(t *testing.T) {
 	require.NoError(t, settings.Defaults[Config]().Validate())
-	err := Config{FalseAlarmsPerDay: math.NaN()}.Validate()
+	err := Config{FalseAlarmsPerDay: math.NaN(), SeriesActive: 1}.Validate()
 	for _, field := range []string{
 		"false-alarms-per-day", "series-retention", "series-bytes", "series-active",
 	} {
@@ -104,6 +105,16 @@ func TestConfigValidation(t *testing.T) {
 
 	_, err = New(Config{}, Deps{})
 	require.Error(t, err)
+}
+
+func TestSeriesLimitFollowsTheMemoryLimit(t *testing.T) {
+	cfg := settings.Defaults[Config]()
+	require.Equal(t, 149_796, cfg.activeSeries(nil))
+	require.Equal(t, 299_593, cfg.activeSeries(membudget.New(2<<30)))
+	require.Greater(t, cfg.detectedSeries(membudget.New(2<<30)), 299_593, "detection includes the reserve")
+
+	cfg.SeriesActive = 5000
+	require.Equal(t, 5000, cfg.activeSeries(membudget.New(2<<30)))
 }
 
 func TestSeriesAgreeInRESTAndPromQL(t *testing.T) {

@@ -110,7 +110,7 @@ func (s *Service) open(cfg Config) (err error) {
 func storeOptions(cfg Config, deps Deps, view func(metricstore.Source) metricstore.Source) metricstore.Options {
 	return metricstore.Options{
 		Dir: filepath.Join(deps.Dir, "series"), Log: deps.Log, Now: deps.Now, Memory: deps.Memory,
-		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive, View: view,
+		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.activeSeries(deps.Memory), View: view,
 	}
 }
 
@@ -138,7 +138,7 @@ func (s *Service) openDetection(ctx context.Context, cfg Config, shared *table.S
 	s.closers = append(s.closers, s.anomalies.Close)
 	s.monitor, err = monitor.New(monitor.Options{
 		Detector: cfg.options(), Multivariate: cfg.MultivariateMethod, ResolveTimeout: resolveTimeout, SeriesTTL: seriesTTL,
-		MaxSeries: cfg.detectedSeries(), HistoryPoints: cmp.Or(cfg.historyPoints, historyPoints),
+		MaxSeries: cfg.detectedSeries(s.deps.Memory), HistoryPoints: cmp.Or(cfg.historyPoints, historyPoints),
 		Store: s.store, Anomalies: s.anomalies, Now: s.deps.Now, Memory: s.deps.Memory,
 	})
 	if err != nil {

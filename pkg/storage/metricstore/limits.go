@@ -5,11 +5,15 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/fairshare"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 )
 
 const (
 	// activePeriod is how long a series counts toward the limits after its last write.
 	activePeriod = 2 * time.Hour
+	// reserveDivisor is the ratio of the series limit to the reserve for essential metrics.
+	reserveDivisor = 4
 	// minReserved is the least capacity of a class of derived series.
 	minReserved = 50_000
 	// 1,000 services have up to 70,000 span series, and more after rollouts. Each of their 40,000
@@ -27,6 +31,8 @@ const (
 	classResources
 	// classCharges keeps the request ledger from displacing span metrics.
 	classCharges
+	// classReserve takes the essential metrics that do not fit into classMetrics. See isEssential.
+	classReserve
 	numClasses
 )
 
@@ -44,6 +50,18 @@ type limiter struct {
 	pools [numClasses]*fairshare.Pool
 }
 
+// ReservedSeries returns the capacity beyond Options.MaxSeries that only essential metrics can use.
+func ReservedSeries(maxSeries int) int { return maxSeries / reserveDivisor }
+
+// isEssential reports whether detection or diagnosis knows the meaning of the metric with the given
+// Prometheus name, such as the requests of a server, the restarts of a pod or its CPU usage.
+func isEssential(name string) bool {
+	c, isListed := semantics.Default().Class(name)
+	hasMeaning := isListed && c != semantics.Ignored
+
+	return hasMeaning || name == translate.TargetInfo
+}
+
 func newLimiter(maxSeries int) *limiter {
 	l := new(limiter)
 	for c := range numClasses {
@@ -55,6 +73,8 @@ func newLimiter(maxSeries int) *limiter {
 			n = max(n, minSpanSeries)
 		case classCharges:
 			n = max(n, minChargeSeries)
+		case classReserve:
+			n = ReservedSeries(maxSeries)
 		default:
 		}
 

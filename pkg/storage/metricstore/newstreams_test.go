@@ -1,6 +1,7 @@
 package metricstore
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -118,4 +119,18 @@ func TestStreamThatExceededTheSeriesLimitIsNotNew(t *testing.T) {
 	export(5)
 
 	require.NotContains(t, h.failuresIn(5), 120.0)
+}
+
+func TestEssentialMetricsAreStoredAfterAFlood(t *testing.T) {
+	h := newHarness(t, 400)
+
+	// Many services fill the capacity that a single one has to leave free.
+	for i := range 420 {
+		h.write(batchOf(attrs{"service.name": fmt.Sprint("s", i)}).gauge(fmt.Sprint("app.m", i), 0, 1, nil))
+	}
+
+	counts := h.write(newBatch().gauge("app.other", 0, 1, nil).gauge("k8s.container.restarts", 0, 3, nil).gauge("container.cpu.usage", 0, 0.2, nil))
+	require.Equal(t, Counts{Stored: 2, SeriesLimit: 1}, counts)
+	h.expect("k8s_container_restarts", 0, 3)
+	h.expect("count(target_info)", 0, 1)
 }

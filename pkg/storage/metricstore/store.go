@@ -44,7 +44,7 @@ type Options struct {
 	// MaxBytes limits the size on disk. The largest users lose their oldest data first.
 	MaxBytes int64
 	// MaxSeries limits the active series of OTLP metrics, across all tenants. Derived series have
-	// separate capacity.
+	// separate capacity, and the metrics that detection needs have a reserve. See ReservedSeries.
 	MaxSeries int
 	// View, if set, wraps a tenant's stored series for each query.
 	View func(Source) Source

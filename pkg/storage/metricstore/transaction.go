@@ -155,3 +155,11 @@ func (x *transaction) admit(id uint64, c class, service, metric string, n int) *
 	x.tenant.streams.Add(id, st)
 	return st
 }
+
+// admitMetric is like admit for an OTLP stream. An essential one can also use the reserve.
+func (x *transaction) admitMetric(id uint64, service, metric string, n int) *stream {
+	if st := x.admit(id, classMetrics, service, metric, n); st != nil || !isEssential(metric) {
+		return st
+	}
+	return x.admit(id, classReserve, service, metric, n)
+}

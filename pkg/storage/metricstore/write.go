@@ -120,7 +120,7 @@ func (w *pointWriter) writePoint(p *translate.Point) (*stream, Outcome) {
 		if p.Name() == "" {
 			return nil, Invalid
 		}
-		if st = w.admit(p.Stream, classMetrics, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
+		if st = w.admitMetric(p.Stream, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
 			w.tenant.lastLimited.Store(max(w.tenant.lastLimited.Load(), int64(p.Time/1e6)))
 			return nil, SeriesLimit
 		}
@@ -184,7 +184,7 @@ func (w *pointWriter) writeTargetInfo(p *translate.Point) {
 	w.described[sample] = true
 	st := w.activeStream(r.ID)
 	if st == nil {
-		if st = w.admit(r.ID, classMetrics, r.Service(), translate.TargetInfo, 1); st == nil {
+		if st = w.admitMetric(r.ID, r.Service(), translate.TargetInfo, 1); st == nil {
 			return
 		}
 
