@@ -18,9 +18,11 @@ type call struct {
 	client, server int32
 }
 
-// calls yields up to maxCalls cross-host calls.
+// calls yields up to maxCalls cross-host calls. Each is valid until the next iteration.
 func (t *Trace) calls(estimator *skew.Estimator, now time.Time) iter.Seq[*call] {
 	return func(yield func(*call) bool) {
+		var c call // escapes, so all calls share it
+
 		left := maxCalls
 		for _, i := range t.Tree.Order {
 			parent := t.Tree.Parent[i]
@@ -33,7 +35,7 @@ func (t *Trace) calls(estimator *skew.Estimator, now time.Time) iter.Seq[*call] 
 				continue
 			}
 
-			c := call{client: parent, server: i}
+			c = call{client: parent, server: i}
 			var ok, serverOK bool
 			c.Client, ok = estimator.Host(client, now)
 			c.Server, serverOK = estimator.Host(server, now)
@@ -86,13 +88,15 @@ type HostOffset struct {
 // which ran the first root or else the first span, comes first. The result is nil if no other host
 // has an estimate.
 func Estimate(estimator *skew.Estimator, t *Trace, now time.Time) []HostOffset {
+	const usualHosts = 16 // the slices of most traces then stay on the stack
+
 	type reached struct {
 		skew.Host
 		skew.Offset
 		span int32
 	}
 
-	var calls []call
+	calls := make([]call, 0, usualHosts)
 	for c := range t.calls(estimator, now) {
 		calls = append(calls, *c)
 	}
@@ -111,7 +115,7 @@ func Estimate(estimator *skew.Estimator, t *Trace, now time.Time) []HostOffset {
 		return nil
 	}
 
-	all := []reached{{reference, skew.Zero(), first}}
+	all := append(make([]reached, 0, usualHosts), reached{reference, skew.Zero(), first})
 	find := func(h skew.Host) int {
 		for i := range all {
 			if all[i].Host == h {
