@@ -2,7 +2,11 @@ package embedded
 
 import (
 	"encoding/binary"
+	"errors"
+	"slices"
 	"time"
+
+	"github.com/klauspost/compress/s2"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
@@ -12,7 +16,7 @@ import (
 
 // Pebble key layout. Numbers are big-endian, and ^start sorts the newest trace first.
 //
-//	"r" ^start digest            → chunk locations, summary
+//	"r" ^start digest            → chunk locations, summary; compressed if large
 //	"x" hour number              → sorted digests of the traces dropped by one commit
 //	"y" hour bucket              → unsorted digests from many commits
 //	"e" segment time             → start and digest of each trace written by one commit
@@ -79,23 +83,67 @@ type traceRecord struct {
 	locations []blockstore.Location
 }
 
-func appendRecord(dst []byte, s *traceRecord) ([]byte, error) {
-	dst = binary.AppendUvarint(dst, uint64(len(s.locations)))
+const (
+	// compressedRecord precedes the S2 encoding of a record. A plain record starts with its number of
+	// locations, which is not zero.
+	compressedRecord = 0
+	// minCompressedBytes is the size from which a record is compressed. It then repeats enough names to
+	// shrink by about half. Pebble compresses its tables, but neither its WAL nor its memtables.
+	minCompressedBytes = 768
+)
+
+// recordEncoder encodes records, reusing its buffers.
+type recordEncoder struct{ plain, compressed []byte }
+
+// encode returns the Pebble value of s, which is valid until the next call.
+func (e *recordEncoder) encode(s *traceRecord) (value []byte, err error) {
+	b := binary.AppendUvarint(e.plain[:0], uint64(len(s.locations)))
 	for _, p := range s.locations {
-		dst = binary.AppendUvarint(dst, p.Segment)
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, p.Offset), uint64(p.Index))
+		b = binary.AppendUvarint(b, p.Segment)
+		b = binary.AppendUvarint(binary.AppendUvarint(b, p.Offset), uint64(p.Index))
 	}
-	return model.AppendSummary(dst, s.summary)
+
+	e.plain, err = model.AppendSummary(b, s.summary)
+	if err != nil || len(e.plain) < minCompressedBytes {
+		return e.plain, err
+	}
+
+	n := 1 + s2.MaxEncodedLen(len(e.plain))
+	e.compressed = slices.Grow(e.compressed[:0], n)[:n]
+	e.compressed[0] = compressedRecord
+	block := s2.Encode(e.compressed[1:], e.plain)
+
+	return e.compressed[:1+len(block)], nil
 }
 
-// parseRecord is the inverse of appendRecord. The result does not alias b.
-func parseRecord(b []byte) (*traceRecord, error) {
-	r, s := codec.Reader{Buf: b}, new(traceRecord)
+// plainRecord returns the uncompressed form of a Pebble value. It aliases value or *buffer, which it grows.
+func plainRecord(value []byte, buffer *[]byte) ([]byte, error) {
+	if len(value) == 0 || value[0] != compressedRecord {
+		return value, nil
+	}
+
+	plain, err := s2.Decode((*buffer)[:cap(*buffer)], value[1:])
+	if err != nil {
+		return nil, errors.Join(model.ErrCorruptSummary, err)
+	}
+
+	*buffer = plain
+	return plain, nil
+}
+
+// parseRecord is the inverse of recordEncoder.encode. The result does not alias value.
+func parseRecord(value []byte) (*traceRecord, error) {
+	plain, err := plainRecord(value, new([]byte))
+	if err != nil {
+		return nil, err
+	}
+
+	r, s := codec.Reader{Buf: plain}, new(traceRecord)
 	s.locations = readLocations(&r, nil)
 	if r.Failed || len(s.locations) == 0 {
 		return nil, model.ErrCorruptSummary
 	}
-	var err error
+
 	s.summary, err = model.ParseSummary(r.Buf)
 	return s, err
 }

@@ -36,7 +36,8 @@ type Store struct {
 	// publishMu is held from a summary update until the block store has indexed its chunk.
 	publishMu sync.RWMutex
 
-	drops dropSet
+	drops    dropSet
+	splitter tableSplitter
 
 	// aggregating is a semaphore that serializes Aggregate.
 	aggregating chan struct{}
@@ -73,6 +74,8 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	}
 
 	s := &Store{aggregating: make(chan struct{}, 1)}
+	options.Experimental.SpanPolicyFunc = s.splitter.spanPolicy
+
 	db, err := blockdb.Open(dir, blockdb.Options{
 		Pebble: options,
 		Blocks: blockstore.Options{
@@ -163,6 +166,11 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 	// Sorting by start lets searches read fewer blocks and gives Pebble ordered keys.
 	fragments := slices.Clone(c.Fragments)
 	slices.SortFunc(fragments, func(a, b tracestore.Fragment) int { return cmp.Compare(b.Start(), a.Start()) })
+
+	if len(fragments) > 0 {
+		s.splitter.start.Store(fragments[len(fragments)/2].Start()) // the median ignores wrong clocks
+	}
+
 	before := make([]*traceRecord, len(fragments))
 	var err error
 	s.chunks.reset()
@@ -188,7 +196,8 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 		return nil, err
 	}
 	putExpiry(w, c.Time, s.chunks.all, draft.Locations)
-	var value []byte
+
+	var encoder recordEncoder
 	for i, f := range fragments {
 		now, digest := traceRecord{summary: f.Summary}, s.chunks.all[i].ID
 		if prev := before[i]; prev != nil {
@@ -201,7 +210,9 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 		}
 
 		now.locations = append(now.locations, draft.Locations[i])
-		if value, err = appendRecord(value[:0], &now); err != nil {
+
+		value, err := encoder.encode(&now)
+		if err != nil {
 			return nil, err
 		}
 		w.Set(summaryKey(f.Start(), digest), value)
@@ -219,7 +230,7 @@ func (s *Store) updateSummary(db *pebble.DB, w *blockdb.Batch, t model.TraceKey,
 		return err
 	}
 	update(found.summary)
-	b, err := appendRecord(nil, found)
+	b, err := new(recordEncoder).encode(found)
 	w.Set(summaryKey(found.summary.Start().UnixNano(), t.Digest()), b)
 	return err
 }

@@ -29,6 +29,7 @@ type summaryView struct {
 	outline         []byte
 
 	names []byte // buffer for detach
+	plain []byte // buffer for a compressed record
 }
 
 // detach copies the root's names. Afterwards they, the numbers and the locations outlive the Pebble
@@ -44,10 +45,16 @@ type groupView struct {
 	failed             bool
 }
 
-// parse decodes a value written by appendRecord.
+// parse decodes a value written by recordEncoder. The view is valid while value is, and until the next call.
 func (v *summaryView) parse(start int64, value []byte) error {
-	*v = summaryView{locations: v.locations[:0], services: v.services[:0], groups: v.groups[:0], names: v.names, start: start}
-	r := codec.Reader{Buf: value}
+	*v = summaryView{locations: v.locations[:0], services: v.services[:0], groups: v.groups[:0], names: v.names, plain: v.plain, start: start}
+
+	plain, err := plainRecord(value, &v.plain)
+	if err != nil {
+		return err
+	}
+
+	r := codec.Reader{Buf: plain}
 	v.locations = readLocations(&r, v.locations)
 	version := r.Byte()
 	r.Failed = !v.parseProto(r.Bytes()) || r.Failed

@@ -54,7 +54,8 @@ type Store struct {
 // pebbleOptions keeps the memory and WAL files of each tenant small. The cache includes two memtables.
 // It is not shared, because the memtables of many tenants would evict the blocks of other stores.
 func pebbleOptions() *pebble.Options {
-	return &pebble.Options{MemTableSize: 1 << 20, CacheSize: 3 << 20}
+	// Each compaction of level 0 rewrites the whole database, so they are half as frequent as by default.
+	return &pebble.Options{MemTableSize: 1 << 20, CacheSize: 3 << 20, L0CompactionThreshold: 8, L0StopWritesThreshold: 24}
 }
 
 func (s *Store) open() error {
