@@ -16,6 +16,9 @@ type Value struct{ raw []byte }
 // ValueOf returns a view of an encoded AnyValue.
 func ValueOf(b []byte) Value { return Value{b} }
 
+// Encoded returns the AnyValue without copying. It is the inverse of ValueOf.
+func (v Value) Encoded() []byte { return v.raw }
+
 // ValueKind is the type of a Value. Its values are the field numbers in AnyValue.
 type ValueKind uint8
 

@@ -15,6 +15,15 @@ type block struct {
 	entries []Entry
 	data    [][]byte // data of each chunk; nil until decompressed
 	buffer  *[]byte  // pooled memory of data, or nil
+	// remaining holds the ascending indexes of the chunks that Query.Prune left, or nil if it did not
+	// prune the block.
+	remaining []uint32
+}
+
+// isPruned reports whether Query.Prune excluded a chunk.
+func (b *block) isPruned(index uint32) bool {
+	_, remains := slices.BinarySearch(b.remaining, index)
+	return b.remaining != nil && !remains
 }
 
 // openBlock returns the block at p, or nil if it is dropped or unreadable. Corruption is reported.
@@ -36,21 +45,27 @@ func (st *Store) block(p Location) (*block, error) {
 		return st.tail.block(nil), nil
 	}
 
-	s, offset := st.segment(p.Segment), p.Offset
-	if next := st.segment(p.Segment + 1); next != nil && offset != 0 && next.previous == offset {
-		s, offset = next, fileHeaderSize
-	}
-	if s == nil {
-		return nil, ErrDropped
-	}
-
-	h, err := s.block(offset)
+	s, h, err := st.locate(p)
 	if err != nil {
 		return nil, err
 	}
 
 	found, err := s.entries(h)
 	return &block{segment: s, header: *h, entries: found}, err
+}
+
+// locate returns the segment and header of the flushed block at p. The caller must hold mu.
+func (st *Store) locate(p Location) (*segment, *blockHeader, error) {
+	s, offset := st.segment(p.Segment), p.Offset
+	if next := st.segment(p.Segment + 1); next != nil && offset != 0 && next.previous == offset {
+		s, offset = next, fileHeaderSize
+	}
+	if s == nil {
+		return nil, nil, ErrDropped
+	}
+
+	h, err := s.block(offset)
+	return s, h, err
 }
 
 // segment returns the segment with the given number, or nil. The caller must hold mu.

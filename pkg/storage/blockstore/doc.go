@@ -27,6 +27,9 @@
 // reads one postings page per segment and term, then the blocks that contain all terms, newest
 // first, and can stop early.
 //
+// Alternatively, Options.Index derives the terms from an entire block. It may add statistics, which a
+// search can read instead of the block; see Query.Prune. They are not kept in memory.
+//
 // A chunk may consist of parts with individual timestamps, such as log records. SearchParts merges
 // the parts of all chunks in time order. It is most efficient when chunks span short periods.
 //
@@ -40,6 +43,7 @@
 //	blockHeader  104 bytes
 //	entries      per chunk: ID (16 bytes), start (8), duration (8), length (4)
 //	terms        64-byte aligned; sorted, delta-encoded 32-bit fingerprints, about 3 bytes each
+//	statistics   optional; defined by the caller
 //	body         data of all chunks as one S2 block, followed by zero padding
 //
 // An index contains a fileHeader, all block headers, a Bloom filter of IDs, the first ID of each ID

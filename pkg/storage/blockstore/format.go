@@ -49,15 +49,20 @@ type blockHeader struct {
 	// Segment and Offset prevent stale data from being mistaken for a block.
 	Segment, Offset uint64
 	// TermsCorrupt is set to 1, in memory and in the index, if the term list is unreadable.
-	TermsCorrupt uint32
-	_            [4]byte
-	// Count is the number of entries. The sizes are those of the body in bytes.
-	Count, _, CompressedSize, RawSize uint32
+	TermsCorrupt       uint32
+	StatisticsChecksum uint32
+	// Count is the number of entries.
+	Count uint32
+	// StatisticsSize is in bytes, and 0 if the block has no statistics.
+	StatisticsSize uint32
+	// The sizes of the body in bytes.
+	CompressedSize, RawSize uint32
 	bounds
 	// Written is the write time in Unix nanoseconds.
 	Written                       int64
 	EntriesChecksum, BodyChecksum uint32
-	// TermsSize is the size of the term list in bytes, or 0 if the terms are unknown.
+	// TermsSize is the size of the term list in bytes, or 0 if the terms are unknown. The size
+	// and the checksum include the statistics, which versions without statistics therefore ignore.
 	TermsSize, TermsChecksum uint32
 }
 
@@ -81,6 +86,8 @@ func (b bounds) maxEnd() int64 {
 func (h *blockHeader) termsOffset() int { return alignUp(blockHeaderSize + int(h.Count)*entrySize) }
 func (h *blockHeader) bodyOffset() int  { return h.termsOffset() + int(h.TermsSize) }
 func (h *blockHeader) size() int        { return alignUp(h.bodyOffset() + int(h.CompressedSize)) }
+
+func (h *blockHeader) statisticsOffset() int { return h.bodyOffset() - int(h.StatisticsSize) }
 
 func alignUp(n int) int { return (n + align - 1) &^ (align - 1) }
 

@@ -16,6 +16,10 @@ type Query struct {
 	Parts bool
 	// Terms must all be present in a chunk.
 	Terms []uint64
+	// Prune, if set, is called with the statistics of each block that has them, before the block is
+	// read. If it returns true, only the chunks with the remaining indexes, which must ascend, are
+	// visited. Concurrent calls of ScanBlock call it concurrently.
+	Prune func(statistics []byte) (remaining []uint32, pruned bool)
 	// After is the cursor returned for the previous page, or nil.
 	After *Position
 	// Limit is the maximum number of results. ScanLimit is the approximate number of segments,
@@ -45,6 +49,9 @@ type Hit struct {
 	store *Store
 	block *block
 }
+
+// InPrunedBlock reports whether the chunk remained after Query.Prune returned true for its block.
+func (h *Hit) InPrunedBlock() bool { return h.block.remaining != nil }
 
 // Data returns the chunk's data, which is valid only during the callback.
 func (h *Hit) Data() ([]byte, error) {
@@ -101,13 +108,13 @@ func (st *Store) search(q *Query, visit func(*Hit, func(Position)) (int, error))
 
 		b := c.block
 		if b == nil {
-			if b = st.openBlock(c.Location); b == nil {
+			if b = st.openPruned(q, c.Location); b == nil {
 				continue
 			}
 		}
 
 		for _, f := range b.entries {
-			if !q.matches(&f) {
+			if !q.matches(&f) || b.isPruned(f.Location.Index) {
 				continue
 			}
 
@@ -140,17 +147,17 @@ func (st *Store) SelectBlocks(q Query) (at []Location) {
 	return at
 }
 
-// ScanBlock calls visit for each chunk of a block that is within the bounds of q, regardless of
-// terms. A corrupt or dropped block is skipped.
+// ScanBlock calls visit for each chunk of a block that is within the bounds of q and not pruned,
+// regardless of terms. A corrupt or dropped block is skipped.
 func (st *Store) ScanBlock(q *Query, at Location, visit func(*Hit) error) error {
-	b := st.openBlock(at)
+	b := st.openPruned(q, at)
 	if b == nil {
 		return nil
 	}
 	defer b.release(&st.buffers)
 
 	for _, f := range b.entries {
-		if !q.matches(&f) {
+		if !q.matches(&f) || b.isPruned(f.Location.Index) {
 			continue
 		}
 		if err := visit(&Hit{Entry: f, store: st, block: b}); err != nil && !IsLost(err) {

@@ -22,6 +22,10 @@ type Options struct {
 	// BlockBytes is the target uncompressed block size. A much larger chunk gets its own block. The
 	// default is 256 KiB.
 	BlockBytes int
+	// Index, if set, returns the terms of a new block, which replace those of its chunks, and optional
+	// statistics for Query.Prune. Nil terms mean unknown, and discard the statistics. Write calls it, and
+	// uses the results only until the next call. It must not retain the chunks.
+	Index func([]Chunk) (terms []uint64, statistics []byte)
 	// OnCorruption, if set, is called once per corrupt region, from any goroutine.
 	OnCorruption func(*CorruptionError)
 }
@@ -60,7 +64,9 @@ func Open(opt Options, end End, unflushed []Chunk) (*Store, error) {
 		opt.BlockBytes = 256 << 10
 	}
 
-	st := &Store{opt: opt, reported: make(map[CorruptionError]struct{}), writer: writer{next: end.Segment + 1, size: opt.BlockBytes}}
+	st := &Store{opt: opt, reported: make(map[CorruptionError]struct{})}
+	st.writer = writer{next: end.Segment + 1, size: opt.BlockBytes, index: opt.Index}
+
 	if err := opt.FS.MkdirAll(opt.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create block store directory: %w", err)
 	}

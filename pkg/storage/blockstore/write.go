@@ -40,6 +40,8 @@ type writer struct {
 	trimmer membudget.Trimmer // of out
 
 	fingerprints, scratch []uint32
+
+	index func([]Chunk) (terms []uint64, statistics []byte) // Options.Index
 }
 
 // Write stages chunks and does not retain them. If they fill a block together with the unflushed
@@ -146,13 +148,9 @@ func (w *writer) appendBlock(d *PendingWrite, now time.Time, chunks []Chunk) {
 
 	h.EntriesChecksum = checksum(w.out[start+blockHeaderSize:])
 	w.pad(start)
-	at, fingerprints := len(w.out), w.collectFingerprints(chunks)
-	if fingerprints != nil {
-		w.out = appendFingerprints(w.out, fingerprints)
-		h.TermsSize, h.TermsChecksum = uint32(len(w.out)-at), checksum(w.out[at:])
-	}
+	fingerprints := w.appendIndex(&h, chunks)
 
-	at = len(w.out)
+	at := len(w.out)
 	if needed := at + s2.MaxEncodedLen(len(raw)); cap(w.out) < needed {
 		w.out = append(make([]byte, 0, max(needed, 2*cap(w.out))), w.out...)
 	}
@@ -171,6 +169,30 @@ func (w *writer) appendBlock(d *PendingWrite, now time.Time, chunks []Chunk) {
 
 	d.blocks, d.entries, d.fingerprints = append(d.blocks, h), append(d.entries, found), append(d.fingerprints, fingerprints)
 	d.End.Offset += uint64(h.size())
+}
+
+// appendIndex encodes the terms and statistics of a block to w.out and records them in h. It returns
+// the fingerprints of the terms, or nil if they are unknown.
+func (w *writer) appendIndex(h *blockHeader, chunks []Chunk) []uint32 {
+	var statistics []byte
+	if w.index != nil {
+		var all Chunk
+		all.Terms, statistics = w.index(chunks)
+		chunks = []Chunk{all}
+	}
+
+	fingerprints := w.collectFingerprints(chunks)
+	if fingerprints == nil {
+		return nil
+	}
+
+	at := len(w.out)
+	w.out = appendFingerprints(w.out, fingerprints)
+	w.out = append(w.out, statistics...)
+
+	h.TermsSize, h.TermsChecksum = uint32(len(w.out)-at), checksum(w.out[at:])
+	h.StatisticsSize, h.StatisticsChecksum = uint32(len(statistics)), checksum(statistics)
+	return fingerprints
 }
 
 // pad aligns w.out relative to the start of the block.

@@ -3,6 +3,7 @@ package filter
 import (
 	"math"
 	"regexp"
+	"regexp/syntax"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +42,7 @@ type Regexp struct {
 
 	pattern  string
 	prefix   string // of every matching string
+	required []alternatives
 	anchored *regexp.Regexp
 }
 
@@ -99,9 +101,14 @@ func NewRegexp(f Field, pattern string) (Regexp, error) {
 		return Regexp{}, err
 	}
 
+	tree, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return Regexp{}, err
+	}
+
 	prefix, _ := plain.LiteralPrefix()
 	anchored, err := regexp.Compile("^(?s:" + pattern + ")$")
-	return Regexp{Field: f, pattern: pattern, prefix: prefix, anchored: anchored}, err
+	return Regexp{Field: f, pattern: pattern, prefix: prefix, required: requiredLiterals(tree), anchored: anchored}, err
 }
 
 // Anchored returns the pattern with its anchors and flags, for use with another RE2 engine.

@@ -1,10 +1,10 @@
 package filter
 
 import (
+	"bytes"
 	"encoding/hex"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -241,8 +241,8 @@ func checkFilters(t *rapid.T, signal otlp.Signal, item *decodedItem, encoded []b
 		want := item.holds(e)
 		require.Equal(t, want, match(e), "%s", e)
 
-		for _, text := range Substrings(e) {
-			require.True(t, !want || strings.Contains(string(encoded), text), "%s: %q", e, text)
+		for _, set := range Substrings(e) {
+			require.True(t, !want || containsAny(encoded, set), "%s: %q", e, set)
 		}
 
 		for _, term := range Terms(e) {
@@ -251,9 +251,13 @@ func checkFilters(t *rapid.T, signal otlp.Signal, item *decodedItem, encoded []b
 			}
 			require.True(t, item.indexed(term), "%s: %v", e, term)
 			forms := otlp.Literals(term.Text)
-			require.True(t, forms == nil || slices.ContainsFunc(forms, func(f []byte) bool { return strings.Contains(string(encoded), string(f)) }), "%s", e)
+			require.True(t, forms == nil || containsAny(encoded, forms), "%s", e)
 		}
 	}
+}
+
+func containsAny(encoded []byte, literals [][]byte) bool {
+	return slices.ContainsFunc(literals, func(l []byte) bool { return bytes.Contains(encoded, l) })
 }
 
 func TestSpanMatchesReference(t *testing.T) {

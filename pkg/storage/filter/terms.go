@@ -47,22 +47,6 @@ func intersect(a, b []Term) []Term {
 	return common
 }
 
-// Substrings returns strings that the encoded attributes of every match of e contain. They are the
-// literal prefixes of its regular expressions.
-func Substrings(e Expr) (all []string) {
-	for _, conjunct := range Conjuncts(e) {
-		r, ok := conjunct.(Regexp)
-		if !ok || r.Negated || r.Text {
-			continue
-		}
-		if r.Field.Intrinsic == "" && r.prefix != "" {
-			all = append(all, r.prefix)
-		}
-	}
-
-	return all
-}
-
 // maxExactInteger is the magnitude from which several integers convert to the same double.
 const maxExactInteger = 1 << 53
 

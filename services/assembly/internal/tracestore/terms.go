@@ -1,10 +1,9 @@
 package tracestore
 
 import (
-	"iter"
-	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/filter"
@@ -31,102 +30,80 @@ func serviceTerm(service string) []byte {
 	return []byte(prefix)
 }
 
-// Limits of the resource cache, which is cleared when full.
-const maxCachedResources, maxCachedResourceBytes = 1000, 4 << 10
-
-// Indexer derives the index terms of traces, which are hashes of their searchable values. The zero
-// value is ready to use. It is not safe for concurrent use.
+// Indexer derives the statistics of spans and their index terms, which are hashes of their searchable
+// values. It is not safe for concurrent use.
 type Indexer struct {
-	terms []uint64
-	view  otlp.Traces
-	text  []byte
-	// resources caches the terms of encoded resources, which many traces share.
-	resources map[string][]uint64
+	terms      []uint64
+	statistics *filter.StatisticsBuilder
+	entities   entity.Cache
+
+	// Reused for each request.
+	view       otlp.Traces
+	serviceIDs []string // by resource
+	text       []byte
 }
 
-// AppendTerms appends the terms of a trace, possibly more than once each. groups must be complete.
-func (x *Indexer) AppendTerms(dst []uint64, tenant string, groups []model.Group, all []model.Spans) ([]uint64, error) {
-	x.terms = append(dst, TenantTerm(tenant))
-	x.groups(groups)
+// NewIndexer returns an empty Indexer.
+func NewIndexer() *Indexer {
+	x := new(Indexer)
+	x.statistics = filter.NewStatisticsBuilder(x.attribute)
+	return x
+}
 
-	for i := range all {
-		if err := x.attributes(&all[i]); err != nil {
-			return dst, err
-		}
+// maxIdleTerms is the largest buffer of terms that Reset keeps.
+const maxIdleTerms = 1 << 16
+
+// Reset discards the added spans.
+func (x *Indexer) Reset() {
+	x.statistics.Reset()
+
+	x.terms = x.terms[:0]
+	if cap(x.terms) > maxIdleTerms {
+		x.terms = nil
 	}
-	return x.terms, nil
 }
 
-func (x *Indexer) groups(groups []model.Group) {
-	for _, g := range groups {
-		service, operation := serviceTerm(g.Service), []byte(g.Operation)
-		x.terms = append(x.terms, blockstore.Term(termService, service, nil), blockstore.Term(termOperation, nil, operation), blockstore.Term(termServiceOperation, service, operation))
-		if g.Failed {
-			x.terms = append(x.terms, blockstore.Term(termFailed, service, nil), blockstore.Term(termFailed, nil, nil))
-		}
-	}
-}
+// Add adds spans and does not retain them. It fails if they are malformed.
+func (x *Indexer) Add(spans *model.Spans) error {
+	v := &x.view
+	defer func() { v.Bytes = nil }()
 
-// attributes indexes the attributes in all scopes.
-func (x *Indexer) attributes(spans *model.Spans) error {
-	x.view.Spans = slices.Grow(x.view.Spans[:0], spans.Count())
-	if err := x.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
+	if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {
 		return err
 	}
 
-	for i := range x.view.Resources {
-		x.resource(int32(i))
+	x.serviceIDs = x.serviceIDs[:0]
+	for i := range int32(len(v.Resources)) {
+		x.serviceIDs = append(x.serviceIDs, x.entities.Resolve(&v.Groups, i).ServiceID)
 	}
 
-	for i := range x.view.Scopes {
-		for key, value := range x.view.ScopeAttrs(int32(i)) {
-			x.attribute(key, value)
-		}
+	x.terms = append(x.terms, TenantTerm(spans.Tenant))
+	for i := range v.Spans {
+		x.span(&v.Spans[i])
 	}
 
-	for i := range x.view.Spans {
-		s := &x.view.Spans[i]
-		for key, value := range x.view.SpanAttrs(s) {
-			x.attribute(key, value)
-		}
-		if s.Events > 0 {
-			x.eventsOrLinks(x.view.Events(s))
-		}
-		if s.Links > 0 {
-			x.eventsOrLinks(x.view.Links(s))
-		}
-	}
+	x.statistics.AddSpans(v, func(resource int32) string { return entity.ServiceName(x.serviceIDs[resource]) })
 	return nil
 }
 
-func (x *Indexer) eventsOrLinks(all iter.Seq[otlp.EventOrLink]) {
-	for e := range all {
-		for key, value := range x.view.EventOrLinkAttrs(e) {
-			x.attribute(key, value)
-		}
-	}
-}
+// Terms returns the terms of the added spans, possibly more than once each. They are valid until Reset.
+func (x *Indexer) Terms() []uint64 { return x.terms }
 
-// resource indexes the attributes of resource i.
-func (x *Indexer) resource(i int32) {
-	bytes := x.view.BytesOf(x.view.Resources[i].Self)
-	if known, ok := x.resources[string(bytes)]; ok {
-		x.terms = append(x.terms, known...)
-		return
-	}
+// AppendStatistics appends the filter.Statistics of the added spans. Call Reset before adding more.
+func (x *Indexer) AppendStatistics(dst []byte) []byte { return x.statistics.AppendTo(dst) }
 
-	from := len(x.terms)
-	for key, value := range x.view.ResourceAttrs(i) {
-		x.attribute(key, value)
-	}
-	if len(bytes) > maxCachedResourceBytes {
-		return
-	}
-	if x.resources == nil || len(x.resources) == maxCachedResources {
-		x.resources = make(map[string][]uint64)
-	}
+// span adds the terms of the model.Group of s.
+func (x *Indexer) span(s *otlp.Span) {
+	service, operation := serviceTerm(x.serviceIDs[s.Resource]), x.view.BytesOf(s.Name)
+	x.terms = append(x.terms,
+		blockstore.Term(termService, service, nil),
+		blockstore.Term(termOperation, nil, operation),
+		blockstore.Term(termServiceOperation, service, operation),
+	)
 
-	x.resources[string(bytes)] = slices.Clone(x.terms[from:])
+	if s.Status == otlp.StatusError {
+		x.terms = append(x.terms, blockstore.Term(termFailed, service, nil), blockstore.Term(termFailed, nil, nil))
+	}
 }
 
 func (x *Indexer) attribute(key []byte, v otlp.Value) {

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/membudget"
@@ -15,8 +16,6 @@ type chunkBuilder struct {
 	all     []blockstore.Chunk
 	bytes   []byte
 	trimmer membudget.Trimmer // of bytes
-	terms   []uint64
-	indexer tracestore.Indexer
 }
 
 // maxIdleBytes is the largest buffer kept between commits.
@@ -29,27 +28,30 @@ func (b *chunkBuilder) reset() {
 		*b = chunkBuilder{}
 	}
 
-	b.all, b.bytes, b.terms = b.all[:0], b.bytes[:0], b.terms[:0]
+	b.all, b.bytes = b.all[:0], b.bytes[:0]
 }
 
-// add appends the chunk of f. Its index terms also cover the earlier spans of the trace.
-func (b *chunkBuilder) add(digest id.Trace, f *tracestore.Fragment, earlier []model.Spans) error {
-	from, terms := len(b.bytes), len(b.terms)
+// add appends the chunk of f. A chunk is indexed with its block, which lacks the earlier spans of the
+// trace. If there are any, the chunk therefore carries the terms of the entire trace.
+func (b *chunkBuilder) add(x *tracestore.Indexer, digest id.Trace, f *tracestore.Fragment, earlier []model.Spans) error {
+	from := len(b.bytes)
 	b.bytes = model.AppendChunk(b.bytes, &f.Spans, chunkKind(f, earlier))
-	known := !f.Summary.MoreGroups
-	if known {
-		var err error
-		if b.terms, err = b.indexer.AppendTerms(b.terms, f.Summary.Tenant, f.Summary.Groups, append(earlier, f.Spans)); err != nil {
-			return fmt.Errorf("index trace %s: %w", f.Trace, err)
-		}
-	}
 
 	chunk := blockstore.Chunk{
 		ID: digest, Start: f.Start(), Duration: int64(f.Summary.Proto.GetDuration().AsDuration()),
 		Data: b.bytes[from:len(b.bytes):len(b.bytes)],
 	}
-	if known {
-		chunk.Terms = b.terms[terms:len(b.terms):len(b.terms)]
+
+	if !model.IsCompleteChunk(chunk.Data) {
+		x.Reset()
+
+		for _, spans := range append(earlier, f.Spans) {
+			if err := x.Add(&spans); err != nil {
+				return fmt.Errorf("index trace %s: %w", f.Trace, err)
+			}
+		}
+
+		chunk.Terms = slices.Clone(x.Terms())
 	}
 
 	b.all = append(b.all, chunk)

@@ -23,7 +23,9 @@ func (s *Store) Delete(ctx context.Context, tenant string) (traces int, err erro
 	}
 	defer done()
 	s.writeMu.Lock()
-	s.chunks = chunkBuilder{} // its cache holds resources of the tenant
+	// Both hold data of the tenant.
+	s.chunks = chunkBuilder{}
+	s.indexer = tracestore.NewIndexer()
 	s.writeMu.Unlock()
 
 	byTenant := unboundedQuery()

@@ -73,6 +73,7 @@ func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
 		in.MaxDuration = int64(q.MaxDuration)
 	}
 
+	in.Prune = pruneBy(q.Filters)
 	for _, e := range q.Filters {
 		narrowDuration(&in, e)
 	}
@@ -130,9 +131,7 @@ func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher
 		}
 	}
 
-	for _, text := range filter.Substrings(filter.AllOf(q.Filters...)) {
-		l.literals = append(l.literals, [][]byte{[]byte(text)})
-	}
+	l.literals = append(l.literals, filter.Substrings(filter.AllOf(q.Filters...))...)
 	return l
 }
 
@@ -140,6 +139,9 @@ func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher
 // about 20 times cheaper than reading the summary, and evaluating the filters is also cheaper.
 func (sr *searcher) excludes(h *blockstore.Hit) (bool, error) {
 	if len(sr.literals) == 0 && len(sr.query.Filters) == 0 {
+		return false, nil
+	}
+	if h.InPrunedBlock() { // the chunk is partial
 		return false, nil
 	}
 
@@ -209,6 +211,9 @@ func (sr *searcher) matchSummary(h *blockstore.Hit) (match, checkSpans bool, err
 	})
 	if errors.Is(err, tracestore.ErrNotFound) {
 		return false, false, nil
+	}
+	if match && h.InPrunedBlock() {
+		match = sr.store.mayMatchChunks(sr.query.Filters, sr.summary.locations)
 	}
 	return match, checkSpans, err
 }

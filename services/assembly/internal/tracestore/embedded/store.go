@@ -27,6 +27,10 @@ import (
 // pebbleBlockBytes is large because searches and aggregations read adjacent summaries.
 const pebbleBlockBytes = 32 << 10
 
+// defaultBlockBytes is twice the default of the block store. The better compression and the fewer
+// repeated terms pay for the statistics; see docs/decisions/0027.
+const defaultBlockBytes = 512 << 10
+
 // Store implements tracestore.Store. Spans are in an append-only block store; summaries and the
 // ledger are in Pebble (see keys.go). Package blockdb keeps the two consistent.
 type Store struct {
@@ -45,9 +49,10 @@ type Store struct {
 	writeMu sync.Mutex // serializes writes and guards the fields below
 	swept   sweep
 	chunks  chunkBuilder
+	indexer *tracestore.Indexer
 }
 
-// Options configures a Store. Zero sizes select the block store's defaults.
+// Options configures a Store. Zero sizes select the defaults.
 type Options struct {
 	// SegmentBytes is the unit of retention, and BlockBytes the unit of compression.
 	SegmentBytes uint64
@@ -73,13 +78,14 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 		}
 	}
 
-	s := &Store{aggregating: make(chan struct{}, 1)}
+	s := &Store{aggregating: make(chan struct{}, 1), indexer: tracestore.NewIndexer()}
 	options.Experimental.SpanPolicyFunc = s.splitter.spanPolicy
 
 	db, err := blockdb.Open(dir, blockdb.Options{
 		Pebble: options,
 		Blocks: blockstore.Options{
-			FS: fs, Dir: fs.PathJoin(dir, "spans"), SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
+			FS: fs, Dir: fs.PathJoin(dir, "spans"), SegmentBytes: o.SegmentBytes, BlockBytes: cmp.Or(o.BlockBytes, defaultBlockBytes),
+			Index:        s.indexBlock,
 			OnCorruption: func(d *blockstore.CorruptionError) { o.Log.Error("stored spans are corrupt", "error", d) },
 		},
 		Load: s.load, ErrClosed: tracestore.ErrClosed, Track: track,
@@ -186,7 +192,7 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 				return nil, err
 			}
 		}
-		if err := s.chunks.add(digest, &fragments[i], earlier); err != nil {
+		if err := s.chunks.add(s.indexer, digest, &fragments[i], earlier); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,329 @@
+package filter
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/maphash"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/codec"
+)
+
+// Statistics describe the values in a set of spans, so that a search can skip the set without
+// decoding it (Moerkotte, "Small Materialized Aggregates", 1998). They have a column for each
+// attribute key, regardless of scope, and for the intrinsics that hasColumn lists. A column is either
+// a dictionary of all distinct values, or a sketch with their ranges and trigrams. The encoding is:
+//
+//	version | whether columns were omitted | per column: ID (4 bytes), length, form, content
+type Statistics []byte
+
+// statisticsVersion must change with the encoding, and when hasColumn gains an intrinsic.
+const statisticsVersion = 1
+
+// Forms of a column.
+const (
+	formDictionary = iota
+	formSketch
+)
+
+const (
+	// maxColumns bounds the memory of a builder. Conditions on further keys exclude nothing.
+	maxColumns = 512
+	// maxDictionaryBytes holds about a dozen host names or operations.
+	maxDictionaryBytes = 256
+	// While statistics exceed targetStatisticsBytes, the limit on dictionaries and trigram filters
+	// is halved, down to minColumnBytes.
+	targetStatisticsBytes, minColumnBytes = 4 << 10, 32
+)
+
+func hasColumn(i Intrinsic) bool {
+	return i == Name || i == StatusMessage || i == EventName || i == Service
+}
+
+// columnID identifies the column of a key or an intrinsic. Names with the same ID share a column,
+// which only makes it less selective.
+func columnID(name []byte) uint32 { return uint32(xxhash.Sum64(name)) }
+
+// MayMatch returns false only if none of the spans satisfies e. It returns true if s is empty or has
+// an unknown version. The caller must have verified the integrity of s.
+func (s Statistics) MayMatch(e Expr) bool {
+	if len(s) < 2 || s[0] != statisticsVersion {
+		return true
+	}
+
+	return match(e, false, func(f Field, condition Expr, negated bool) bool {
+		// The statistics do not show whether every span satisfies a condition.
+		return !negated && s.maySatisfy(f, condition)
+	})
+}
+
+// maySatisfy reports whether a value of f may satisfy a condition.
+func (s Statistics) maySatisfy(f Field, condition Expr) bool {
+	name := f.Key
+	if f.Intrinsic != "" {
+		if !hasColumn(f.Intrinsic) {
+			return true
+		}
+
+		name = string(f.Intrinsic)
+	}
+
+	wanted := columnID([]byte(name))
+	r := codec.Reader{Buf: s[1:]}
+	omitsColumns := r.Bool()
+
+	for len(r.Buf) > 0 {
+		id := r.Next(4)
+		content := r.Bytes()
+		if !r.Failed && binary.LittleEndian.Uint32(id) == wanted {
+			return columnMaySatisfy(content, condition)
+		}
+	}
+	return omitsColumns || r.Failed
+}
+
+func columnMaySatisfy(content []byte, condition Expr) bool {
+	r := codec.Reader{Buf: content}
+	if r.Byte() == formSketch {
+		s := readSketch(&r)
+		return r.Failed || s.maySatisfy(condition)
+	}
+
+	for len(r.Buf) > 0 {
+		if v := attributeValue(otlp.ValueOf(r.Bytes())); v.satisfies(condition) {
+			return true
+		}
+	}
+	return r.Failed
+}
+
+// column collects the values of one field.
+type column struct {
+	id uint32
+	// dictionary holds the distinct encoded values, each with its length, until isSketch is set.
+	dictionary []byte
+	isSketch   bool
+	sketch     sketch
+}
+
+func (c *column) add(v otlp.Value) {
+	if c.isSketch {
+		c.sketch.add(v)
+		return
+	}
+
+	encoded := v.Encoded()
+	for r := (codec.Reader{Buf: c.dictionary}); len(r.Buf) > 0; {
+		if bytes.Equal(r.Bytes(), encoded) {
+			return
+		}
+	}
+
+	if len(c.dictionary)+len(encoded) < maxDictionaryBytes {
+		c.dictionary = codec.AppendBytes(c.dictionary, encoded)
+		return
+	}
+
+	c.convertToSketch()
+	c.sketch.add(v)
+}
+
+func (c *column) convertToSketch() {
+	c.isSketch = true
+	c.sketch.reset()
+
+	for r := (codec.Reader{Buf: c.dictionary}); len(r.Buf) > 0; {
+		c.sketch.add(otlp.ValueOf(r.Bytes()))
+	}
+}
+
+// appendTo appends the form and content of c. It reduces the dictionary or trigram filter to maxBytes,
+// after which no values may be added.
+func (c *column) appendTo(dst []byte, maxBytes int) []byte {
+	if !c.isSketch {
+		if len(c.dictionary) <= maxBytes {
+			return append(append(dst, formDictionary), c.dictionary...)
+		}
+
+		c.convertToSketch()
+	}
+
+	c.sketch.trigrams = c.sketch.trigrams.shrink(maxBytes)
+	return c.sketch.appendTo(append(dst, formSketch))
+}
+
+// StatisticsBuilder computes Statistics. It retains at most about 500 KiB, and no reference to its
+// input. It is not safe for concurrent use.
+type StatisticsBuilder struct {
+	columns      []column
+	indexes      map[uint32]int // of columns, by ID
+	omitsColumns bool
+
+	// recent is a direct-mapped cache of the hashes of attributes and resources, most of which repeat.
+	// The seed is secret, so that no input can be crafted to collide.
+	recent [4096]uint64
+	seed   maphash.Seed
+
+	onAttribute func(key []byte, v otlp.Value)
+	buf         []byte
+}
+
+// NewStatisticsBuilder returns an empty builder. It calls onAttribute at least once with each distinct
+// attribute that is added after a Reset, so that an index needs no second pass over the spans.
+func NewStatisticsBuilder(onAttribute func(key []byte, v otlp.Value)) *StatisticsBuilder {
+	return &StatisticsBuilder{onAttribute: onAttribute, indexes: make(map[uint32]int), seed: maphash.MakeSeed()}
+}
+
+// Reset discards the added spans.
+func (b *StatisticsBuilder) Reset() {
+	b.columns = b.columns[:0]
+	b.omitsColumns = false
+	clear(b.indexes)
+	clear(b.recent[:])
+}
+
+// AddSpans adds all spans of t. service returns the value of the Service intrinsic for a resource. It
+// must depend only on the resource and its first scope.
+func (b *StatisticsBuilder) AddSpans(t *otlp.Traces, service func(resource int32) string) {
+	for i := range int32(len(t.Scopes)) {
+		scope := &t.Scopes[i]
+		isFirstOfResource := i == 0 || t.Scopes[i-1].Parent != scope.Parent
+
+		if isFirstOfResource {
+			if b.isRepeated(tagResource, t.BytesOf(t.Resources[scope.Parent].Self), t.BytesOf(scope.Self)) {
+				continue
+			}
+
+			b.addIntrinsic(Service, []byte(service(scope.Parent)))
+
+			for key, v := range t.ResourceAttrs(scope.Parent) {
+				b.addAttribute(key, v)
+			}
+		}
+
+		for key, v := range t.ScopeAttrs(i) {
+			b.addAttribute(key, v)
+		}
+	}
+
+	for i := range t.Spans {
+		b.addSpan(t, &t.Spans[i])
+	}
+}
+
+func (b *StatisticsBuilder) addSpan(t *otlp.Traces, s *otlp.Span) {
+	b.addIntrinsic(Name, t.BytesOf(s.Name))
+	b.addIntrinsic(StatusMessage, t.StatusMessageBytes(s))
+
+	for key, v := range t.SpanAttrs(s) {
+		b.addAttribute(key, v)
+	}
+
+	if s.Events > 0 {
+		for event := range t.Events(s) {
+			b.addIntrinsic(EventName, t.BytesOf(event.Name))
+			b.addEventOrLink(t, event)
+		}
+	}
+
+	if s.Links > 0 {
+		for link := range t.Links(s) {
+			b.addEventOrLink(t, link)
+		}
+	}
+}
+
+func (b *StatisticsBuilder) addEventOrLink(t *otlp.Traces, e otlp.EventOrLink) {
+	for key, v := range t.EventOrLinkAttrs(e) {
+		b.addAttribute(key, v)
+	}
+}
+
+// maxIdleBufferBytes is the largest buffer that a builder keeps.
+const maxIdleBufferBytes = 16 << 10
+
+// addIntrinsic adds a string as if it were an attribute with the name of the intrinsic.
+func (b *StatisticsBuilder) addIntrinsic(i Intrinsic, text []byte) {
+	const stringValueTag = byte(otlp.ValueString)<<3 | codec.WireBytes
+
+	if b.isRepeated(tagIntrinsic, []byte(i), text) {
+		return
+	}
+
+	b.buf = codec.AppendBytes(append(b.buf[:0], stringValueTag), text)
+	b.addValue([]byte(i), otlp.ValueOf(b.buf))
+
+	if cap(b.buf) > maxIdleBufferBytes {
+		b.buf = nil
+	}
+}
+
+func (b *StatisticsBuilder) addAttribute(key []byte, v otlp.Value) {
+	if b.isRepeated(tagAttribute, key, v.Encoded()) {
+		return
+	}
+
+	b.onAttribute(key, v)
+	b.addValue(key, v)
+
+	if kind := v.Kind(); kind == otlp.ValueMap || kind == otlp.ValueArray {
+		Nested(key, v, b.addValue)
+	}
+}
+
+// Tags distinguish the pairs that are passed to isRepeated.
+const (
+	tagResource uint64 = iota
+	tagIntrinsic
+	tagAttribute
+)
+
+// isRepeated records a pair of strings, and reports whether it was recorded recently.
+func (b *StatisticsBuilder) isRepeated(tag uint64, first, second []byte) bool {
+	hash := 0x9e3779b97f4a7c15*(maphash.Bytes(b.seed, first)+tag) + maphash.Bytes(b.seed, second)
+	slot := &b.recent[hash%uint64(len(b.recent))]
+	isRepeated := *slot == hash
+	*slot = hash
+	return isRepeated
+}
+
+func (b *StatisticsBuilder) addValue(key []byte, v otlp.Value) {
+	id := columnID(key)
+	i, ok := b.indexes[id]
+	if !ok {
+		if i = len(b.columns); i == maxColumns {
+			b.omitsColumns = true
+			return
+		}
+
+		// Reuse the buffers of an earlier column.
+		b.columns = slices.Grow(b.columns, 1)[:i+1]
+		old := &b.columns[i]
+		b.columns[i] = column{id: id, dictionary: old.dictionary[:0], sketch: old.sketch}
+		b.indexes[id] = i
+	}
+
+	b.columns[i].add(v)
+}
+
+// AppendTo appends the Statistics of the added spans to dst. Call Reset before adding more spans.
+func (b *StatisticsBuilder) AppendTo(dst []byte) []byte {
+	start := len(dst)
+	for maxBytes := maxTrigramFilterBytes; ; maxBytes /= 2 {
+		dst = append(dst[:start], statisticsVersion)
+		dst = codec.AppendBool(dst, b.omitsColumns)
+
+		for i := range b.columns {
+			b.buf = b.columns[i].appendTo(b.buf[:0], maxBytes)
+			dst = binary.LittleEndian.AppendUint32(dst, b.columns[i].id)
+			dst = codec.AppendBytes(dst, b.buf)
+		}
+
+		if len(dst)-start <= targetStatisticsBytes || maxBytes == minColumnBytes {
+			return dst
+		}
+	}
+}
