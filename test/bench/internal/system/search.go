@@ -57,6 +57,10 @@ func (s *Storage) searches() []search {
 		{"regexp (0.3 %)", formatted("filter", `span.user.id =~ "user-0000%02x.*"`, 0, 256)},
 		{"numeric comparison, no match", formatted("filter", "span.http.response.status_code >= %d", 600, 100)},
 		{"regexp, no match", formatted("filter", `span.user.id =~ "admin-%d.*"`, 0, 100)},
+		{"regexp on few values, no match", formatted("filter", `span.server.address =~ "[a-z]{%d}[.].*"`, 9, 100)},
+		{"word in any case, no match", formatted("filter", `span.url.path =~ "(?i).*admin.*%d"`, 0, 100)},
+		{"digits within a value, no match", formatted("filter", `span.url.path =~ ".*/%d"`, 2e9, 100)},
+		{"numeric interval between values, no match", formatted("filter", "span.http.response.status_code > 200 && span.http.response.status_code < %d", 300, 100)},
 	}
 }
 
