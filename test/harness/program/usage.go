@@ -44,6 +44,22 @@ func PeakRSS(pid int) (int64, error) { return memory(pid, "VmHWM") }
 // RSS returns the current resident set size in bytes.
 func (p *Program) RSS() (int64, error) { return memory(p.PID(), "VmRSS") }
 
+// WrittenBytes returns the bytes that the process has caused to be written to storage.
+func (p *Program) WrittenBytes() (int64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
+	if err != nil {
+		return 0, fmt.Errorf("read written bytes: %w", err)
+	}
+
+	var n int64
+
+	_, value, _ := strings.Cut(string(text), "\nwrite_bytes:")
+	if _, err := fmt.Sscan(value, &n); err != nil {
+		return 0, fmt.Errorf("read written bytes: %w", err)
+	}
+	return n, nil
+}
+
 func memory(pid int, name string) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

@@ -46,6 +46,7 @@ type FleetPhases struct {
 type fleetResult struct {
 	exported       fleet.Counts // during the steady phase
 	cores          float64
+	writtenBytes   int64 // during the steady phase
 	rss, peakRSS   int64
 	delays         []string // one per fault
 	otherIncidents int
@@ -67,7 +68,9 @@ func (s FleetSuite) Measure(ctx context.Context, env report.Environment, binary,
 		}
 
 		exported = r.exported
-		if _, err := fmt.Fprintf(io.MultiWriter(&rows, progress), "| %s | %.3f | %s | %s | %s | %d |\n", subject.name, r.cores,
+		megabytesPerSecond := float64(r.writtenBytes) / 1e6 / s.Phases.Steady.Seconds()
+
+		if _, err := fmt.Fprintf(io.MultiWriter(&rows, progress), "| %s | %.3f | %.2f | %s | %s | %s | %d |\n", subject.name, r.cores, megabytesPerSecond,
 			report.Mebibytes(r.rss), report.Mebibytes(r.peakRSS), strings.Join(r.delays, ", "), r.otherIncidents); err != nil {
 			return report.Section{}, err
 		}
@@ -76,12 +79,12 @@ func (s FleetSuite) Measure(ctx context.Context, env report.Environment, binary,
 	rate := func(n int) string { return report.Thousands(float64(n) / s.Phases.Steady.Seconds()) }
 	return report.Section{Title: fmt.Sprintf("Watching %d services", s.Services), Text: fmt.Sprintf(`%s
 %d services with %d pods each send %s spans/s, %s log records/s and %s metric series to a process
-with default settings. After %v of history at full speed and %v in real time, CPU and RSS are measured
+with default settings. After %v of history at full speed and %v in real time, CPU, writes and RSS are measured
 for %v. Four services then become slow or fail in turn, for %v each. A delay is the time until an
 incident has that service as its first cause. Peak RSS covers the whole run.
 
-| Process | cores | RSS | peak RSS | delays | other incidents |
-|---|--:|--:|--:|---|--:|
+| Process | cores | MB/s written | RSS | peak RSS | delays | other incidents |
+|---|--:|--:|--:|--:|---|--:|
 %s`, env, s.Services, fleet.PodsPerService, rate(exported.Spans), rate(exported.Records),
 		report.Thousands(float64(s.Services*fleet.PodsPerService*fleet.SeriesPerPod)),
 		s.Phases.History, s.Phases.Settle, s.Phases.Steady, s.Phases.Fault, &rows)}, nil
@@ -158,6 +161,11 @@ func (r *fleetRun) measureCost(ctx context.Context, d time.Duration) (fleetResul
 		return fleetResult{}, err
 	}
 
+	writtenBefore, err := r.WrittenBytes()
+	if err != nil {
+		return fleetResult{}, err
+	}
+
 	r.system.Exported = fleet.Counts{}
 	if err := r.send(ctx, d); err != nil {
 		return fleetResult{}, err
@@ -165,7 +173,10 @@ func (r *fleetRun) measureCost(ctx context.Context, d time.Duration) (fleetResul
 
 	after, cpuErr := r.CPU()
 	rss, rssErr := r.RSS()
-	return fleetResult{exported: r.system.Exported, cores: float64(after-before) / float64(d), rss: rss}, errors.Join(cpuErr, rssErr)
+	written, writtenErr := r.WrittenBytes()
+
+	result := fleetResult{exported: r.system.Exported, cores: float64(after-before) / float64(d), writtenBytes: written - writtenBefore, rss: rss}
+	return result, errors.Join(cpuErr, rssErr, writtenErr)
 }
 
 // inject applies a fault for d and then pauses for d. It returns the time until a new incident has the
