@@ -38,6 +38,8 @@ func TestReleaseRestoresCapacity(t *testing.T) {
 }
 
 func TestLevel(t *testing.T) {
-	require.EqualValues(t, 100, Level(100, []int64{90, 10}))
-	require.EqualValues(t, 45, Level(100, []int64{500, 10, 60}))
+	require.EqualValues(t, 100, Level(100, []Claim{{Used: 90}, {Used: 10}}))
+	require.EqualValues(t, 45, Level(100, []Claim{{Used: 500}, {Used: 10}, {Used: 60}}))
+	require.EqualValues(t, 20, Level(100, []Claim{{Used: 500, Min: 70}, {Used: 10}, {Used: 60}}))
+	require.Zero(t, Level(100, []Claim{{Used: 500, Min: 200}, {Used: 10}}))
 }

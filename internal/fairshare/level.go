@@ -1,18 +1,25 @@
 package fairshare
 
-import "slices"
+import "sort"
 
-// Level returns the max-min fair limit for consumers whose usage can be reclaimed: the total fits
-// in capacity once every usage above the limit is reduced to it. If the total already fits, Level
-// returns capacity.
-func Level(capacity int64, usage []int64) int64 {
-	left := capacity
-	for i, u := range slices.Sorted(slices.Values(usage)) {
-		if share := left / int64(len(usage)-i); u > share {
-			return share
+// Claim is the usage of a consumer whose usage can be reclaimed, except for the part Min.
+type Claim struct {
+	Used, Min int64
+}
+
+// Limit returns the usage that remains at a level.
+func (c Claim) Limit(level int64) int64 { return min(c.Used, max(level, c.Min)) }
+
+// Level returns the max-min fair level: the highest one, from 0 to capacity, at which the sum of the
+// claims' limits fits in capacity. It returns 0 if even their minimums do not fit.
+func Level(capacity int64, claims []Claim) int64 {
+	exceedsCapacity := func(level int64) bool {
+		var total int64
+		for _, c := range claims {
+			total += c.Limit(level)
 		}
-
-		left -= u
+		return total > capacity
 	}
-	return capacity
+
+	return int64(sort.Search(int(capacity), func(level int) bool { return exceedsCapacity(int64(level) + 1) }))
 }

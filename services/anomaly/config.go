@@ -40,7 +40,7 @@ type Config struct {
 	MultivariateMethod multivariate.Method `name:"multivariate-method" default:"mahalanobis" help:"Method that scores the metrics of a resource together: mahalanobis, iforest, ocsvm-rbf, ocsvm-linear or ocsvm-polynomial. At most 256 resources use a forest or an SVM; the others use mahalanobis."`
 
 	SeriesRetention time.Duration `name:"series-retention" default:"15d" help:"Retention period of the metric store, counted from the write (3h to 3650d)."`
-	SeriesBytes     int64         `name:"series-bytes" type:"bytes" default:"3GiB" help:"Maximum size of the metric store on disk (64MiB to 16TiB). The oldest data of the largest tenants is deleted first."`
+	SeriesBytes     int64         `name:"series-bytes" type:"bytes" default:"3GiB" help:"Maximum size of the metric store on disk (64MiB to 16TiB). The oldest data of the largest tenants is deleted first, also when the volume runs low."`
 	SeriesActive    int           `name:"series-active" default:"0" help:"Maximum stored series written in the last two hours (1000 to 50000000). 0 allows one for each 7 KiB of the memory limit. Tenants, services and metrics share it fairly, and one metric of one service may use 80%. The metrics that diagnosis knows may exceed it by a quarter, and series derived from spans and logs have separate capacity. Anomaly detection has the same limit, up to 1000000."`
 
 	CollectorSpanMetrics bool `name:"collector-span-metrics" help:"Also provide traces_span_metrics_duration_milliseconds, the default histogram of the Collector's spanmetrics connector, for existing dashboards. With remote write, it adds 19 series per span series."`

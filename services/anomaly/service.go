@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
 	"github.com/triflow/triflow/pkg/storage/table"
@@ -37,7 +38,9 @@ type Deps struct {
 	Meter metric.Meter
 	// Memory is the memory budget of the process. It may be nil.
 	Memory *membudget.Budget
-	Now    func() time.Time
+	// Disk is the disk budget of the process. It may be nil.
+	Disk *diskspace.Budget
+	Now  func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// Logs provides the text of log templates.
@@ -107,9 +110,13 @@ func (s *Service) open(cfg Config) (err error) {
 	return s.openExport(cfg)
 }
 
+// storeOptions adds the metric store to the disk budget, so it must be called once.
 func storeOptions(cfg Config, deps Deps, view func(metricstore.Source) metricstore.Source) metricstore.Options {
+	dir := filepath.Join(deps.Dir, "series")
+	disk := deps.Disk.Track(diskspace.Store{Name: diskspace.Metrics, Dir: dir, Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes})
+
 	return metricstore.Options{
-		Dir: filepath.Join(deps.Dir, "series"), Log: deps.Log, Now: deps.Now, Memory: deps.Memory,
+		Dir: dir, Log: deps.Log, Now: deps.Now, Memory: deps.Memory, Disk: disk,
 		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.activeSeries(deps.Memory), View: view,
 	}
 }

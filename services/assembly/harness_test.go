@@ -26,6 +26,7 @@ import (
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
@@ -195,6 +196,7 @@ type harness struct {
 	disk    *vfs.MemFS
 	dir     string // real directory, for benchmarks
 	meter   metric.Meter
+	budget  *diskspace.Budget // may be nil
 	// The store sizes in bytes; 0 selects the defaults.
 	segment uint64
 	block   int
@@ -250,7 +252,7 @@ func (h *harness) start() {
 
 	h.Service, err = newWithStore(h.cfg, Deps{
 		Log: h.log, Meter: h.meter, Now: h.clock.read, Sampling: h.sampler, Anomaly: h.anomaly, Series: h.anomaly,
-		Dir: h.dir, Node: h.node, Members: h.members, Dial: h.dial,
+		Dir: h.dir, Disk: h.budget, Node: h.node, Members: h.members, Dial: h.dial,
 	}, fs, wrapped)
 	require.NoError(h.t, err)
 	h.querier = query.New(h.local, h.peers)

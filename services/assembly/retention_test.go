@@ -10,8 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testing/disktest"
 	"github.com/triflow/triflow/internal/testing/testenv"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
@@ -68,6 +71,50 @@ func TestRetentionKeepsUpWithWrites(t *testing.T) {
 			require.LessOrEqual(t, spanFileBytes(h), uint64(1<<20), "after a second")
 		})
 	}
+}
+
+func TestLowDiskDeletesOnlyOldTraces(t *testing.T) {
+	h := newHarness(t)
+	h.close()
+
+	h.dir = t.TempDir()
+	h.segment = 1 // a segment for each commit
+	h.budget = disktest.LowBudget(h.clock.read)
+	h.start()
+
+	defer h.close()
+
+	// All are written now. The span of the first trace ended an hour earlier than the others.
+	h.clock.advance(time.Hour)
+
+	var keys []model.TraceKey
+
+	for i, start := range []time.Duration{0, time.Hour, time.Hour} {
+		trace, startMillis := uint64(i+1), int(start.Milliseconds())
+		span := NewSpan(trace, 1, 0, "GET", KindServer, startMillis, startMillis+1)
+		fragment := NewFragment(t, trace, EncodeRequest(t, ServiceSpans("front", span)))
+
+		keys = append(keys, fragment.Key())
+		require.NoError(t, h.store.Commit(t.Context(), &tracestore.Commit{Time: h.clock.read(), Fragments: []tracestore.Fragment{fragment}}))
+	}
+
+	storedAfter := func(d time.Duration) (stored []model.TraceKey) {
+		h.clock.advance(d)
+		h.flushOnce(t.Context())
+		h.budget.Update()
+		h.clock.advance(retentionInterval)
+		h.flushOnce(t.Context())
+
+		for _, key := range keys {
+			if _, err := h.store.Summary(t.Context(), key); err == nil {
+				stored = append(stored, key)
+			}
+		}
+		return stored
+	}
+
+	require.Equal(t, keys[1:], storedAfter(0))
+	require.Empty(t, storedAfter(diskspace.MinRetention))
 }
 
 func TestRetainBoundsWorkPerCall(t *testing.T) {

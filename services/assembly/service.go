@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -53,6 +54,8 @@ type Deps struct {
 	Meter metric.Meter
 	// Memory is the memory budget of the process. It may be nil.
 	Memory *membudget.Budget
+	// Disk is the disk budget of the process. It may be nil.
+	Disk *diskspace.Budget
 	// Now is the clock for timeouts. Span timestamps come from the senders.
 	Now func() time.Time
 	// Dir is an existing directory owned by the service.
@@ -98,7 +101,8 @@ type Service struct {
 	metrics *metrics
 
 	store       tracestore.Store
-	notifier    *notifyingStore // wraps store
+	notifier    *notifyingStore  // wraps store
+	disk        *diskspace.Share // nil with ClickHouse
 	ledger      *checkpoint.Ledger
 	live        *livetraces.Buffer
 	tails       *tail.Hub
@@ -254,7 +258,9 @@ func (s *Service) flushOnce(ctx context.Context) {
 		return
 	}
 
-	n, err := s.store.Retain(ctx, now.Add(-s.cfg.Retention), s.cfg.MaxStoreBytes)
+	maxBytes := min(s.cfg.MaxStoreBytes, s.disk.Report(s.store.Contents(now)))
+
+	n, err := s.store.Retain(ctx, now.Add(-s.cfg.Retention), maxBytes)
 	if errors.Is(err, tracestore.ErrMoreWork) {
 		err = nil // continue on the next tick
 	} else {

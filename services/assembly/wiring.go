@@ -14,7 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/membudget"
-	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
@@ -37,10 +37,12 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
 
+func tracesDir(deps *Deps) string { return filepath.Join(deps.Dir, "traces") }
+
 // openStore opens the embedded store, which holds only the checkpoint if there is ClickHouse.
 func openStore(cfg *Config, deps *Deps) (tracestore.Store, error) {
-	local, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{
-		SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxStoreBytes), Log: deps.Log, Memory: deps.Memory,
+	local, err := embedded.Open(vfs.Default, tracesDir(deps), embedded.Options{
+		SegmentBytes: blockdb.SegmentBytes(deps.Dir, cfg.MaxStoreBytes), Log: deps.Log, Memory: deps.Memory,
 	})
 	if err != nil {
 		return nil, err
@@ -128,6 +130,10 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	// Register the callbacks last, because a scrape can run them immediately.
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {
 		return nil, errors.Join(fmt.Errorf("create instruments: %w", err), s.spanMetrics.Close())
+	}
+
+	if deps.ClickHouse == nil {
+		s.disk = deps.Disk.Track(diskspace.Store{Name: diskspace.Traces, Dir: tracesDir(&deps), Retention: cfg.Retention, MaxBytes: cfg.MaxStoreBytes})
 	}
 
 	deps.Memory.Track(membudget.PendingSpans, s.live.SizeBytes)

@@ -26,7 +26,7 @@ const (
 // Config configures log retention.
 type Config struct {
 	Retention time.Duration `name:"retention" default:"3d" help:"Retention period, measured from when a record was received (1m to 3650d)."`
-	MaxBytes  int64         `name:"max-bytes" type:"bytes" default:"4GiB" help:"Maximum size of stored records, excluding the index (at least 1MiB). The oldest records of the largest tenant are deleted first. Does not apply to ClickHouse."`
+	MaxBytes  int64         `name:"max-bytes" type:"bytes" default:"4GiB" help:"Maximum size of stored records, excluding the index (at least 1MiB). The oldest records of the largest tenant are deleted first, also when the volume runs low. Does not apply to ClickHouse."`
 
 	queueSize int // replaces the default in tests
 }

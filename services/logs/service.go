@@ -15,8 +15,9 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/membudget"
-	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/api"
@@ -34,7 +35,9 @@ type Deps struct {
 	Meter metric.Meter
 	// Memory is the memory budget of the process. It may be nil.
 	Memory *membudget.Budget
-	Now    func() time.Time
+	// Disk is the disk budget of the process. It may be nil.
+	Disk *diskspace.Budget
+	Now  func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// ClickHouse, if not nil, stores the records and templates of all replicas.
@@ -64,11 +67,16 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, err
 	}
 
+	var disk *diskspace.Share
+	if deps.ClickHouse == nil {
+		disk = deps.Disk.Track(diskspace.Store{Name: diskspace.Logs, Dir: deps.Dir, Retention: cfg.Retention, MaxBytes: cfg.MaxBytes})
+	}
+
 	queueCapacity := cmp.Or(cfg.queueSize, queueSize)
 	ingester, err := ingest.New(ingest.Config{
 		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: queueCapacity,
 		MaxTemplates: MaxTemplates, MaxServices: maxServices, MaxTokens: MaxTokens,
-	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Series: deps.Series, Anomaly: deps.Anomaly}, stores)
+	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Series: deps.Series, Anomaly: deps.Anomaly, Disk: disk}, stores)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +96,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 
 func newProvider(cfg Config, deps Deps) (logstore.Provider, error) {
 	if deps.ClickHouse == nil {
-		return embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log, Memory: deps.Memory})
+		return embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockdb.SegmentBytes(deps.Dir, cfg.MaxBytes), Log: deps.Log, Memory: deps.Memory})
 	}
 
 	local, err := embedded.NewProvider(vfs.Default, filepath.Join(deps.Dir, "clickhouse"), embedded.Options{Log: deps.Log, Memory: deps.Memory})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 )
 
 // SegmentInfo describes a segment, the unit of retention.
@@ -36,6 +37,44 @@ func (st *Store) Oldest() (SegmentInfo, bool) {
 		}
 	}
 	return out, true
+}
+
+// FirstWritten returns when the oldest block was written, or the zero time if there is none.
+func (st *Store) FirstWritten() time.Time {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+
+	for _, s := range st.segments {
+		if len(s.blocks) > 0 {
+			return time.Unix(0, s.blocks[0].Written)
+		}
+	}
+	return time.Time{}
+}
+
+// RecentSize returns the part of Size that remains after dropping the segments before the first
+// recent one. A segment is recent if it was written at or after since, and has a chunk that ends at
+// or after since. An import of old data is therefore not recent.
+func (st *Store) RecentSize(since time.Time) (bytes uint64) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+
+	sinceNanos := UnixNano(since)
+	hasRecentTail := slices.ContainsFunc(st.tail.entries, func(e Entry) bool { return e.Start >= sinceNanos })
+
+	for i, s := range st.segments {
+		isRecent := min(s.lastWriteTime(), s.bounds.maxEnd()) >= sinceNanos
+		holdsRecentTail := hasRecentTail && i == len(st.segments)-1
+
+		if bytes > 0 || isRecent || holdsRecentTail {
+			bytes += s.end
+		}
+	}
+
+	if bytes == 0 {
+		return 0
+	}
+	return bytes + uint64(st.tail.bytes)
 }
 
 // BlockEntries returns the entries of a segment's nth block, or nil if it is corrupt. For the only

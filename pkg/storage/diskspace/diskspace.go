@@ -1,5 +1,6 @@
 // Package diskspace keeps Triflow from running out of disk space, which its storage engines treat
-// as fatal. It stops writes in three stages as the free space falls:
+// as fatal. A Budget makes the telemetry stores delete their oldest data, which normally keeps the
+// free space well above the headroom. If it falls nevertheless, writes stop in three stages:
 //
 //  1. Below the headroom, Monitor.Err reports ErrFull and ingestion rejects new telemetry. The
 //     other services use the headroom to store what has been acknowledged.
@@ -39,6 +40,9 @@ func Stat(dir string) Usage {
 // HeadroomBytes returns the free space below which telemetry is rejected: an eighth of the volume,
 // and at most 1 GiB.
 func (u Usage) HeadroomBytes() int64 { return min(u.TotalBytes/8, 1024*mib) }
+
+// hysteresisBytes is the free space above the headroom at which a full disk accepts telemetry again.
+func (u Usage) hysteresisBytes() int64 { return u.HeadroomBytes() / 8 }
 
 func (u Usage) ballastBytes() int64 { return min(u.TotalBytes/16, 64*mib) }
 

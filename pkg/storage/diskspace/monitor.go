@@ -71,12 +71,12 @@ func (m *Monitor) poll() {
 
 	required := u.HeadroomBytes() + missingBallast
 	if wasFull {
-		required += u.HeadroomBytes() / 8 // hysteresis
+		required += u.hysteresisBytes()
 	}
 	if err := u.require(required); err != nil {
 		m.full.Store(&err)
 		if !wasFull {
-			m.log.Error("disk is full; enlarge the volume, free space or lower the retention limits", "file.directory", filepath.Dir(m.ballast), "error", err)
+			m.log.Error("disk is full; enlarge the volume or remove other files", "file.directory", filepath.Dir(m.ballast), "error", err)
 		}
 		m.releaseBallastIfExhausted(u)
 		return

@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/metricstore/querylimit"
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
@@ -43,6 +44,8 @@ type Options struct {
 	Retention time.Duration
 	// MaxBytes limits the size on disk. The largest users lose their oldest data first.
 	MaxBytes int64
+	// Disk lowers MaxBytes when the volume runs low. It may be nil.
+	Disk *diskspace.Share
 	// MaxSeries limits the active series of OTLP metrics, across all tenants. Derived series have
 	// separate capacity, and the metrics that detection needs have a reserve. See ReservedSeries.
 	MaxSeries int
@@ -120,6 +123,11 @@ func (s *Store) openFiles() (err error) {
 	s.untrack = pebbledb.TrackShared(s.opts.Memory, s.kv)
 
 	if err := s.loadTenants(); err != nil {
+		return errors.Join(err, s.closeFiles())
+	}
+
+	// The budget limits no store until all have reported.
+	if _, err := s.fairLimits(s.allTenants(), s.opts.Now()); err != nil {
 		return errors.Join(err, s.closeFiles())
 	}
 	return nil

@@ -13,8 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
+	"github.com/triflow/triflow/internal/testing/disktest"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
@@ -234,6 +237,93 @@ func TestSizeLimitTrimsTheLargestUser(t *testing.T) {
 	h.expect("count(d_total)", time.Hour)
 	h.expect("count(d_total)", 2*day+time.Hour, 1)
 	h.expect("histogram_count(span_seconds)", 0, 2)
+}
+
+// lowDisk puts the store on a volume that is nearly full, and runs maintenance.
+func (h *harness) lowDisk() *diskspace.Budget {
+	budget := disktest.LowBudget(h.opts.Now)
+	h.opts.Disk = budget.Track(diskspace.Store{Name: diskspace.Metrics, Dir: h.opts.Dir, Retention: h.opts.Retention, MaxBytes: h.opts.MaxBytes})
+
+	h.wait(0)
+	budget.Update()
+	h.wait(0)
+	return budget
+}
+
+// writeLive writes a batch that is received now.
+func (h *harness) writeLive(b batch) {
+	h.position++
+
+	counts, err := h.Write(h.ctx, Batch{Metrics: metricdatatest.FromPdata(b.Metrics), Received: h.opts.Now(), Sender: "wal", Position: h.position})
+	require.NoError(h.t, err)
+	require.Equal(h.t, Counts{Stored: 1}, counts)
+}
+
+func TestLowDiskDeletesBlocksBeforeTheNextCompaction(t *testing.T) {
+	h := newHarness(t, 100)
+	for at := time.Hour; at <= 8*time.Hour; at += time.Hour {
+		h.write(newBatch().gauge("g", at, 1, nil))
+		h.wait(0)
+	}
+	h.expect("count_over_time(g[1d])", 8*time.Hour, 8)
+
+	budget := h.lowDisk()
+	require.Equal(t, diskspace.LimitDisk, budget.Status().Stores[0].LimitedBy)
+	require.Len(t, h.tenant(tenant.Default).samples.db.Load().Blocks(), 1)
+
+	// The newest block and the head begin at 4h.
+	h.write(newBatch().gauge("g", 9*time.Hour, 1, nil))
+	h.expect("count_over_time(g[1d])", 9*time.Hour, 6)
+}
+
+func TestLowDiskKeepsRecentPartitions(t *testing.T) {
+	h := newHarness(t, 100)
+
+	// A partition of six hours has ended a minute ago.
+	boundary := time.Since(baseTime).Truncate(6 * time.Hour)
+	h.wait(boundary + time.Minute - time.Since(baseTime))
+
+	times := []time.Duration{boundary - day, boundary - time.Minute, boundary + time.Minute}
+	for _, at := range times {
+		h.writeLive(batchOf(nil).sum("d", delta, at-time.Second, at, 1))
+	}
+	require.NoError(t, h.kv.Flush())
+	h.expect("count(d_total)", times[0], 1)
+
+	h.lowDisk()
+	h.expect("count(d_total)", times[0])
+	h.expect("count(d_total)", times[1], 1)
+}
+
+func TestLowDiskFreesTheSpaceOfDeletedPartitions(t *testing.T) {
+	h := newHarness(t, 100)
+
+	b := batchOf(nil)
+	for i := range 2000 {
+		b.sum("d", delta, 0, time.Duration(i+1)*time.Second, math.Sqrt(float64(i)))
+	}
+	h.write(b)
+	h.write(batchOf(nil).sum("d", delta, 0, day, 1))
+	require.NoError(t, h.kv.Flush())
+
+	before := h.kv.Metrics().Total().TablesSize
+
+	h.lowDisk()
+	require.Less(t, h.kv.Metrics().Total().TablesSize, before/4)
+}
+
+func TestOldestDataCountsFromTheFirstSample(t *testing.T) {
+	for name, write := range map[string]func(batch, time.Duration) batch{
+		"TSDB":  func(b batch, at time.Duration) batch { return b.gauge("g", at, 1, nil) },
+		"table": func(b batch, at time.Duration) batch { return b.sum("d", delta, at-time.Second, at, 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, 100)
+			h.writeLive(write(batchOf(nil), time.Since(baseTime)-time.Hour))
+
+			require.Equal(t, time.Hour, h.lowDisk().Status().Stores[0].OldestAge.Round(time.Hour))
+		})
+	}
 }
 
 func TestListSeriesAndLabels(t *testing.T) {

@@ -43,10 +43,10 @@ type sampleDB struct {
 	db    atomic.Pointer[tsdb.DB] // nil until the first sample
 	// damaged is set after a failed commit, which may leave a partial record in the WAL. Replay
 	// would discard everything appended after it, so the TSDB must be reopened first.
-	damaged    atomic.Bool
-	maxBytes   atomic.Int64
-	lastAppend atomic.Int64 // wall time in Unix ms
-	replayed   int64        // newest timestamp when the TSDB was opened; guarded by Store.writeMu
+	damaged       atomic.Bool
+	maxBlockBytes atomic.Int64
+	lastAppend    atomic.Int64 // wall time in Unix ms
+	replayed      int64        // newest timestamp when the TSDB was opened; guarded by Store.writeMu
 
 	unsynced    atomic.Bool  // the WAL may have unsynced records
 	nextSegment atomic.Int64 // the first WAL segment that sync has not seen
@@ -64,7 +64,7 @@ func stripeSize(existingTenants int) int {
 
 func newSampleDB(dir string, o Options, stripes int) *sampleDB {
 	d := &sampleDB{dir: dir, opts: o, stripes: stripes}
-	d.maxBytes.Store(o.MaxBytes)
+	d.maxBlockBytes.Store(o.MaxBytes)
 	d.lastAppend.Store(o.Now().UnixMilli())
 	return d
 }
@@ -246,24 +246,80 @@ func (d *sampleDB) remove() error {
 	return os.RemoveAll(d.dir)
 }
 
-func (d *sampleDB) sizeBytes() (size int64) {
-	if db := d.db.Load(); db != nil {
-		size = db.Head().Size()
-		for _, b := range db.Blocks() {
-			size += b.Size()
+// deleteExpiredBlocks does not wait for the next compaction, which can be two hours away. The TSDB
+// (Prometheus v0.313.7) does not export its reload, so this replays the WAL if any block has expired.
+// The caller holds Store.writeMu. A query in progress postpones the deletion to the next call.
+func (d *sampleDB) deleteExpiredBlocks() error {
+	db := d.db.Load()
+	if db == nil {
+		return nil
+	}
+
+	// Without blocks, reopening would restore expired samples from the WAL.
+	blocks := db.Blocks()
+	if expired := len(d.expiredBlocks(blocks)); expired == 0 || expired == len(blocks) {
+		return nil
+	}
+
+	if err := d.reopen(); !errors.Is(err, errBusy) {
+		return err
+	}
+	return nil
+}
+
+// contents describes the TSDB for the disk budget. The head and the newest block are always kept.
+func (d *sampleDB) contents(now time.Time) (c diskspace.Contents) {
+	// The head is compacted when it covers one and a half block ranges.
+	const maxHeadMillis = tsdb.DefaultBlockDuration * 3 / 2
+
+	db := d.db.Load()
+	if db == nil {
+		return c
+	}
+
+	head := db.Head()
+	c.Bytes = head.Size()
+	c.MinBytes = c.Bytes
+
+	oldestSample := head.MinTime()
+	firstCompaction := now.UnixMilli()
+
+	for i, b := range sortNewestFirst(db.Blocks()) {
+		c.Bytes += b.Size()
+		if i == 0 {
+			c.MinBytes += b.Size()
+		}
+
+		oldestSample = min(oldestSample, b.MinTime())
+		for _, source := range b.Meta().Compaction.Sources {
+			firstCompaction = min(firstCompaction, int64(source.Time()))
 		}
 	}
-	return size
+
+	// The time of a write is not stored. It is near that of the sample, unless old data was imported.
+	if oldestSample != math.MaxInt64 {
+		c.Oldest = time.UnixMilli(max(oldestSample, firstCompaction-maxHeadMillis))
+	}
+	return c
+}
+
+// setMaxBytes limits the size of the head and the blocks together.
+func (d *sampleDB) setMaxBytes(maxBytes int64) {
+	if db := d.db.Load(); db != nil {
+		maxBytes -= db.Head().Size()
+	}
+
+	d.maxBlockBytes.Store(maxBytes)
+}
+
+func sortNewestFirst(blocks []*tsdb.Block) []*tsdb.Block {
+	return slices.SortedFunc(slices.Values(blocks), func(a, b *tsdb.Block) int { return cmp.Compare(b.MaxTime(), a.MaxTime()) })
 }
 
 // expiredBlocks applies retention by the time at which blocks were written. The TSDB's default
-// compares timestamps, so live data would delete a recording of the past.
+// compares timestamps, so live data would delete a recording of the past. The size limit does not
+// delete the newest block.
 func (d *sampleDB) expiredBlocks(blocks []*tsdb.Block) map[ulid.ULID]struct{} {
-	var size int64
-	if db := d.db.Load(); db != nil {
-		size = db.Head().Size()
-	}
-
 	replaced := map[ulid.ULID]struct{}{}
 	for _, b := range blocks {
 		for _, parent := range b.Meta().Compaction.Parents {
@@ -273,16 +329,20 @@ func (d *sampleDB) expiredBlocks(blocks []*tsdb.Block) map[ulid.ULID]struct{} {
 
 	expired := map[ulid.ULID]struct{}{}
 	cutoff := d.opts.Now().Add(-d.opts.Retention).UnixMilli()
-	newestFirst := func(a, b *tsdb.Block) int { return cmp.Compare(b.MaxTime(), a.MaxTime()) }
-	sorted := slices.SortedFunc(slices.Values(blocks), newestFirst)
-	for _, b := range sorted {
+
+	var size int64
+
+	for _, b := range sortNewestFirst(blocks) {
 		meta := b.Meta()
 		if _, ok := replaced[meta.ULID]; ok {
 			continue // the TSDB deletes it
 		}
 
-		recent := hasSourceSince(&meta, cutoff)
-		if size += b.Size(); !recent || meta.Compaction.Deletable || size > d.maxBytes.Load() {
+		isNewest := size == 0
+		size += b.Size()
+		exceedsLimit := !isNewest && size > d.maxBlockBytes.Load()
+
+		if !hasSourceSince(&meta, cutoff) || meta.Compaction.Deletable || exceedsLimit {
 			expired[meta.ULID] = struct{}{}
 		}
 	}

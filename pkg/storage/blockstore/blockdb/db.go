@@ -46,6 +46,12 @@ type DB struct {
 	hasUnflushed bool // Pebble may hold chunks of a partial block
 }
 
+// SegmentBytes returns the segment size for a store in dir that is limited to maxBytes. It is smaller
+// on a small volume, where the disk budget is the limit.
+func SegmentBytes(dir string, maxBytes int64) uint64 {
+	return uint64(diskspace.Stat(dir).LimitFileBytes(int64(blockstore.SegmentBytesFor(maxBytes))))
+}
+
 // Open opens or creates the Pebble database in dir and the block store in o.Blocks.Dir.
 func Open(dir string, o Options) (*DB, error) {
 	kv, err := pebbledb.Open(o.Blocks.FS, dir, o.Pebble)
@@ -108,6 +114,15 @@ func (d *DB) Acquire() (kv *pebble.DB, done func(), err error) {
 		return nil, nil, d.errClosed
 	}
 	return d.kv, d.closeMu.RUnlock, nil
+}
+
+// Contents describes the chunks for the disk budget.
+func (d *DB) Contents(now time.Time) diskspace.Contents {
+	return diskspace.Contents{
+		Bytes:    int64(d.Blocks.Size()),
+		MinBytes: int64(d.Blocks.RecentSize(now.Add(-diskspace.MinRetention))),
+		Oldest:   d.Blocks.FirstWritten(),
+	}
 }
 
 // Stage writes chunks to the block store, or to b if they do not fill a block. The caller must

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/groupby"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -48,6 +49,8 @@ type Traces interface {
 	// use more than maxBytes of local disk. It returns the number deleted from the local disk, with
 	// ErrMoreWork if it stopped at its per-call limit.
 	Retain(ctx context.Context, before time.Time, maxBytes int64) (int, error)
+	// Contents describes the spans on the local disk, to which the size limit of Retain applies.
+	Contents(now time.Time) diskspace.Contents
 	// Delete removes a tenant's traces and returns their number. It can be retried after an error.
 	Delete(ctx context.Context, tenant string) (traces int, err error)
 }

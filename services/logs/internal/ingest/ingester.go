@@ -24,6 +24,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
@@ -50,6 +51,8 @@ type Deps struct {
 	Now     func() time.Time
 	Series  increments.Client
 	Anomaly AnomalyClient
+	// Disk limits the records of all tenants together. It may be nil.
+	Disk *diskspace.Share
 }
 
 // ErrStopped is returned by Push and Ready after shutdown.

@@ -3,7 +3,7 @@ package ingest
 import (
 	"context"
 	"errors"
-	"slices"
+	"math"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -145,29 +145,48 @@ func (in *Ingester) commit(ctx context.Context, jobs []job) error {
 }
 
 // retain deletes expired records. It then deletes the oldest records of the largest tenant until the
-// total is within the limit, so a tenant within its equal share loses nothing.
+// total is within the size limit and the disk budget, so a tenant within its equal share loses nothing.
 func (in *Ingester) retain(ctx context.Context) error {
-	cutoff, tenants := in.deps.Now().Add(-in.cfg.Retention), in.allTenants()
-	sizes, total := make([]int64, len(tenants)), int64(0)
+	now := in.deps.Now()
+	tenants := in.allTenants()
+	contents := make([]diskspace.Contents, len(tenants))
+
 	shrink := func(i int, maxBytes int64) error {
-		n, err := tenants[i].store.Retain(cutoff, maxBytes)
+		n, err := tenants[i].store.Retain(now.Add(-in.cfg.Retention), maxBytes)
 		in.metrics.deleted.Add(ctx, int64(n))
 
-		_, size := tenants[i].store.Size()
-		sizes[i], total = size, total-sizes[i]+size
+		contents[i] = tenants[i].store.Contents(now)
 		return err
 	}
 	for i := range tenants {
-		if err := shrink(i, in.cfg.MaxBytes); err != nil {
+		if err := shrink(i, math.MaxInt64); err != nil {
 			return err
 		}
 	}
 
-	for total > in.cfg.MaxBytes {
-		largest := slices.Max(sizes)
-		if err := shrink(slices.Index(sizes, largest), largest-1); err != nil {
+	total := diskspace.Sum(contents)
+	maxBytes := min(in.cfg.MaxBytes, in.deps.Disk.Report(total))
+
+	for total.Bytes > maxBytes {
+		// Only the configured limit deletes recent records.
+		mayDeleteRecent := total.Bytes > in.cfg.MaxBytes
+
+		largest := -1
+		for i, c := range contents {
+			isCandidate := mayDeleteRecent || c.Bytes > c.MinBytes
+			if isCandidate && (largest < 0 || c.Bytes > contents[largest].Bytes) {
+				largest = i
+			}
+		}
+		if largest < 0 {
+			return nil
+		}
+
+		if err := shrink(largest, contents[largest].Bytes-1); err != nil {
 			return err
 		}
+
+		total = diskspace.Sum(contents)
 	}
 	return nil
 }

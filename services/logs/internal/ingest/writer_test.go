@@ -16,6 +16,7 @@ import (
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/internal/testing/disktest"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
@@ -140,6 +141,41 @@ func TestSizeLimitDeletesFromLargestTenant(t *testing.T) {
 	require.LessOrEqual(t, size, cfg.MaxBytes)
 	records, _ = defaultTenant(t, in).store.Size()
 	require.EqualValues(t, 1, records)
+}
+
+func TestLowDiskDeletesOnlyOldRecords(t *testing.T) {
+	const records = 200
+
+	dir, cfg := t.TempDir(), testConfig()
+	in := newIngester(t, cfg, vfs.Default, dir, smallOptions, newSink())
+
+	defer func() { require.NoError(t, in.Close()) }()
+
+	budget := disktest.LowBudget(in.deps.Now)
+	in.deps.Disk = budget.Track(diskspace.Store{Name: diskspace.Logs, Dir: dir, Retention: cfg.Retention, MaxBytes: cfg.MaxBytes})
+
+	// The tenant with the recent records is the larger one.
+	send := func(position uint64, name string, at time.Time, n int) {
+		var all []*otlplogsv1.LogRecord
+		for i := range n {
+			all = append(all, record(at, fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))))
+		}
+
+		b := batch(position, received, request(t, "cart", all...))
+		b.Tenant = name
+		deliver(t, in, b)
+	}
+	send(1, "old", received.Add(-time.Hour), records/2)
+	send(2, tenant.Default, received, records)
+
+	require.NoError(t, in.retain(t.Context()))
+	stored, _, _ := in.usage()
+	require.EqualValues(t, records+records/2, stored)
+
+	budget.Update()
+	require.NoError(t, in.retain(t.Context()))
+	stored, _, _ = in.usage()
+	require.EqualValues(t, records, stored)
 }
 
 // failingStore fails its next commit.

@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/logmining/novelty"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/storage/groupby"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -68,6 +69,8 @@ type Records interface {
 	NextNumber() uint64
 	// Size returns the number and size of the records on the local disk.
 	Size() (records, bytes int64)
+	// Contents describes the records on the local disk, to which the size limit of Retain applies.
+	Contents(now time.Time) diskspace.Contents
 }
 
 // LocalState is the state of one tenant that a replica keeps on its own disk.

@@ -2,7 +2,6 @@ package pointdb
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -227,68 +226,6 @@ func (r *Reader) Writes(s Series) Writes {
 	r.table.mu.RLock()
 	defer r.table.mu.RUnlock()
 	return s.entry.writes
-}
-
-// Size measures a table on disk and its index in memory.
-type Size struct {
-	Bytes, Series int64
-}
-
-// Size returns the estimated size of the table, excluding deleted partitions.
-func (t *Table) Size() (Size, error) {
-	t.mu.RLock()
-	size, partitions := Size{Series: int64(len(t.byID))}, slices.Collect(maps.Keys(t.modified))
-	t.mu.RUnlock()
-
-	for _, p := range partitions {
-		n, err := t.db.EstimateDiskUsage(t.partitionKey(p), t.partitionKey(p+1))
-		if err != nil {
-			return Size{}, err
-		}
-
-		size.Bytes += int64(n)
-	}
-	return size, nil
-}
-
-// Trim deletes the partitions last written before the wall time cutoff. It then deletes the least
-// recently written ones until the table fits in limit or only one remains.
-func (t *Table) Trim(cutoff int64, limit Size) error {
-	oldestFirst := slices.SortedFunc(maps.Keys(t.modified), t.compareModified)
-	for _, p := range oldestFirst {
-		if t.modified[p] >= cutoff {
-			size, err := t.Size()
-			if err != nil {
-				return err
-			}
-
-			fits := size.Bytes <= limit.Bytes && size.Series <= limit.Series
-			if fits || len(t.modified) == 1 {
-				return nil
-			}
-		}
-
-		if t.head.overlaps(p) {
-			if err := t.checkpoint(math.MaxInt64); err != nil {
-				return err
-			}
-		}
-		if err := t.db.DeleteRange(t.partitionKey(p), t.partitionKey(p+1), pebble.NoSync); err != nil {
-			return err
-		}
-
-		t.unindex(p)
-	}
-
-	return nil
-}
-
-// compareModified orders partitions by the time of their last write, then by number.
-func (t *Table) compareModified(a, b partition) int {
-	if c := cmp.Compare(t.modified[a], t.modified[b]); c != 0 {
-		return c
-	}
-	return cmp.Compare(a, b)
 }
 
 // unindex removes a deleted partition, and the series that have no other, from the index.

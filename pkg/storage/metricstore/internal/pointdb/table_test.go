@@ -75,7 +75,8 @@ func (m *model) Checkpoint(t *rapid.T) {
 
 func (m *model) Trim(t *rapid.T) {
 	cutoff := rapid.Int64Range(0, m.now).Draw(t, "cutoff")
-	require.NoError(t, m.table.Trim(cutoff, Size{math.MaxInt64, math.MaxInt64}))
+	_, err := m.table.Trim(cutoff, math.MaxInt64, Size{math.MaxInt64, math.MaxInt64})
+	require.NoError(t, err)
 	maps.DeleteFunc(m.windows, func(at int64, _ float64) bool { return m.modified[partitionOf(at)] < cutoff })
 }
 

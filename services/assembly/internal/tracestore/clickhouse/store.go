@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -132,6 +133,9 @@ func (s *Store) Retain(ctx context.Context, before time.Time, maxBytes int64) (i
 	}
 	return s.local.Retain(ctx, before, maxBytes)
 }
+
+// Contents implements tracestore.Store.
+func (s *Store) Contents(now time.Time) diskspace.Contents { return s.local.Contents(now) }
 
 // Delete implements tracestore.Store. ClickHouse hides the rows at once and frees their space when
 // it merges or drops their data parts.

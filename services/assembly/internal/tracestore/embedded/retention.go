@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -69,6 +70,9 @@ func (s *Store) Retain(_ context.Context, before time.Time, maxBytes int64) (int
 	}
 	return n, fmt.Errorf("retain: %w", err)
 }
+
+// Contents implements tracestore.Store.
+func (s *Store) Contents(now time.Time) diskspace.Contents { return s.db.Contents(now) }
 
 // sweepBlock deletes the summaries of the traces in a block and returns the chunks scanned and
 // summaries deleted. For the last block it also deletes unflushed chunks and syncs, so that a crash

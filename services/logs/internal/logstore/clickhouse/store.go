@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -51,6 +52,9 @@ func (s *Store) NextNumber() uint64 { return 0 }
 
 // Size implements logstore.Store.
 func (s *Store) Size() (records, bytes int64) { return 0, 0 }
+
+// Contents implements logstore.Store.
+func (s *Store) Contents(time.Time) diskspace.Contents { return diskspace.Contents{} }
 
 // Recover implements logstore.Store.
 func (s *Store) Recover() (logstore.Recovered, error) {

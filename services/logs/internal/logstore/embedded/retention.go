@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
 // Retain implements logstore.Store. Expired records are hidden immediately, but space is reclaimed one
@@ -39,6 +40,14 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 		err = s.drop(db, oldest)
 	}
 	return int(s.first.Load() - first), fmt.Errorf("retain log records: %w", err)
+}
+
+// Contents implements logstore.Store.
+func (s *Store) Contents(now time.Time) diskspace.Contents {
+	s.openMu.RLock()
+	defer s.openMu.RUnlock()
+
+	return s.db.Contents(now)
 }
 
 // drop deletes the oldest segment.
