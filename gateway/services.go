@@ -42,6 +42,7 @@ func services() []service {
 		newService(remediationv1.File_triflow_remediation_v1_notification_proto, "NotificationService", remediationv1.RegisterNotificationServiceHandlerClient, remediationv1.NewNotificationServiceClient),
 		newService(remediationv1.File_triflow_remediation_v1_backup_proto, "BackupService", remediationv1.RegisterBackupServiceHandlerClient, remediationv1.NewBackupServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "ConfigService", gatewayv1.RegisterConfigServiceHandlerClient, gatewayv1.NewConfigServiceClient),
+		newService(gatewayv1.File_triflow_gateway_v1_disk_proto, "DiskService", gatewayv1.RegisterDiskServiceHandlerClient, gatewayv1.NewDiskServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_memory_proto, "MemoryService", gatewayv1.RegisterMemoryServiceHandlerClient, gatewayv1.NewMemoryServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "LiveService", gatewayv1.RegisterLiveServiceHandlerClient, gatewayv1.NewLiveServiceClient),
 	}

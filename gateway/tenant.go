@@ -44,6 +44,7 @@ func requestedTenant(h http.Header, names []string) (requested string, err error
 func isClusterWide(method, callerTenant string, request any) bool {
 	switch method {
 	case gatewayv1.ConfigService_GetConfig_FullMethodName,
+		gatewayv1.DiskService_ListVolumes_FullMethodName,
 		gatewayv1.MemoryService_ListProcesses_FullMethodName,
 		ingestionv1.IngestionService_ListDestinations_FullMethodName,
 		ingestionv1.IngestionService_ListRuntimeConfigs_FullMethodName,

@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/internal/instrument"
@@ -23,6 +25,17 @@ func (p *process) monitorDisk() error {
 
 	p.disk = diskspace.NewMonitor(p.flags.Data, p.log)
 	p.add(stageAdmin, "disk", p.disk.Run, nil)
+
+	// The analysis of a finite input must fail instead of losing a part of it.
+	if p.inputEnd == nil {
+		p.diskBudget = diskspace.NewBudget(func() diskspace.Usage { return diskspace.Stat(p.flags.Data) }, now, p.log)
+		p.add(stageAdmin, "disk budget", p.diskBudget.Run, nil)
+	}
+	return errors.Join(p.observeDisk(), p.observeRetention())
+}
+
+// observeDisk registers the gauges of the volume.
+func (p *process) observeDisk() error {
 	set := instrument.NewSet(p.meter("disk"), "triflow.disk.")
 	free := set.Gauge("free", "By", "Free space on the volume of the data directory.")
 	headroom := set.Gauge("headroom", "By", "Free space below which the disk counts as full.")
@@ -39,6 +52,42 @@ func (p *process) monitorDisk() error {
 	})
 	if err != nil {
 		return fmt.Errorf("register disk metrics: %w", err)
+	}
+	return nil
+}
+
+// observeRetention registers the gauges of the disk budget.
+func (p *process) observeRetention() error {
+	set := instrument.NewSet(p.meter("disk"), "triflow.disk.")
+	budget := set.Gauge("budget", "By", "Space that the telemetry stores may use together.")
+	used := set.Gauge("used", "By", "Size of the files of a telemetry store, by store.")
+	retention := set.Gauge("retention", "s", "Configured retention, by store.")
+	oldestAge := set.Gauge("oldest_age", "s", "Time since the oldest data was written, by store.")
+	limited := set.Gauge("retention.limited", "", "1 if the size limit or the disk shortens the retention, otherwise 0, by store and limit.")
+
+	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
+		status := p.diskBudget.Status()
+		o.ObserveInt64(budget, status.LimitBytes)
+
+		for _, s := range status.Stores {
+			store := attribute.String("store", string(s.Name))
+			o.ObserveInt64(used, s.UsedBytes, metric.WithAttributes(store))
+			o.ObserveInt64(retention, int64(s.Retention.Seconds()), metric.WithAttributes(store))
+			o.ObserveInt64(oldestAge, int64(s.OldestAge.Seconds()), metric.WithAttributes(store))
+
+			for _, limit := range []diskspace.Limit{diskspace.LimitSize, diskspace.LimitDisk} {
+				var isLimited int64
+				if s.LimitedBy == limit {
+					isLimited = 1
+				}
+
+				o.ObserveInt64(limited, isLimited, metric.WithAttributes(store, attribute.String("limit", string(limit))))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("register retention metrics: %w", err)
 	}
 	return nil
 }

@@ -93,6 +93,7 @@ type toolsGroup struct {
 	Documents      samplingcmd.Documents `cmd:"" help:"Manage versioned documents, such as policies and agent configuration."`
 	Ledger         servicecmd.Ledger     `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Memory         servicecmd.Memory     `cmd:"" help:"Print the memory limit of each process, and what its caches and buffers hold."`
+	Disk           servicecmd.Disk       `cmd:"" help:"Print the volume of each process, and the retention that results for its stores."`
 	Detect         anomalycmd.Detect     `cmd:"" help:"Detect anomalies in a CSV file of one or more time series."`
 	Localize       anomalycmd.Localize   `cmd:"" help:"Find the attribute combinations that account for an anomaly."`
 	AttestationKey attestationKeyCmd     `cmd:"" help:"Print an ingestion instance's public attestation key, generating it if needed."`

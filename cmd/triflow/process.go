@@ -75,6 +75,7 @@ type process struct {
 	guard        *origin.Guard                                    // validates the Host header on unauthenticated listeners
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	disk         *diskspace.Monitor                               // nil until a service asks for its data directory
+	diskBudget   *diskspace.Budget                                // like disk, but nil if the input is finite
 	checked      []string                                         // services whose stores have been checked
 	missing      []string                                         // control stores that were missing at the start
 	gatewayURL   string                                           // set before run if the process has a gateway

@@ -22,7 +22,6 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 	"github.com/triflow/triflow/pkg/security/auth"
-	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly"
 	"github.com/triflow/triflow/services/assembly"
@@ -315,7 +314,7 @@ func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error
 		handoffv1.RegisterPartitionServiceServer(s.server, s.fence)
 		p.add(stageFrontend, "partitions", s.fence.Run, nil)
 	}
-	gatewayv1.RegisterMemoryServiceServer(s.server, &memoryServer{process: p})
+	(&processServer{process: p}).register(s.server)
 	healthv1.RegisterHealthServer(s.server, s.health)
 	reflection.Register(s.server)
 	return s, nil

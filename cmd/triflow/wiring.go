@@ -67,7 +67,7 @@ func (p *process) samplingClient() samplingv1.SamplingServiceClient {
 func (p *process) anomalyDeps() (anomaly.Deps, error) {
 	dir, err := p.dir("anomaly")
 	return anomaly.Deps{
-		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Memory: p.memory, Now: now, Dir: dir,
+		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Memory: p.memory, Disk: p.diskBudget, Now: now, Dir: dir,
 		Logs: logsv1.NewLogsServiceClient(p.conn("logs")), OnChange: p.publishChange,
 	}, err
 }
@@ -120,7 +120,7 @@ func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*asse
 	}
 
 	s, err := assembly.New(cfg, assembly.Deps{
-		Log: p.logger("assembly"), Meter: p.meter("assembly"), Memory: p.memory, Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
+		Log: p.logger("assembly"), Meter: p.meter("assembly"), Memory: p.memory, Disk: p.diskBudget, Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
 		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
 		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
 		Updates: evidencev1.NewSeriesEvidenceServiceClient(p.conn("anomaly")),
@@ -151,7 +151,7 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 	}
 
 	s, err := logs.New(cfg, logs.Deps{
-		Log: p.logger("logs"), Meter: p.meter("logs"), Memory: p.memory, Now: now, Dir: dir, ClickHouse: p.clickhouse,
+		Log: p.logger("logs"), Meter: p.meter("logs"), Memory: p.memory, Disk: p.diskBudget, Now: now, Dir: dir, ClickHouse: p.clickhouse,
 		Traces:      assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		SpanMetrics: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
 		Series:      anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),

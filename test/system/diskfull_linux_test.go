@@ -20,7 +20,8 @@ import (
 	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
-// A 200 MiB volume is filled first by another program and then by Triflow itself.
+// A 200 MiB volume is filled first by another program and then by Triflow itself, with telemetry that
+// is too recent for the disk budget to delete.
 func TestIntegrationFullDiskRejectsWritesAndRecovers(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {

@@ -74,6 +74,7 @@ var methodProbes = map[string]probe{
 
 	"CallerService/GetCaller":     {want: `"tenant":"$TENANT"`},
 	"ConfigService/GetConfig":     {kind: probeCluster},
+	"DiskService/ListVolumes":     {kind: probeCluster},
 	"MemoryService/ListProcesses": {kind: probeCluster},
 	"LiveService/Watch":           {kind: probeWatch, want: "$INCIDENT"},
 

@@ -59,7 +59,7 @@ func TestIntegrationSmallMemoryLimitDelaysSpansAndLosesNone(t *testing.T) {
 	require.Contains(t, metrics, `triflow_memory_used_bytes{holder="pending_spans"}`)
 }
 
-func TestIntegrationGatewayListsMemoryOfEveryService(t *testing.T) {
+func TestIntegrationGatewayListsMemoryAndDiskOfEveryService(t *testing.T) {
 	t.Parallel()
 
 	ports := freePorts(t, len(services))
@@ -68,8 +68,10 @@ func TestIntegrationGatewayListsMemoryOfEveryService(t *testing.T) {
 		args = append(args, "--peer", service+"=static:///127.0.0.1:"+ports[i])
 	}
 
+	s := startMicroservices(t, tempPath(t, "data"), ports, args...)
+
 	holders := map[string][]string{}
-	for _, p := range startMicroservices(t, tempPath(t, "data"), ports, args...).memory() {
+	for _, p := range s.memory() {
 		require.Empty(t, p.Error)
 
 		holders[p.Service] = nil
@@ -81,4 +83,25 @@ func TestIntegrationGatewayListsMemoryOfEveryService(t *testing.T) {
 	require.Len(t, holders, len(services)+1)
 	require.Equal(t, []string{"requests", "wal_cache"}, holders["ingestion"])
 	require.Contains(t, holders["assembly"], "pending_spans")
+
+	var disk struct {
+		Volumes []struct {
+			Service, Error string
+			Stores         []struct{ Name string }
+		}
+	}
+	require.Equal(t, http.StatusOK, s.get("/api/v1/disk", &disk))
+	require.Len(t, disk.Volumes, len(services), "the gateway has no data directory")
+
+	owners := map[string]string{}
+
+	for _, v := range disk.Volumes {
+		require.Empty(t, v.Error)
+
+		for _, store := range v.Stores {
+			owners[store.Name] = v.Service
+		}
+	}
+
+	require.Equal(t, map[string]string{"traces": "assembly", "logs": "logs", "metrics": "anomaly"}, owners)
 }

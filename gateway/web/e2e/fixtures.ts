@@ -2,6 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { AnyValueSchema, type KeyValue, KeyValueSchema } from "../src/gen/opentelemetry/proto/common/v1/common_pb";
+import { RetentionLimit } from "../src/gen/triflow/gateway/v1/disk_pb";
 import { duration, timestamp } from "../src/model/time";
 import { incidentHandlers } from "./incident-fixtures";
 import { ingestionHandlers } from "./ingestion-fixtures";
@@ -472,6 +473,25 @@ export function shopHandlers(): Handlers {
           lastTime: at(40),
           maxSeverityNumber: 17,
           rate: 0.4,
+        },
+      ],
+    }),
+    "DiskService/ListVolumes": () => ({
+      volumes: [
+        {
+          service: "all",
+          totalBytes: 42_949_672_960n,
+          freeBytes: 3_221_225_472n,
+          budgetBytes: 38_000_000_000n,
+          stores: [
+            {
+              name: "traces",
+              usedBytes: 38_000_000_000n,
+              retention: { seconds: 259_200n },
+              oldestAge: { seconds: 190_000n },
+              limitedBy: RetentionLimit.DISK,
+            },
+          ],
         },
       ],
     }),

@@ -11,6 +11,7 @@ import { AssemblyService } from "../src/gen/triflow/assembly/v1/assembly_pb";
 import { StoreService } from "../src/gen/triflow/assembly/v1/store_pb";
 import { AlertService } from "../src/gen/triflow/diagnosis/v1/alert_pb";
 import { DiagnosisService } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
+import { DiskService } from "../src/gen/triflow/gateway/v1/disk_pb";
 import {
   CallerService,
   ChangeKind,
@@ -39,6 +40,7 @@ const services: DescService[] = [
   IngestionService,
   LiveService,
   LogsService,
+  DiskService,
   MemoryService,
   NotificationService,
   RemediationService,

@@ -52,7 +52,7 @@ function Process({ process }: { process: ProcessMemory }) {
   const name = process.service === "all" ? "triflow all" : process.service;
 
   return (
-    <div class="memory-process">
+    <div class="system-process">
       <dl class="stats">
         <Stat label="Process" note={process.address}>
           {name}

@@ -9,9 +9,10 @@ import type { SignalLedger } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { signalLabels } from "../model/labels";
 import { formatCount } from "../model/number";
 import { useQuery } from "../query";
+import { Disk } from "./system-disk";
 import { Memory } from "./system-memory";
 
-/** The span ledger, ingestion totals, memory and effective configuration. */
+/** The span ledger, ingestion totals, disk space, memory and effective configuration. */
 export function SystemPage() {
   const ledger = useQuery("ledger", (signal) => assembly.getLedger({}, { signal }), { intervalMillis: 5000 });
   const clusterAccess = useCaller()?.clusterAccess;
@@ -24,6 +25,7 @@ export function SystemPage() {
         </QueryView>
       </Section>
       <IngestionTotals />
+      {clusterAccess && <Disk />}
       {clusterAccess && <Memory />}
       {clusterAccess && <Configuration />}
     </Page>
