@@ -18,6 +18,7 @@ tls:
 
 # Kubernetes does not allow changing these values after the installation.
 persistence:
+  # On a smaller volume, the oldest telemetry is deleted sooner. See docs/how-to/sizing.md#disk.
   size: 40Gi
   storageClass: "" # defaults to that of the cluster
 

@@ -49,7 +49,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: Triflow rejects telemetry because its volume is full.
-            description: Expand the volume or shorten the retention.
+            description: Expand the volume. Old telemetry is already deleted to make room.
         - alert: TriflowMemoryLimitTooSmall
           expr: triflow_memory_limit_too_small{ {{- $job -}} } == 1
           for: 10m
@@ -63,7 +63,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: The volume of Triflow is almost full.
-            description: Expand the volume or shorten the retention.
+            description: Expand the volume. Old telemetry is already deleted to make room.
         - alert: TriflowStorageDamaged
           expr: triflow_storage_damaged{ {{- $job -}} } > 0
           labels: {severity: warning}
