@@ -55,6 +55,51 @@ func TestImportantHarmPagesAfterARuleHasLoweredTheIncident(t *testing.T) {
 	}
 }
 
+func TestWebhookIsToldOnceThatARuleHasLoweredTheIncident(t *testing.T) {
+	withNotifier(t, Config{Webhook: URLs{"http://hook", "http://other#team=other"}}, func(_ *testing.T, f *fixture) {
+		s := f.newScenario("cart")
+		s.open(critical, planWait)
+
+		s.incident.Importance = "medium"
+		s.open(warning, planWait)
+		f.restart()
+		s.open(warning, planWait)
+
+		f.expect("hook", "incident.opened", `"incident.lowered".*"severity":"warning".*"summary":"Now warning`)
+		f.expect("other")
+	})
+}
+
+func TestOnlyTheAlertsOfLaterTeamsAreReassigned(t *testing.T) {
+	withNotifier(t, Config{Alertmanager: URLs{"http://all"}}, func(t *testing.T, f *fixture) {
+		reassigned := func() map[string]bool {
+			byTeam := map[string]bool{}
+
+			state, _ := f.allOutboxes()[tenant.Default].state()
+			for _, a := range state.Alerts {
+				if a.EndTime.IsZero() {
+					byTeam[a.Labels.Team] = a.Labels.Reassigned
+				}
+			}
+			return byTeam
+		}
+
+		s := f.newScenario("cart")
+		for _, team := range []string{"b", "a", "b"} {
+			s.incident.Team = team
+			s.open(warning, time.Second)
+		}
+
+		s.open(critical, time.Second)
+		require.Equal(t, map[string]bool{"a": true, "b": false}, reassigned())
+
+		s.resolve()
+		s.incident.Team = "a"
+		s.open(critical, time.Second)
+		require.Equal(t, map[string]bool{"a": false}, reassigned(), "a reopened incident pages anew")
+	})
+}
+
 func TestOnlyLowImportanceEndsAnAlert(t *testing.T) {
 	withNotifier(t, Config{Alertmanager: URLs{"http://a#team=a&importance=high", "http://b#team=b"}}, func(t *testing.T, f *fixture) {
 		s := f.newScenario("cart")
@@ -66,7 +111,7 @@ func TestOnlyLowImportanceEndsAnAlert(t *testing.T) {
 		s.open(critical, time.Second)
 
 		const labels = `"importance":"high".*"severity":"critical","team":`
-		for _, body := range append(f.expect("a", labels+`"a"`, labels+`"a"`), f.expect("b", labels+`"b"`)...) {
+		for _, body := range append(f.expect("a", labels+`"a"`, labels+`"a"`), f.expect("b", `"reassigned":"true".*"severity":"critical","team":"b"`)...) {
 			require.Equal(t, 1, strings.Count(body, "alertname"))
 		}
 
@@ -80,7 +125,7 @@ func TestOnlyLowImportanceEndsAnAlert(t *testing.T) {
 		s.incident.Importance = "low"
 		s.open(info, time.Second)
 		f.expect("a", labels)
-		f.expect("b", labels)
+		f.expect("b", `"severity":"critical","team":"b"`)
 
 		state, _ = f.allOutboxes()[tenant.Default].state()
 		for _, a := range state.Alerts {

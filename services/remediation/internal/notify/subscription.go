@@ -58,6 +58,8 @@ func (s subscription) isRedundant(e event.Event) bool {
 	switch e.Type {
 	case event.Escalated:
 		return event.SeverityRank(e.Incident.Severity) <= event.SeverityRank(s.Severity)
+	case event.Lowered:
+		return true
 	case event.CauseChanged:
 		return e.Incident.Cause.Fault == s.Fault
 	case event.ApprovalRequired:

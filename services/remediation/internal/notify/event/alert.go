@@ -1,6 +1,7 @@
 package event
 
 import (
+	"slices"
 	"time"
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -18,6 +19,8 @@ type Labels struct {
 	Fault                              Fault
 	Location                           Location
 	Team, Importance, Environment      string `json:",omitempty"`
+	// Reassigned is true if another team has an earlier alert for the incident. A route for all teams can exclude it.
+	Reassigned bool `json:",omitempty"`
 }
 
 // Alert is a condition that requires attention: an open incident, or one of its plans that awaits
@@ -97,6 +100,13 @@ func (r *record) relabel() {
 
 // updateScope precedes an event by which receivers select the incident.
 func (r *record) updateScope() {
+	switch teams := r.AlertScope.Teams; {
+	case len(teams) == 0:
+		r.LaterTeams = nil
+	case !slices.Contains(teams, r.Incident.Team):
+		r.LaterTeams = append(slices.Clip(r.LaterTeams), r.Incident.Team)
+	}
+
 	r.ReportedScope = r.Incident.Scope()
 	r.AlertScope = r.AlertScope.union(r.ReportedScope)
 }
@@ -127,7 +137,7 @@ func (r record) alertsOf(team string, plans []*remediationv1.Remediation) []Aler
 	a := Alert{
 		Labels: Labels{
 			Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: enumWord(r.PeakSeverity, "SEVERITY_"), Fault: r.Reported, Location: r.Location,
-			Team: team, Importance: r.Importance, Environment: r.Environment,
+			Team: team, Importance: r.Importance, Environment: r.Environment, Reassigned: slices.Contains(r.LaterTeams, team),
 		},
 		Event: Event{Type: Opened, Time: r.Incident.StartTime, Incident: r.Incident},
 		Scope: r.AlertScope,

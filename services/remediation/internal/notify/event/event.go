@@ -28,6 +28,7 @@ const (
 	CohortFound      Type = "incident.cohort_found"
 	RevertUndone     Type = "incident.revert_undone"
 	Escalated        Type = "incident.escalated"
+	Lowered          Type = "incident.lowered"
 	Resolved         Type = "incident.resolved"
 	ApprovalRequired Type = "plan.approval_required"
 	PlanStarted      Type = "plan.started"

@@ -54,6 +54,8 @@ type record struct {
 	ReportedScope Scope `json:",omitzero"`
 	// AlertScope adds the earlier scopes since the incident paged, so that a receiver keeps its alert until the end.
 	AlertScope Scope `json:",omitzero"`
+	// LaterTeams has the teams of AlertScope other than the first.
+	LaterTeams []string `json:",omitempty"`
 	// Importance and Environment are those of the alerts. They change only together with other labels.
 	Importance, Environment string `json:",omitempty"`
 	// IsCohortReported is true once an event has had a cohort.
@@ -300,7 +302,7 @@ func (t *Transition) reportScope(r *record) {
 	t.emit(Located, located, Plan{})
 }
 
-// applyImportance records that a rule has lowered the severity. If the incident no longer pages, its alerts become
+// applyImportance reports that a rule has lowered the severity. If the incident no longer pages, its alerts become
 // info too, because Alertmanager would otherwise repeat the page.
 func (t *Transition) applyImportance(r *record) {
 	limit := r.selectedSeverity()
@@ -309,7 +311,7 @@ func (t *Transition) applyImportance(r *record) {
 	}
 
 	r.Lowered = limit
-	t.Changed = true
+	t.emit(Lowered, r.Incident, Plan{})
 
 	if limit == diagnosisv1.Severity_SEVERITY_INFO {
 		r.PeakSeverity = limit

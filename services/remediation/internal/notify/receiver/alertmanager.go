@@ -77,11 +77,17 @@ func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
 	namespace := cmp.Or(l.Location.Namespace, c.Location.Namespace)
 	cluster := cmp.Or(l.Location.Cluster, c.Location.Cluster)
 
+	var reassigned string
+	if l.Reassigned {
+		reassigned = "true"
+	}
+
 	return postableAlert{
 		Labels: withoutEmpty(map[string]string{
 			"alertname": l.Name, "tenant": m.Tenant, "incident_id": l.IncidentID, "plan_id": l.PlanID, "severity": l.Severity,
 			"service": l.Fault.Service, "service_id": l.Fault.ServiceID, "fault_type": l.Fault.FaultType,
 			"namespace": namespace, "cluster": cluster, "environment": l.Environment, "team": l.Team, "importance": l.Importance,
+			"reassigned": reassigned,
 		}),
 		Annotations: withoutEmpty(map[string]string{
 			"summary": m.Summary, "description": strings.Join(description, "\n"), "cause": m.cause(), "impact": m.Incident.Impact,

@@ -61,7 +61,7 @@ func summary(e event.Event) string {
 		return "Only some requests are affected: " + e.Incident.Title
 	case event.RevertUndone:
 		return "Revert undone: " + e.Incident.Title
-	case event.Escalated:
+	case event.Escalated, event.Lowered:
 		return "Now " + e.Incident.Severity + ": " + e.Incident.Title
 	case event.Resolved:
 		if e.Incident.Resolution == event.Withdrawn {
