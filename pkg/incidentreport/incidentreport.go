@@ -18,6 +18,9 @@ import (
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
+// InconclusivePrefix precedes the title of a cause whose verdict is inconclusive.
+const InconclusivePrefix = "Possible cause: "
+
 // NoBaselineTitle is the title of the diagnosis of a time range in which nothing can be compared with a baseline.
 const NoBaselineTitle = "Too little telemetry in or before this time range"
 

@@ -63,6 +63,10 @@ test("omits improbable states", () => {
   );
 });
 
+test("gives no probability for a state that was not assessed", () => {
+  expect(formatPosterior(create(StatePosteriorSchema, { unknown: 1 }))).toBe("");
+});
+
 test("highlights only consecutive services of a path", () => {
   const calls = [call("api", "db"), call("api", "web"), call("web", "db"), call("job", "db")];
   expect(calls.map((c) => isOnPath(["db", "api", "web"], c))).toEqual([true, true, false, false]);

@@ -274,8 +274,10 @@ export function formatOffset(ms: number): string {
   return rounded === 0 ? "at the start" : `${formatDuration(rounded)} ${ms < 0 ? "before" : "after"} the start`;
 }
 
-/** Lists the states with a probability of at least 1 %, most probable first. */
+/** Lists the states with a probability of at least 1 %, most probable first, or nothing if only "unknown" has one. */
 export function formatPosterior({ healthy, degraded, failing, unknown }: StatePosterior): string {
+  if (Math.max(healthy, degraded, failing) < 0.01) return "";
+
   return Object.entries({ healthy, degraded, failing, unknown })
     .filter(([, p]) => p >= 0.01)
     .sort((a, b) => b[1] - a[1])

@@ -85,6 +85,7 @@ function State({ id }: { id: string }) {
 
   const state = states.data?.states.find((s) => s.serviceId === id);
   const [tone, label] = healthLabels[state?.state ?? HealthState.UNSPECIFIED];
+  const probabilities = state?.posterior && formatPosterior(state.posterior);
 
   return (
     <p class="state-line">
@@ -92,7 +93,7 @@ function State({ id }: { id: string }) {
       <Status tone={tone} soft>
         {label}
       </Status>
-      {state?.posterior && <span class="muted">Probability: {formatPosterior(state.posterior)}</span>}
+      {probabilities && <span class="muted">Probability: {probabilities}</span>}
       {state?.reason && <span>{state.reason}</span>}
       {state?.incidentId && <a href={`/incidents/${state.incidentId}`}>View incident</a>}
       <a href={href("/diagnose", { service: id })}>Diagnose</a>

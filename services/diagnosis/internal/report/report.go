@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -88,7 +89,7 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	if len(d.Causes) > 0 {
 		out.Title = d.Causes[0].Title
 		if d.Verdict == result.Inconclusive {
-			out.Title = "Possible cause: " + out.GetTitle()
+			out.Title = incidentreport.InconclusivePrefix + out.GetTitle()
 		}
 		setServices(out, d.Causes[0].Affected)
 		setLocation(out, s)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 )
@@ -179,6 +180,7 @@ func (m message) details() []string {
 func (m message) diagnosis() string {
 	in := m.Incident
 	isTitleInHeadline := m.harm() == in.Title
+	title := strings.TrimPrefix(in.Title, incidentreport.InconclusivePrefix) // the verdict follows
 
 	switch {
 	case in.ID == "":
@@ -190,9 +192,9 @@ func (m message) diagnosis() string {
 	case isTitleInHeadline:
 		// The hotspot has its own line.
 		explanation := strings.TrimSpace(strings.TrimSuffix(in.Cause.Explanation, in.Cause.Hotspot))
-		return fmt.Sprintf("%s (%s)", cmp.Or(explanation, in.Title), m.verdict())
+		return fmt.Sprintf("%s (%s)", cmp.Or(explanation, title), m.verdict())
 	default:
-		return fmt.Sprintf("%s (%s)", in.Title, m.verdict())
+		return fmt.Sprintf("%s (%s)", title, m.verdict())
 	}
 }
 

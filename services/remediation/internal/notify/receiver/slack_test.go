@@ -60,6 +60,13 @@ func TestFirstMessageWithoutFailuresOrFix(t *testing.T) {
 	require.Equal(t, []string{"*WARNING · No telemetry from cart*", "Cause: unknown", incidentLink}, slackLines(t, e))
 }
 
+func TestInconclusiveCauseHasOneLabel(t *testing.T) {
+	e := badDeploy()
+	e.Incident.Title = "Possible cause: cart is slow"
+	e.Incident.Verdict = "inconclusive"
+	require.Contains(t, slackLines(t, e), "Cause: cart is slow (inconclusive)")
+}
+
 func TestUpdatesAreOneLine(t *testing.T) {
 	const title, place = "Version 2 of checkout is faulty", " · prod, cluster eu-1, namespace shop"
 
