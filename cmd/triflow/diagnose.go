@@ -155,8 +155,15 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if err := c.analyzeStored(ctx, &result, &notes, client, incidents, in.UnreadSignals()); err != nil {
 			return err
 		}
+
+		limitations := offline.Limitations{Warnings: slices.Concat(in.Warnings, warnings), UnreadSignals: in.UnreadSignals()}
+		if len(limitations.UnreadSignals) > 0 {
+			limitations.Warnings = append(limitations.Warnings, unreadWarning(limitations.UnreadSignals))
+		}
+
 		if warning := in.SamplingWarning(c.faults(incidents, in.Extent())); warning != "" {
 			cli.Warn(&notes, warning)
+			limitations.Warnings = append(limitations.Warnings, warning)
 		}
 		if !c.Open {
 			return nil
@@ -166,7 +173,7 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if err := printResult(); err != nil {
 			return err
 		}
-		return offline.OpenUI(ctx, client, offline.ResultPage(c.matching(incidents), in.Extent()), k.Stderr)
+		return offline.OpenUI(ctx, client, offline.ResultPage(c.matching(incidents), in.Extent()), limitations, k.Stderr)
 	})
 	return errors.Join(err, printResult())
 }

@@ -15,12 +15,12 @@ import (
 )
 
 // OpenUI serves the web UI until ctx is canceled, and opens a page of it in a browser.
-func OpenUI(ctx context.Context, client *http.Client, page string, stderr io.Writer) error {
+func OpenUI(ctx context.Context, client *http.Client, page string, limitations Limitations, stderr io.Writer) error {
 	// A text browser must not write to the result. Without any browser, the printed URL is sufficient.
 	browser.Stdout = nil
 	browser.Stderr = nil
 
-	return serveUI(ctx, client, func(base string) {
+	return serveUI(ctx, client, limitations, func(base string) {
 		fmt.Fprintf(stderr, "\nWeb UI: %s%s\nPress Ctrl-C to stop it and delete the temporary data.\n", base, page)
 
 		// Some launchers return only when the browser exits, so this ends with the process at the latest.

@@ -16,27 +16,28 @@ import (
 
 // serveUI exposes the gateway on a free loopback port until ctx is canceled. client must belong to the
 // Network of the gateway. onListen receives the URL, and must not wait for a response from it.
-func serveUI(ctx context.Context, client *http.Client, onListen func(url string)) error {
+func serveUI(ctx context.Context, client *http.Client, limitations Limitations, onListen func(url string)) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return fmt.Errorf("serve the web UI: %w", err)
 	}
 
+	mux := http.NewServeMux()
+	limitations.amend(mux, client)
+	mux.Handle("/", &httputil.ReverseProxy{
+		// The Host header is unchanged, because the gateway compares it with Origin.
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = GatewayAddress
+		},
+		Transport: client.Transport,
+		ErrorLog:  log.New(io.Discard, "", 0), // browsers cancel requests routinely
+	})
+
 	// The gateway protects only TCP listeners against DNS rebinding.
 	var guard *origin.Guard
 
-	server := &http.Server{
-		ReadHeaderTimeout: time.Minute,
-		Handler: guard.Handler(&httputil.ReverseProxy{
-			// The Host header is unchanged, because the gateway compares it with Origin.
-			Rewrite: func(r *httputil.ProxyRequest) {
-				r.Out.URL.Scheme = "http"
-				r.Out.URL.Host = GatewayAddress
-			},
-			Transport: client.Transport,
-			ErrorLog:  log.New(io.Discard, "", 0), // browsers cancel requests routinely
-		}),
-	}
+	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: guard.Handler(mux)}
 
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()

@@ -5,7 +5,13 @@ import (
 	"net/http"
 	"testing"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
 func TestServeUIReachesTheGatewayOnlyForLocalHostNames(t *testing.T) {
@@ -23,7 +29,7 @@ func TestServeUIReachesTheGatewayOnlyForLocalHostNames(t *testing.T) {
 
 	urls := make(chan string, 1)
 	result := make(chan error, 1)
-	go func() { result <- serveUI(ctx, network.Client(), func(url string) { urls <- url }) }()
+	go func() { result <- serveUI(ctx, network.Client(), Limitations{}, func(url string) { urls <- url }) }()
 
 	url := <-urls
 	for host, want := range map[string]int{"localhost": http.StatusNoContent, "other.example": http.StatusForbidden} {
@@ -39,4 +45,47 @@ func TestServeUIReachesTheGatewayOnlyForLocalHostNames(t *testing.T) {
 
 	stop()
 	require.NoError(t, <-result)
+}
+
+func respond[In, Out any](mux *http.ServeMux, procedure string, out *Out) {
+	mux.Handle(procedure, connect.NewUnaryHandlerSimple(procedure, func(context.Context, *In) (*Out, error) { return out, nil }))
+}
+
+func TestServeUIShowsTheLimitationsOfTheInput(t *testing.T) {
+	gaps := []*assemblyv1.InstrumentationGap{{Rule: "metrics"}, {Rule: "logs"}}
+
+	mux := http.NewServeMux()
+	respond[diagnosisv1.GetIncidentRequest](mux, diagnosisv1connect.DiagnosisServiceGetIncidentProcedure,
+		&diagnosisv1.GetIncidentResponse{Incident: &diagnosisv1.Incident{Warnings: []string{"Traces are incomplete."}}})
+	respond[assemblyv1.CheckInstrumentationRequest](mux, assemblyv1connect.AssemblyServiceCheckInstrumentationProcedure,
+		&assemblyv1.CheckInstrumentationResponse{Gaps: gaps, Services: []*assemblyv1.ServiceInstrumentation{{Gaps: gaps}}})
+
+	var network Network
+
+	listener, err := network.Listen(GatewayAddress)
+	require.NoError(t, err)
+
+	gateway := &http.Server{Handler: mux}
+	go gateway.Serve(listener)
+	defer gateway.Close()
+
+	urls := make(chan string, 1)
+	limitations := Limitations{Warnings: []string{"the sample is biased"}, UnreadSignals: []string{"metrics"}}
+	go serveUI(t.Context(), network.Client(), limitations, func(url string) { urls <- url })
+
+	url := <-urls
+
+	incident, err := diagnosisv1connect.NewDiagnosisServiceClient(http.DefaultClient, url).
+		GetIncident(t.Context(), connect.NewRequest(new(diagnosisv1.GetIncidentRequest)))
+	require.NoError(t, err)
+	require.Equal(t, []string{"Traces are incomplete.", "Input: the sample is biased"}, incident.Msg.GetIncident().GetWarnings())
+
+	check, err := assemblyv1connect.NewAssemblyServiceClient(http.DefaultClient, url).
+		CheckInstrumentation(t.Context(), connect.NewRequest(new(assemblyv1.CheckInstrumentationRequest)))
+	require.NoError(t, err)
+
+	for _, kept := range [][]*assemblyv1.InstrumentationGap{check.Msg.GetGaps(), check.Msg.GetServices()[0].GetGaps()} {
+		require.Len(t, kept, 1)
+		require.Equal(t, "logs", kept[0].GetRule())
+	}
 }
