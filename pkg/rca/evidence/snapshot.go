@@ -214,6 +214,16 @@ type Trace struct {
 	Logs []Log `json:"logs,omitempty"`
 }
 
+// HasOperation reports whether t has a span of an entity with a name.
+func (t *Trace) HasOperation(entity, name string) bool {
+	for i := range t.Spans {
+		if t.Spans[i].Entity == entity && t.Spans[i].Name == name {
+			return true
+		}
+	}
+	return false
+}
+
 // Span is the part of a span that diagnosis uses.
 type Span struct {
 	// Parent is an index into Trace.Spans, or -1.

@@ -59,7 +59,7 @@ func Apply(i *diagnosisv1.Incident, record *diagnosisv1.IncidentRecord, preceden
 func findSimilar(precedents []*Precedent, current *Precedent) (similar []*Precedent, count int) {
 	isSimilar := map[string]bool{}
 	for _, p := range precedents {
-		if p.id < current.id && p.resembles(current) {
+		if p.precedes(current) && p.resembles(current) {
 			isSimilar[p.id] = true
 		}
 	}

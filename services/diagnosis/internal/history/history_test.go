@@ -108,6 +108,14 @@ func TestHistoryHasOnlyEarlierIncidentsOfTheCause(t *testing.T) {
 	require.Nil(t, i.GetHistory())
 }
 
+func TestConcurrentIncidentWasNotSeenBefore(t *testing.T) {
+	concurrent := failures(1)
+	concurrent.Incident.LastTime = timestamppb.New(at(3))
+
+	i, _ := apply(concurrent, failures(2))
+	require.Nil(t, i.GetHistory())
+}
+
 func TestNoteIsNotDisplacedByLaterIncidents(t *testing.T) {
 	records := []*record{failures(1)}
 	records[0].Incident.Notes = []*diagnosisv1.UserAction{action(1, "Clear the cache")}

@@ -24,6 +24,7 @@ const (
 type Precedent struct {
 	id string
 	profile
+	start, last time.Time
 	// stated is the cause according to the feedback, if any.
 	stated fault
 
@@ -46,6 +47,8 @@ func (f fault) String() string {
 func NewPrecedent(record *diagnosisv1.IncidentRecord) *Precedent {
 	i := record.GetIncident()
 	p := &Precedent{id: i.GetId(), profile: newProfile(record), disposition: i.GetDisposition()}
+	p.start = i.GetStartTime().AsTime()
+	p.last = i.GetLastTime().AsTime()
 
 	if f := i.GetFeedback(); f != nil {
 		p.stated = fault{f.GetServiceId(), f.GetFaultType()}
@@ -82,6 +85,13 @@ func (p *Precedent) resembles(later *Precedent) bool {
 	hasSameError := slices.ContainsFunc(later.frequentErrors, p.hasError)
 	hasOtherErrors := !hasSameError && len(p.frequentErrors) > 0 && len(later.frequentErrors) > 0
 	return hasSameError || p.cause == later.cause && (!hasOtherErrors || p.isJudged())
+}
+
+// precedes reports whether p is part of the history of a later incident. A concurrent one is only if something was
+// learned from it.
+func (p *Precedent) precedes(later *Precedent) bool {
+	isConcurrent := p.last.After(later.start) && later.last.After(p.start)
+	return p.id < later.id && (!isConcurrent || p.isInformative())
 }
 
 func (p *Precedent) isFalseAlarm() bool {

@@ -39,7 +39,7 @@ func errorGroups(s *evidence.Snapshot, in rca.Incident) []*diagnosisv1.ErrorGrou
 
 	cause := &in.Diagnosis.Causes[0]
 	typical := text(cause.ErrorText)
-	sampled := sampleErrors(s, in.Window.Fault, cause.Entity)
+	sampled := sampleErrors(s, in, cause.Entity)
 
 	if len(sampled) == 0 && typical != "" {
 		return []*diagnosisv1.ErrorGroup{{Pattern: errorgroup.Patterns([]string{typical})[typical], Share: 1, Typical: true}}
@@ -82,7 +82,9 @@ func shareOf(count, total int) float64 {
 }
 
 // sampleErrors returns the errors of the failed spans of an entity, or of the calls to it, that have no failed child.
-func sampleErrors(s *evidence.Snapshot, fault evidence.Range, id string) (sampled []sampledError) {
+// It omits the requests to other entries, whose errors may belong to another incident.
+func sampleErrors(s *evidence.Snapshot, in rca.Incident, id string) (sampled []sampledError) {
+	fault := in.Window.Fault
 	redacted := map[string]string{}
 
 	for i := range s.Traces {
@@ -96,6 +98,10 @@ func sampleErrors(s *evidence.Snapshot, fault evidence.Range, id string) (sample
 			if t.Spans[j].Failed {
 				hasFailedChild[t.Spans[j].Parent] = true
 			}
+		}
+
+		if len(hasFailedChild) == 0 || isOtherRequest(s, in, t) {
+			continue
 		}
 
 		for j := range t.Spans {
@@ -112,6 +118,26 @@ func sampleErrors(s *evidence.Snapshot, fault evidence.Range, id string) (sample
 		}
 	}
 	return sampled
+}
+
+// isOtherRequest reports whether the incident harms entries of the request ledger, and t has only other ones.
+func isOtherRequest(s *evidence.Snapshot, in rca.Incident, t *evidence.Trace) bool {
+	if worst := in.Impact.Worst; worst == nil || worst.Metric != nil {
+		return false
+	}
+
+	isOther := false
+
+	for i := range s.Entries {
+		if entry := &s.Entries[i]; t.HasOperation(entry.Entity, entry.Operation) {
+			if isHarmed(in, entry) {
+				return false
+			}
+
+			isOther = true
+		}
+	}
+	return isOther
 }
 
 // ContinueErrors replaces the errors of i with those of found, which is a later part of it, if that has any.

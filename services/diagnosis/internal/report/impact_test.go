@@ -42,6 +42,26 @@ func TestErrorOfTheLastMinuteIsFrequent(t *testing.T) {
 	require.Equal(t, []string{"the ledger is corrupted"}, incidentreport.OtherErrors(i))
 }
 
+func TestErrorsOfOtherRoutesAreOmitted(t *testing.T) {
+	s := &evidence.Snapshot{Entries: []evidence.Entry{{Entity: "web", Operation: "POST /checkout"}, {Entity: "web", Operation: "POST /beacon"}}}
+
+	for range 10 {
+		for route, message := range map[string]string{"POST /checkout": "card refused", "POST /beacon": "the queue is full"} {
+			s.Traces = append(s.Traces, evidence.Trace{Start: 2, Spans: []evidence.Span{{Parent: -1, Entity: "web", Name: route, Failed: true, Error: message}}})
+		}
+	}
+
+	var in rca.Incident
+	in.Window.Fault = evidence.Range{Start: 1, End: 5}
+	in.Impact.Worst = &harm.Harm{Entry: &s.Entries[0]}
+	in.Episodes = []symptom.Episode{{Entity: "web", Operation: "POST /checkout", Harm: "failed"}}
+	in.Diagnosis.Causes = []result.Cause{{Entity: "web"}}
+
+	groups := errorGroups(s, in)
+	require.Len(t, groups, 1)
+	require.Equal(t, "card refused", groups[0].GetPattern())
+}
+
 func TestOtherOperationsAreNamedOnlyIfHarmed(t *testing.T) {
 	s := &evidence.Snapshot{}
 	for _, operation := range []string{"GET /", "GET /cart", "POST /pay", "POST /refund"} {
