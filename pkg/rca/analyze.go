@@ -51,7 +51,6 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 
 	incidents = withChanges(s, all.addIncidents(s, incidents, m))
 	for i := range incidents {
-		incidents[i].Diagnosis = limitToEvidence(s, incidents[i].Diagnosis)
 		describeChronic(&incidents[i])
 	}
 	return incidents
@@ -84,19 +83,6 @@ func describeChronic(i *Incident) {
 	}
 
 	c.Title = statement + ": " + c.Title
-}
-
-// limitToEvidence returns d, which is not confirmed if s is reduced.
-func limitToEvidence(s *evidence.Snapshot, d Diagnosis) Diagnosis {
-	if !s.Reduced {
-		return d
-	}
-
-	d = d.Unconfirmed()
-	for i := range d.Concurrent {
-		d.Concurrent[i] = d.Concurrent[i].Unconfirmed()
-	}
-	return d
 }
 
 // withChanges answers the fifth question for each incident, and joins those that have the same answer.

@@ -82,7 +82,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 		}
 
 		if len(faults) == 0 {
-			return limitToEvidence(s, ranked)
+			return ranked
 		}
 
 		ranked.Concurrent = nil
@@ -94,7 +94,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	d := faults[0]
 	d.Concurrent = faults[1:]
 	d.Health = rank.AssessHealth(s, w, observations, m)
-	return limitToEvidence(s, d)
+	return d
 }
 
 // affecting returns the known incidents that affect an entity in focus, or all if there is none.

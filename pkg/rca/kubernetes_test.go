@@ -142,11 +142,6 @@ func TestErrorThatQuotesANewValueConfirmsItsField(t *testing.T) {
 	assert.Contains(t, d.Causes[0].Explanation, "env[NAME].value from orders to orders_v2; 1 more (by helm, 10s before the fault).")
 	assert.Equal(t, "What changed?", d.Causes[0].Why[len(d.Causes[0].Why)-1].Question)
 
-	reduced := *s
-	reduced.Reduced = true
-	assert.Equal(t, result.Likely, incidentIn(t, rca.Analyze(&reduced, rca.Model{}), "orders").Diagnosis.Verdict)
-	assert.Equal(t, result.Likely, rca.Diagnose(&reduced, d.Window.Fault, "", rca.Model{}).Verdict)
-
 	require.Len(t, d.Changes, 1, "a rollout is one change, and search cannot reach the cause")
 	assert.True(t, d.Changes[0].Implicated)
 	assert.Equal(t, appPath+"env[NAME].value", d.Changes[0].Edit.Fields[0].Path)

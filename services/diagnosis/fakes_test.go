@@ -152,11 +152,6 @@ func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*eviden
 
 	s.AttributesSince = req.AttributesSince
 
-	if req.Reduced {
-		s.Reduced = true
-		s.Warnings = []string{"needs more memory"}
-	}
-
 	return s, cmp.Or(f.err, f.collectErr)
 }
 

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -142,91 +141,22 @@ func TestAnalysisWaitsForMemory(t *testing.T) {
 	h.expect("cart 5-6 OPEN")
 }
 
-// exhaustMemory makes the pressure critical during the calls of Collect that are too large, and counts them.
-func (h *harness) exhaustMemory(isTooLarge func(collect.Request) bool) (attempts *int) {
-	attempts = new(int)
+func TestAnalysisThatLacksMemoryIsRepeated(t *testing.T) {
+	h := newLargeHarness(t, faults{"cart": minutes(4, 6), "mail": minutes(11, 99)})
+	h.countAnalyses(0, 3)
 
-	h.beforeCollect = func(ctx context.Context, req collect.Request) error {
-		if isTooLarge(req) {
-			*attempts++
-			h.memory.ObserveHeap(990, 1000)
-			h.memory.ObserveHeap(800, 1000)
-		}
+	h.beforeCollect = func(ctx context.Context, _ collect.Request) error {
+		h.memory.ObserveHeap(990, 1000)
+		h.memory.ObserveHeap(800, 1000)
+
 		return ctx.Err()
 	}
-	return attempts
-}
 
-func isFullAnalysis(req collect.Request) bool { return !req.Reduced }
-
-func TestDiagnosisThatLacksMemoryIsReduced(t *testing.T) {
-	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
-	h.countAnalyses(0, 3)
-	h.expectStates("HEALTHY", "HEALTHY")
-
-	h.exhaustMemory(isFullAnalysis)
-	h.countAnalyses(3, 3.5)
-	h.expect("cart 3-4 OPEN")
-	h.expectStates("UNKNOWN", "UNKNOWN")
-	require.Contains(t, h.latest().String(), "more memory")
+	h.countAnalyses(3, 12)
+	h.expect()
+	require.Contains(t, h.log.String(), "an analysis lacked memory")
 
 	h.beforeCollect = nil
-	h.countAnalyses(3.5, 5)
-	h.expect("cart 3-5 OPEN")
-	h.expectStates("DEGRADED", "HEALTHY")
-	require.NotContains(t, h.latest().String(), "more memory")
-}
-
-func TestHarmIsDiagnosedWhileFullAnalysesLackMemory(t *testing.T) {
-	h := newLargeHarness(t, faults{"cart": minutes(40, 42), "mail": minutes(50, 99)})
-	attempts := h.exhaustMemory(isFullAnalysis)
-
-	h.send(0, 20)
-	h.countAnalyses(20, 40)
-	require.Less(t, *attempts, 20)
-	require.Contains(t, h.log.String(), "for lack of memory")
-	require.Greater(t, h.monitor.Delay(), 19*time.Minute)
-
-	h.countAnalyses(40, 40.5)
-	h.expect("cart 40-40 OPEN")
-
-	h.countAnalyses(40.5, 50.5)
-	h.expect("mail 50-50 OPEN", "cart 40-42 RESOLVED")
-}
-
-func TestPostponedRangeIsAnalyzedWhenMemorySuffices(t *testing.T) {
-	for _, restarts := range []bool{false, true} {
-		h := newLargeHarness(t, faults{"cart": minutes(12, 14)})
-		h.exhaustMemory(isFullAnalysis)
-		started := h.now
-
-		h.countAnalyses(0, 40)
-		require.Contains(t, h.latest().String(), "more memory")
-		require.False(t, h.monitor.AnalyzedTime(tenant.Default).After(started.Add(time.Minute)))
-
-		h.beforeCollect = nil
-		if restarts {
-			h.crash()
-		}
-
-		h.countAnalyses(40, 50)
-		h.expect("cart 12-14 RESOLVED")
-		require.Less(t, h.monitor.Delay(), time.Minute)
-		require.NotContains(t, h.latest().String(), "more memory")
-	}
-}
-
-func TestInterruptedReducedAnalysisIsRepeated(t *testing.T) {
-	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
-	h.countAnalyses(0, 3)
-
-	attempts := h.exhaustMemory(func(collect.Request) bool { return true })
-	h.countAnalyses(3, 4.5)
-	require.Greater(t, *attempts, 5)
-	require.Contains(t, h.log.String(), "a reduced analysis lacked memory")
-	h.expect()
-
-	h.exhaustMemory(isFullAnalysis)
-	h.countAnalyses(4.5, 4.75)
-	h.expect("cart 3-5 OPEN")
+	h.countAnalyses(12, 13)
+	h.expect("mail 11-13 OPEN", "cart 4-6 RESOLVED")
 }

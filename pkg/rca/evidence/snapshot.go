@@ -95,9 +95,6 @@ type Snapshot struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Partial is true if traces or logs are missing because their store was unavailable.
 	Partial bool `json:"partial,omitempty"`
-	// Reduced is true if fewer services and traces than usual were read for lack of memory. Such a snapshot
-	// confirms no cause.
-	Reduced bool `json:"reduced,omitempty"`
 	// Parameters holds the encoded settings with which the exporter of a bundle analyzes it.
 	Parameters []byte `json:"parameters,omitempty"`
 }

@@ -75,8 +75,6 @@ type Request struct {
 	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces
 	// have them only if they are cached.
 	AttributesSince evidence.Time
-	// Reduced limits a neighborhood to a quarter of the services and traces, to save memory.
-	Reduced bool
 	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
 	Fresh bool
 }
@@ -208,20 +206,7 @@ func (c *collection) build() *evidence.Snapshot {
 	s.Omitted = c.Omitted
 	s.AttributesSince = c.AttributesSince
 
-	if c.Reduced {
-		s.Reduced = true
-		s.Warnings = append(s.Warnings, "Triflow lacked memory, so it read fewer services and traces than usual. Diagnose this time range again with more memory.")
-	}
-
 	return s
-}
-
-// limit returns the part of a limit of the snapshot that applies to the request.
-func (r *Request) limit(n int) int {
-	if r.Reduced {
-		return n / 4
-	}
-	return n
 }
 
 // Forget discards the cached telemetry of a tenant.

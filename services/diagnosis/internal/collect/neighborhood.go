@@ -109,7 +109,6 @@ func appendNew(list []string, ids ...string) []string {
 // are at most neighborhoodSize.
 func (c *collection) selectServices() {
 	g := newCallGraph(c.input.Ledger)
-	size := c.limit(neighborhoodSize)
 
 	origins := withIDs(c.Causes, g.services)
 	adjacent := g.adjacent(origins)
@@ -117,17 +116,13 @@ func (c *collection) selectServices() {
 	harmed := withIDs(slices.Concat(c.Causes, c.Services), g.services)
 	harmed = harmed[:min(len(harmed), maxHarmed)]
 
-	if c.Reduced {
-		harmed = harmed[:min(len(harmed), size)]
-	}
-
 	c.traced = origins
 	if len(origins) == 0 {
 		c.traced = harmed
 	}
 
-	if len(g.services) > size {
-		isNear := g.neighborhood(harmed, origins, size)
+	if len(g.services) > neighborhoodSize {
+		isNear := g.neighborhood(harmed, origins)
 
 		// A service that has been down for long is absent from the recent ledger.
 		c.near = appendNew(slices.Sorted(maps.Keys(isNear)), harmed...)
@@ -167,8 +162,8 @@ func entriesReaching(ledger []*snapshot.Series, ids []string) map[operation]bool
 	return reaches
 }
 
-// neighborhood returns the harmed services, and those nearest to the origins of the harm, for a total of size.
-func (g callGraph) neighborhood(harmed, origins []string, size int) map[string]bool {
+// neighborhood returns the harmed services, and those nearest to the origins of the harm, for a total of neighborhoodSize.
+func (g callGraph) neighborhood(harmed, origins []string) map[string]bool {
 	near := map[string]bool{}
 
 	for _, id := range harmed {
@@ -182,12 +177,12 @@ func (g callGraph) neighborhood(harmed, origins []string, size int) map[string]b
 	}
 
 	// Many harmed entries must not displace the neighbors of their cause.
-	minNearest := size / 2
+	const minNearest = neighborhoodSize / 2
 
 	nearest := 0
 
 	for _, id := range g.byDistance(origins) {
-		if nearest >= minNearest && len(near) >= size {
+		if nearest >= minNearest && len(near) >= neighborhoodSize {
 			break
 		}
 

@@ -121,14 +121,11 @@ func TestOmittedServices(t *testing.T) {
 	tests := map[string]struct {
 		services      int
 		cause, harmed string
-		isReduced     bool
 		omitted       int
 	}{
 		"without suspects": {services: 100, omitted: 100},
 		"a cause":          {services: 100, cause: "s0099", omitted: 68},
 		"another suspect":  {services: 100, harmed: "s0099", omitted: 99},
-		"reduced":          {services: 100, cause: "s0099", isReduced: true, omitted: 92},
-		"a few, reduced":   {services: neighborhoodSize, cause: "s0009", isReduced: true, omitted: 24},
 		"one neighborhood": {services: neighborhoodSize},
 	}
 
@@ -139,7 +136,6 @@ func TestOmittedServices(t *testing.T) {
 
 			req := liveRequest(tt.cause)
 			req.Services = []string{tt.harmed}
-			req.Reduced = tt.isReduced
 
 			require.Len(t, collectFor(t, c, "a", req).Omitted, tt.omitted)
 		})

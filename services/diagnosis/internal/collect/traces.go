@@ -93,7 +93,7 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 		limit = longTraces
 	}
 
-	starts, quota := planSample(active, c.limit(limit))
+	starts, quota := planSample(active, limit)
 	s := sampler{collection: c, quota: quota}
 
 	if c.Replay {

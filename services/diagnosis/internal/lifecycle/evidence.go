@@ -29,7 +29,7 @@ func CanReplay(record *diagnosisv1.IncidentRecord, written evidence.Range, s *ev
 	support := fromProto(record.GetSupport().GetRange())
 	isSupported := support.End > s.Range.End && measureSupport(s, support).GetPoints() > 0 || hasSupport(s, record.GetSupport())
 
-	return isRewritten && !isSeen(record) && isComplete(s) && isSupported
+	return isRewritten && !isSeen(record) && !s.Partial && isSupported
 }
 
 // isSeen reports whether a notification or a user's action may refer to an incident.
@@ -46,8 +46,6 @@ func isPinned(record *diagnosisv1.IncidentRecord) bool {
 	return isReviewed || record.GetManualEnd() != 0 || len(record.GetRemediations()) > 0
 }
 
-func isComplete(s *evidence.Snapshot) bool { return !s.Partial && !s.Reduced }
-
 // isExplainable reports whether the pass may replace the diagnosis of an incident.
 func (st *step) isExplainable(old *diagnosisv1.IncidentRecord) bool {
 	return !isPinned(old) && st.coversStart(old) && hasSupport(st.Snapshot, old.GetSupport())
@@ -55,7 +53,7 @@ func (st *step) isExplainable(old *diagnosisv1.IncidentRecord) bool {
 
 // isRemovable reports whether the pass may remove an incident that has become a part of another one.
 func (st *step) isRemovable(old *diagnosisv1.IncidentRecord) bool {
-	return !isSeen(old) && isComplete(st.Snapshot) && st.isExplainable(old) && fault(old).End <= st.Snapshot.Range.End
+	return !isSeen(old) && !st.Snapshot.Partial && st.isExplainable(old) && fault(old).End <= st.Snapshot.Range.End
 }
 
 func (st *step) coversStart(old *diagnosisv1.IncidentRecord) bool {
@@ -73,7 +71,7 @@ func (st *step) hasNewEvidence(old, next *diagnosisv1.IncidentRecord) bool {
 // showsRecovery reports whether the snapshot has later data in which an incident would be visible.
 func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
 	s, end := st.Snapshot, fault(old).End
-	if !isComplete(s) || st.awaitsHealth(old) {
+	if s.Partial || st.awaitsHealth(old) {
 		return false
 	}
 

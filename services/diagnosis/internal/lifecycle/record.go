@@ -87,14 +87,9 @@ func measureSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.Inciden
 
 // completeSupport counts only the points up to s.Complete. A diagnosis from later points lacks the
 // deploys and silences of their time, so the same points are new evidence once they are complete.
-// No point of a reduced snapshot is complete.
 func completeSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.IncidentRecord_Support {
 	support := measureSupport(s, r)
-
-	switch {
-	case s.Reduced:
-		support.Points = 0
-	case s.Complete < r.End:
+	if s.Complete < r.End {
 		support.Points = measureSupport(s, evidence.Range{Start: r.Start, End: s.Complete}).GetPoints()
 	}
 	return support

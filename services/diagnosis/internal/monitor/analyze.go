@@ -48,25 +48,12 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	view := m.deps.Store.View(task.Tenant)
 	state := m.prepare(task.Tenant, view)
 
-	// A postponed range says nothing about the live data.
-	if task.Postponed {
-		live := state.liveState
-		state.liveState = liveState{}
-
-		defer func() { state.liveState = live }()
-	}
-
 	run := &taskRun{Monitor: m, task: task, state: state, started: task.Started}
 	run.draft = &draft{view: view, changes: map[string]*change{}}
 	run.snapshotRange = schedule.Expand(task.Range, view.Known())
-	run.isReduced = state.isReduced(task)
 
 	if outcome, err = run.analyze(ctx); err != nil {
 		return outcome, err
-	}
-
-	if task.Provisional && !run.isReduced {
-		state.backoff = 0
 	}
 
 	outcome.Skipped = task.Range.End.Sub(run.task.Range.End)
@@ -92,8 +79,6 @@ type taskRun struct {
 	started       time.Time
 	snapshotRange evidence.Range
 	resumed       checkpoint.Checkpoint
-	// isReduced is collect.Request.Reduced.
-	isReduced bool
 	// isStop is true for a stop of a replay.
 	isStop bool
 }
@@ -141,9 +126,7 @@ func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 
 // request returns the request for a range that follows the checkpoint.
 func (t *taskRun) request(r evidence.Range) collect.Request {
-	return collect.Request{
-		Range: r, Replay: t.isStop || t.isReplay(), Checkpoint: t.resumed.State, CheckpointTime: t.resumed.Time, Reduced: t.isReduced,
-	}
+	return collect.Request{Range: r, Replay: t.isStop || t.isReplay(), Checkpoint: t.resumed.State, CheckpointTime: t.resumed.Time}
 }
 
 // find reads and analyzes a snapshot.
@@ -314,7 +297,7 @@ func mostPoints(s *evidence.Snapshot, r evidence.Range) (most int) {
 // assess updates the service states if f has the latest telemetry, not counting future timestamps.
 func (m *Monitor) assess(name string, state *tenantState, f findings) {
 	s, now := f.Whole, m.deps.Now()
-	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) || s.Reduced {
+	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
 		return
 	}
 

@@ -3,8 +3,6 @@
 // Its work follows harm. An analysis passes the recent request ledger of all services through detection, and reads
 // other telemetry only near the suspects. Between analyses, it watches the ledger for new alerts.
 //
-// An analysis that lacks memory is postponed. Live data is meanwhile diagnosed with less evidence.
-//
 // It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
 // the last checkpoint.
 package monitor
@@ -48,8 +46,8 @@ const (
 	warnDelay, warnInterval = 30 * time.Second, time.Minute
 	// maxFailures is the number of retries after which a range that cannot be analyzed is skipped.
 	maxFailures = 3
-	// The time in which live analyses are reduced doubles with each full one that lacks memory.
-	minBackoff, maxBackoff = 30 * time.Second, 2 * time.Minute
+	// memoryDelay is the wait of a replay that lacked memory. Each attempt may pause the processing of telemetry.
+	memoryDelay = 30 * time.Second
 	// maxIdleTime limits the reported time without telemetry.
 	maxIdleTime = 24 * time.Hour
 	// maxInvalidations limits the calls of Invalidate per tenant between two polls.
@@ -111,18 +109,10 @@ type tenantState struct {
 	usual []incident.Incident
 	// assessed is the wall-clock time at which health last changed.
 	assessed time.Time
-	liveState
-}
-
-// liveState is what one analysis of a tenant passes to the next.
-type liveState struct {
 	// attributesSince is the next collect.Request.AttributesSince. It is 0 unless requests are harmed.
 	attributesSince evidence.Time
 	// suspects has those of the last snapshot, and those that the watch has found since.
 	suspects rca.Suspects
-	// Live analyses are reduced until reducedUntil. backoff is the length of that time, or 0 if memory suffices.
-	reducedUntil time.Time
-	backoff      time.Duration
 	watchState
 }
 
@@ -323,7 +313,7 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	case err == nil:
 		m.schedule.Done(task, outcome, now)
 	case isInterrupted(ctx):
-		m.postpone(task, now)
+		m.retryInterrupted(task, now)
 	case errors.Is(err, store.ErrConflict), errors.Is(err, errDense):
 		m.schedule.Retry(task, 0, now)
 	case task.Failures >= maxFailures && isPermanent(err):
@@ -340,39 +330,19 @@ func isInterrupted(ctx context.Context) bool {
 	return errors.Is(context.Cause(ctx), membudget.ErrCritical)
 }
 
-// isReduced reports whether a task reads less evidence, because an earlier one lacked memory.
-func (s *liveState) isReduced(task schedule.Task) bool {
-	return task.Provisional && task.Started.Before(s.reducedUntil)
-}
-
-// postpone sets aside a task that lacked memory. If it is live, it is repeated at once with less evidence. The caller
-// holds m.mu.
-func (m *Monitor) postpone(task schedule.Task, now time.Time) {
-	state := m.tenants[task.Tenant]
-	log := m.deps.Log.With("tenant", task.Tenant)
-
-	if state.isReduced(task) {
-		if task.Failures == 0 {
-			log.Warn("a reduced analysis lacked memory and is repeated; incidents may open or resolve late")
-		}
-
-		m.schedule.Retry(task, retryDelay, now)
-
-		return
+// retryInterrupted schedules the repetition of a task that lacked memory. The caller holds m.mu.
+func (m *Monitor) retryInterrupted(task schedule.Task, now time.Time) {
+	if task.Failures == 0 {
+		m.deps.Log.Warn("an analysis lacked memory and is repeated; incidents may open or resolve late",
+			"tenant", task.Tenant, "start", task.Range.Start.UTC(), "end", task.Range.End.UTC())
 	}
 
-	m.schedule.Postpone(task, now)
-	log.Warn("postponed the analysis of a time range for lack of memory; faults that harm no request may be found later",
-		"start", task.Range.Start.UTC(), "end", task.Range.End.UTC())
-
+	delay := memoryDelay
 	if task.Provisional {
-		state.backoff = min(max(2*state.backoff, minBackoff), maxBackoff)
-		state.reducedUntil = now.Add(state.backoff)
-		state.health.Expiry = time.Time{}
-
-		m.schedule.Add(task.Tenant, task.Range, now, now)
-		m.schedule.Hasten(task.Tenant, now)
+		delay = retryDelay
 	}
+
+	m.schedule.Retry(task, delay, now)
 }
 
 // isPermanent reports whether err is due to the data in a range instead of an outage or overload.

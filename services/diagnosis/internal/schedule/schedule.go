@@ -3,8 +3,7 @@
 // A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
 // which is analyzed in chunks once its writes pause. The live data of a large tenant without symptoms
 // waits longer, until Wake is called. Tenants take turns. The history of a tenant is analyzed in
-// order, and takes turns with its current data. A range that lacked memory is postponed, so that it does not
-// block later data.
+// order, and takes turns with its current data.
 package schedule
 
 import (
@@ -29,8 +28,6 @@ const (
 	maxChunk = 4 * time.Hour
 	// A chunk that lacked some stores is repeated at retryInterval until retryPeriod after its write.
 	retryInterval, retryPeriod = 30 * time.Second, 15 * time.Minute
-	// The wait of a postponed job doubles with each attempt that lacks memory, within limits.
-	minPostponement, maxPostponement = 30 * time.Second, 4 * time.Minute
 	// historyAge is the age from which a range waits for the earlier ones, on whose profiles it depends.
 	historyAge = time.Hour
 	// maxJobs limits the jobs of a tenant. Beyond it, the closest ones are merged.
@@ -52,15 +49,9 @@ type job struct {
 	chunk         time.Duration
 	replay        bool
 	failures      int
-	// postponement is the last wait for memory. If it is not 0, the job takes no new writes.
-	postponement time.Duration
 }
 
-func (j *job) isPostponed() bool { return j.postponement > 0 }
-
-func (j *job) isHistory(now time.Time) bool {
-	return now.Sub(j.End.UTC()) > historyAge && !j.isPostponed()
-}
+func (j *job) isHistory(now time.Time) bool { return now.Sub(j.End.UTC()) > historyAge }
 
 type queue struct {
 	jobs             []*job // sorted by start
@@ -72,7 +63,7 @@ type queue struct {
 }
 
 // Schedule holds the ranges that await analysis. It is not safe for concurrent use, and Add must not
-// be called between Next and the corresponding Done, Retry or Postpone.
+// be called between Next and the corresponding Done or Retry.
 type Schedule struct {
 	settleTime time.Duration
 	tenants    map[string]*queue
@@ -114,13 +105,13 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 	q.insert(j)
 }
 
-// absorbNear removes the jobs that are near j, and adds them to j. Postponed jobs merge only with each other.
+// absorbNear removes the jobs that are near j, and adds them to j.
 func (q *queue) absorbNear(j *job) {
 	r := j.Range
 
 	var distant []*job
 	for _, other := range q.jobs {
-		if other.isPostponed() == j.isPostponed() && gap(other.Range, r) <= MaxLive {
+		if gap(other.Range, r) <= MaxLive {
 			j.absorb(other)
 		} else {
 			distant = append(distant, other)
@@ -135,7 +126,6 @@ func (j *job) absorb(other *job) {
 	j.since, j.written = earlier(j.since, other.since), later(j.written, other.written)
 	j.deadline, j.served = earlier(j.deadline, other.deadline), later(j.served, other.served)
 	j.modified, j.failures = min(j.modified, max(other.modified, other.Start)), max(j.failures, other.failures)
-	j.postponement = max(j.postponement, other.postponement)
 }
 
 func (q *queue) insert(j *job) {
@@ -167,8 +157,6 @@ type Task struct {
 	WriteTime time.Time
 	// Provisional is true if the range is live and more data is expected.
 	Provisional bool
-	// Postponed is true if the range was set aside by Postpone. Later data may have been analyzed since.
-	Postponed bool
 	// Failures counts the preceding attempts.
 	Failures int
 	// Started is the wall-clock time of the call to Next.
@@ -183,7 +171,7 @@ func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
 		if j := s.next(q, now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
 			t, ok = Task{
 				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))}, Pending: j.Range,
-				Provisional: s.isProvisional(j, now), Postponed: j.isPostponed(), Failures: j.failures, WriteTime: j.written, job: j, Started: now,
+				Provisional: s.isProvisional(j, now), Failures: j.failures, WriteTime: j.written, job: j, Started: now,
 			}, true
 			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
 		}
@@ -263,19 +251,11 @@ func (s *Schedule) next(q *queue, now time.Time) (next *job) {
 			j.served = q.historyServed
 		}
 
-		if next == nil || j.precedes(next) {
+		if next == nil || j.served.Before(next.served) {
 			next = j
 		}
 	}
 	return next
-}
-
-// precedes reports whether j runs before other if both are due. A postponed job is slow, and may fail again.
-func (j *job) precedes(other *job) bool {
-	if j.isPostponed() != other.isPostponed() {
-		return other.isPostponed()
-	}
-	return j.served.Before(other.served)
 }
 
 // Outcome describes a completed analysis.
@@ -301,7 +281,6 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	q, j := s.charge(t, now), t.job
 	t.Range.End = t.Range.End.Add(-o.Skipped)
 	j.Start, j.failures = t.Range.End, 0
-	j.postponement = min(j.postponement, minPostponement)
 
 	if o.Until > j.End {
 		j.End = o.Until
@@ -363,19 +342,6 @@ func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 	t.job.failures++
 }
 
-// Postpone records that a task lacked memory. All that remains of its job is set aside, and is later analyzed
-// in the smallest chunks.
-func (s *Schedule) Postpone(t Task, now time.Time) {
-	q, j := s.charge(t, now), t.job
-	j.postponement = min(max(2*j.postponement, minPostponement), maxPostponement)
-	q.absorbNear(j)
-
-	j.replay = true
-	j.chunk = MaxLive
-	j.due = now.Add(j.postponement)
-	q.insert(j)
-}
-
 func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, MaxLive) }
 
 // charge accounts for the time that a task took and returns the queue of its tenant.
@@ -407,15 +373,12 @@ func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
 	return polled
 }
 
-// Delay returns the longest time for which a range has been due. A postponed range stays due.
+// Delay returns the longest time for which a range has been due.
 func (s *Schedule) Delay(now time.Time) (longest time.Duration) {
 	for _, q := range s.tenants {
 		for _, j := range q.jobs {
 			due := j.due
-			switch {
-			case j.isPostponed():
-				due = j.deadline
-			case !j.replay:
+			if !j.replay {
 				due = later(due, q.idleUntil)
 			}
 

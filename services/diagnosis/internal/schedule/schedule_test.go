@@ -93,29 +93,6 @@ func TestRepeatedRangeIsNotReportedAsWritten(t *testing.T) {
 	require.Equal(t, seconds(600, 605), task.Written)
 }
 
-func TestPostponedRangeWaitsForLiveData(t *testing.T) {
-	s := New(settleTime)
-	s.Add("a", seconds(0, 600), second(0), second(0))
-
-	task, _ := s.Next(second(5))
-	s.Postpone(task, second(5))
-
-	var tasks []string
-
-	for now := 100; now < 103; now++ {
-		if now < 102 {
-			s.Add("a", seconds(500+now, 501+now), second(now), second(now))
-			s.Hasten("a", second(now))
-		}
-
-		task, _ = s.Next(second(now))
-		tasks = append(tasks, fmt.Sprint(task.Range.Duration(), task.Postponed))
-		s.Done(task, Outcome{}, second(now))
-	}
-
-	require.Equal(t, []string{"1s false", "1s false", "5m0s true"}, tasks)
-}
-
 func TestHistoryIsAnalyzedInOrderAndTakesTurnsWithCurrentData(t *testing.T) {
 	const now = 1e6
 
