@@ -41,6 +41,8 @@ func minutes(from, to float64) evidence.Range { return evidence.Range{Start: at(
 // fakeCollector generates the telemetry of two unconnected services of the default tenant.
 type fakeCollector struct {
 	written []evidence.Range
+	// otherWritten is reported by each poll as new telemetry of the tenant "other".
+	otherWritten []evidence.Range
 	// slow has the time in which each service is slow, and slowAgain a later one.
 	slow, slowAgain map[string]evidence.Range
 	// addedSeconds, if set, replaces the default delay of a slow service.
@@ -81,7 +83,13 @@ func (f *fakeCollector) Updates(ctx context.Context, cursor uint64) (map[string]
 	if cursor == 0 && len(ranges) > 0 {
 		ranges = []evidence.Range{extent}
 	}
-	return map[string][]evidence.Range{tenant.Default: ranges}, uint64(len(f.written)), err
+
+	byTenant := map[string][]evidence.Range{tenant.Default: ranges}
+	if f.otherWritten != nil {
+		byTenant["other"] = f.otherWritten
+	}
+
+	return byTenant, uint64(len(f.written)), err
 }
 
 func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {

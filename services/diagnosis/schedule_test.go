@@ -2,7 +2,9 @@ package diagnosis
 
 import (
 	"context"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -142,7 +146,8 @@ func TestAnalysisWaitsForMemory(t *testing.T) {
 }
 
 func TestAnalysisThatLacksMemoryIsRepeated(t *testing.T) {
-	h := newLargeHarness(t, faults{"cart": minutes(4, 6), "mail": minutes(11, 99)})
+	h := newHarness(t, faults{"cart": minutes(4, 6), "mail": minutes(11, 99)})
+	h.hasLedger = true
 	h.countAnalyses(0, 3)
 
 	h.beforeCollect = func(ctx context.Context, _ collect.Request) error {
@@ -159,4 +164,79 @@ func TestAnalysisThatLacksMemoryIsRepeated(t *testing.T) {
 	h.beforeCollect = nil
 	h.countAnalyses(12, 13)
 	h.expect("mail 11-13 OPEN", "cart 4-6 RESOLVED")
+}
+
+// runConcurrently runs the monitor as the service does, until the test ends. It returns a function that sends one
+// window every 5 s. The test must be in a synctest bubble.
+func (h *harness) runConcurrently() (send func(from, to float64)) {
+	var monitor sync.WaitGroup
+
+	monitor.Go(func() { h.monitor.Run(h.t.Context()) })
+	h.t.Cleanup(monitor.Wait)
+	synctest.Wait()
+
+	return func(from, to float64) {
+		for step := from * 12; step < to*12; step++ {
+			h.written = append(h.written, minutes(step/12, (step+1)/12))
+			h.now = h.now.Add(5 * time.Second)
+
+			time.Sleep(time.Second)
+			synctest.Wait()
+		}
+	}
+}
+
+func TestNewHarmDoesNotWaitForTheAnalysisOfAnotherTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, faults{"cart": minutes(3, 99)})
+		h.hasLedger = true
+		h.countAnalyses(0, 2.5)
+
+		isBlocked := false
+		h.otherWritten = []evidence.Range{minutes(0, 30)}
+		h.beforeCollect = func(ctx context.Context, _ collect.Request) error {
+			if tenant.FromContext(ctx) == "other" {
+				isBlocked = true
+
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		}
+
+		send := h.runConcurrently()
+
+		send(2.5, 3)
+		require.True(t, isBlocked)
+
+		send(3, 3.5)
+		h.expect("cart 3-3 OPEN")
+	})
+}
+
+func TestWritesDuringAnAnalysisAreAnalyzedAfterIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, faults{"cart": minutes(3, 4)})
+		h.countAnalyses(0, 2.5)
+
+		release := make(chan struct{})
+		h.beforeCollect = func(context.Context, collect.Request) error {
+			<-release
+			return nil
+		}
+
+		h.runConcurrently()(2.5, 6)
+		lastWrite := h.now
+
+		h.now = h.now.Add(time.Minute)
+		require.Less(t, h.monitor.AnalyzedTime(tenant.Default), lastWrite)
+
+		close(release)
+		synctest.Wait()
+
+		h.now = h.now.Add(time.Minute)
+		time.Sleep(time.Second)
+		synctest.Wait()
+
+		h.expect("cart 3-4 RESOLVED")
+	})
 }

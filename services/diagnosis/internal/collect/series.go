@@ -107,7 +107,7 @@ func (c *collection) readUntil(ctx context.Context, req *evidencev1.ReadSeriesRe
 
 	req.History = false
 
-	for _, r := range union(slices.Clone(c.Baselines)) {
+	for _, r := range Union(slices.Clone(c.Baselines)) {
 		baseline, err := c.read(ctx, req, r)
 		if err != nil {
 			return nil, err

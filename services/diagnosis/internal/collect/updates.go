@@ -30,7 +30,7 @@ func (c *Collector) Updates(ctx context.Context, cursor uint64) (ranges map[stri
 	}
 
 	for name := range ranges {
-		ranges[name] = union(ranges[name])
+		ranges[name] = Union(ranges[name])
 	}
 	return ranges, out.GetRevision(), nil
 }
@@ -50,8 +50,8 @@ func (c *Collector) Extent(ctx context.Context) (extent evidence.Range, err erro
 	return extent, err
 }
 
-// union sorts ranges and merges those that overlap or touch.
-func union(ranges []evidence.Range) (merged []evidence.Range) {
+// Union sorts ranges and merges those that overlap or touch.
+func Union(ranges []evidence.Range) (merged []evidence.Range) {
 	slices.SortFunc(ranges, func(a, b evidence.Range) int { return cmp.Compare(a.Start, b.Start) })
 
 	for _, r := range ranges {

@@ -32,6 +32,10 @@ func (m *Monitor) save() {
 	}
 
 	for name, state := range m.tenants {
+		if len(state.unscheduled) > 0 {
+			c.Pending[name] = append(c.Pending[name], state.unscheduled...)
+		}
+
 		if len(state.streams) > 0 {
 			c.Streams[name] = state.streams
 		}

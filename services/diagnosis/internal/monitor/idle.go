@@ -23,7 +23,7 @@ func (m *Monitor) ShortestIdleTime() time.Duration {
 		}
 
 		if !last.IsZero() {
-			shortest = min(shortest, max(0, m.polled.Sub(last)-pauseFactor*state.ordinaryPause))
+			shortest = min(shortest, max(0, state.polled.Sub(last)-pauseFactor*state.ordinaryPause))
 		}
 	}
 

@@ -3,8 +3,8 @@
 // Its work follows harm. An analysis passes the recent request ledger of all services through detection, and reads
 // other telemetry only near the suspects. Between analyses, it watches the ledger for new alerts.
 //
-// It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
-// the last checkpoint.
+// One goroutine polls and watches all tenants, and analyses run beside it as package schedule permits. Analyses are
+// idempotent, so a restart repeats those that followed the last checkpoint.
 package monitor
 
 import (
@@ -20,7 +20,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca"
@@ -89,8 +88,14 @@ type Monitor struct {
 	pollErr  error
 }
 
-// tenantState is written only by Step, except for invalidated.
+// tenantState belongs to the analysis of the tenant while one runs, and otherwise to the goroutine that polls. Both
+// hold Monitor.mu to write the fields that other goroutines read. Only the polling goroutine uses unscheduled.
 type tenantState struct {
+	// polled is the start of the last poll whose ranges were scheduled. unscheduled has those of later polls, which wait
+	// for the end of the running analysis.
+	polled      time.Time
+	unscheduled []evidence.Range
+
 	coverage schedule.Coverage
 	future   futureFilter
 	streams  streams
@@ -136,15 +141,46 @@ func New(deps Deps) (*Monitor, error) {
 
 // Run analyzes new telemetry until ctx is canceled.
 func (m *Monitor) Run(ctx context.Context) {
-	for range ctxtime.Ticks(ctx, pollInterval) {
-		for ctx.Err() == nil && m.Step(ctx) {
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+
+	var analyses sync.WaitGroup
+	ended := make(chan struct{}, 1)
+
+	for ctx.Err() == nil {
+		if task, ok := m.start(ctx); ok {
+			analyses.Go(func() {
+				m.run(ctx, task)
+
+				select {
+				case ended <- struct{}{}:
+				default:
+				}
+			})
+		}
+
+		select {
+		case <-ticker.C:
+		case <-ended:
+		case <-ctx.Done():
 		}
 	}
+
+	analyses.Wait()
 	m.save()
 }
 
-// Step polls for new telemetry and runs the next analysis. It reports whether one was due.
+// Step is one iteration of Run that waits for its analysis. It reports whether one was due.
 func (m *Monitor) Step(ctx context.Context) bool {
+	task, ok := m.start(ctx)
+	if ok {
+		m.run(ctx, task)
+	}
+	return ok
+}
+
+// start polls for new telemetry, watches the ledger and returns the task to run, if there is one.
+func (m *Monitor) start(ctx context.Context) (task schedule.Task, ok bool) {
 	if m.deps.Now().Sub(m.savedAt) >= checkpointInterval {
 		m.save()
 	}
@@ -155,7 +191,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	}
 
 	if m.awaitsInput() {
-		return false
+		return task, false
 	}
 
 	// Reading telemetry takes memory that the process may not have.
@@ -165,21 +201,24 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if err == nil && readCtx.Err() == nil {
 		m.watch(readCtx)
 	}
-
-	m.mu.Lock()
-	m.pollErr = err
-	task, due := m.schedule.Next(m.deps.Now())
-	delay := m.schedule.Delay(m.deps.Now())
-	m.mu.Unlock()
-	m.reportDelay(delay)
 	if err == nil {
 		m.reportOutages(ctx)
 	}
-	if err != nil || readCtx.Err() != nil || !due {
-		return false
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.pollErr = err
+	m.reportDelay(m.schedule.Delay(m.deps.Now()))
+
+	if err != nil || readCtx.Err() != nil {
+		return task, false
 	}
-	m.run(tenant.NewContext(readCtx, task.Tenant), task)
-	return true
+
+	if task, ok = m.schedule.Start(m.deps.Now()); ok {
+		m.state(task.Tenant) // only this goroutine adds tenants
+	}
+	return task, ok
 }
 
 // awaitsInput reports whether a finite input has yet to be stored completely.
@@ -229,7 +268,7 @@ func (m *Monitor) poll(ctx context.Context) error {
 	}
 
 	var coverage map[string][]evidence.Range
-	if len(written) > 0 || m.polled.IsZero() {
+	if len(written) > 0 || m.polled.IsZero() || m.hasUnscheduled() {
 		coverage, _, err = m.deps.Source.Updates(ctx, 0)
 		if err != nil {
 			return err
@@ -240,49 +279,28 @@ func (m *Monitor) poll(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	for name, ranges := range coverage {
-		m.state(name).coverage = ranges
-	}
-
-	add := m.schedule.Add
-	if m.polled.IsZero() {
-		add = m.schedule.Repeat // the checkpoint may be older than the last analysis
+	for name := range coverage {
+		m.state(name)
 	}
 
 	for name, state := range m.tenants {
-		due := written[name]
-		if m.deps.InputEnd == nil {
-			due = state.future.filter(due, now)
-			state.coverage = state.future.clip(state.coverage, now)
-
-			for _, r := range written[name] {
-				state.streams.add(write{End: r.End, Time: now})
-			}
+		ranges := written[name]
+		if len(state.unscheduled) > 0 {
+			ranges = collect.Union(append(state.unscheduled, ranges...))
 		}
 
-		if len(written[name]) > 0 {
-			if now.Sub(state.written) > maxPause {
-				state.steadySince = now
-			}
-
-			state.written = now
+		if m.schedule.IsRunning(name) {
+			state.unscheduled = ranges
+			continue
 		}
 
-		for _, r := range due {
-			add(name, r, m.polled, now)
-			if next, ok := state.coverage.Affected(r.End, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
-				add(name, next, m.polled, now)
-			}
+		if covered, ok := coverage[name]; ok {
+			state.coverage = covered
 		}
 
-		for _, t := range state.invalidated {
-			if r, ok := state.coverage.Affected(t, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
-				m.schedule.Repeat(name, r, m.polled, now)
-				m.schedule.Wake(name, now)
-			}
-		}
-
-		state.invalidated = nil
+		m.scheduleWrites(name, state, ranges, now)
+		state.unscheduled = nil
+		state.polled = started
 	}
 
 	m.cursor = cursor
@@ -290,16 +308,73 @@ func (m *Monitor) poll(ctx context.Context) error {
 	return nil
 }
 
+func (m *Monitor) hasUnscheduled() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for _, state := range m.tenants {
+		if len(state.unscheduled) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// scheduleWrites schedules the written and the invalidated ranges of a tenant. The caller holds m.mu.
+func (m *Monitor) scheduleWrites(name string, state *tenantState, written []evidence.Range, now time.Time) {
+	add := m.schedule.Add
+	if state.polled.IsZero() {
+		add = m.schedule.Repeat // the checkpoint may be older than the last analysis
+	}
+
+	due := written
+	if m.deps.InputEnd == nil {
+		due = state.future.filter(due, now)
+		state.coverage = state.future.clip(state.coverage, now)
+
+		for _, r := range written {
+			state.streams.add(write{End: r.End, Time: now})
+		}
+	}
+
+	if len(written) > 0 {
+		if now.Sub(state.written) > maxPause {
+			state.steadySince = now
+		}
+
+		state.written = now
+	}
+
+	for _, r := range due {
+		add(name, r, state.polled, now)
+		if next, ok := state.coverage.Affected(r.End, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
+			add(name, next, state.polled, now)
+		}
+	}
+
+	for _, t := range state.invalidated {
+		if r, ok := state.coverage.Affected(t, m.deps.Store.View(name).Known(), evidence.TimeOf(now)); ok {
+			m.schedule.Repeat(name, r, state.polled, now)
+			m.schedule.Wake(name, now)
+		}
+	}
+
+	state.invalidated = nil
+}
+
 // state returns the state of a tenant, adding it if necessary. The caller holds m.mu.
 func (m *Monitor) state(name string) *tenantState {
 	if m.tenants[name] == nil {
-		m.tenants[name] = new(tenantState)
+		m.tenants[name] = &tenantState{polled: m.polled}
 	}
 	return m.tenants[name]
 }
 
 // run analyzes a task and reports the outcome to the schedule.
 func (m *Monitor) run(ctx context.Context, task schedule.Task) {
+	ctx, cancel := m.deps.Memory.WithInterrupt(tenant.NewContext(ctx, task.Tenant))
+	defer cancel()
+
 	started := m.deps.Now()
 	outcome, err := m.analyze(ctx, task)
 	now := m.deps.Now()
@@ -376,7 +451,12 @@ func (m *Monitor) Invalidate(tenant string, t evidence.Time) {
 func (m *Monitor) AnalyzedTime(tenant string) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.schedule.AnalyzedTime(tenant, m.polled)
+
+	polled := m.polled
+	if state := m.tenants[tenant]; state != nil {
+		polled = state.polled
+	}
+	return m.schedule.AnalyzedTime(tenant, polled)
 }
 
 // Delay returns how long the oldest analysis has been due, or for how long polls have failed.
@@ -396,7 +476,7 @@ func (m *Monitor) IdleTime(tenant string) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if state := m.tenants[tenant]; state != nil && !state.written.IsZero() {
-		return min(max(0, m.polled.Sub(state.written)), maxIdleTime)
+		return min(max(0, state.polled.Sub(state.written)), maxIdleTime)
 	}
 	return maxIdleTime
 }

@@ -31,6 +31,10 @@ const (
 func (m *Monitor) reportOutages(ctx context.Context) {
 	now := m.deps.Now()
 	for name, state := range m.tenants {
+		if m.isRunning(name) || len(state.unscheduled) > 0 {
+			continue
+		}
+
 		if now.Sub(state.written) <= state.longestPause() || now.Sub(state.outageReported) < outageInterval ||
 			state.written.Sub(state.steadySince) < minSteady || len(state.health.Services) == 0 || len(state.coverage) == 0 {
 			continue
@@ -47,6 +51,12 @@ func (m *Monitor) reportOutages(ctx context.Context) {
 			m.reportFailure(ctx, true, err)
 		}
 	}
+}
+
+func (m *Monitor) isRunning(tenant string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.schedule.IsRunning(tenant)
 }
 
 func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time.Time) error {

@@ -20,7 +20,7 @@ func TestAnalyzedUntilAdvancesWithEachChunk(t *testing.T) {
 
 		positions = append(positions, until.UTC().Unix())
 
-		task, ok := s.Next(second(now))
+		task, ok := s.Start(second(now))
 		require.True(t, ok)
 		s.Done(task, Outcome{}, second(now))
 	}

@@ -2,8 +2,8 @@
 //
 // A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
 // which is analyzed in chunks once its writes pause. The live data of a large tenant without symptoms
-// waits longer, until Wake is called. Tenants take turns. The history of a tenant is analyzed in
-// order, and takes turns with its current data.
+// waits longer, until Wake is called. The history of a tenant is analyzed in order, and takes turns with
+// its current data. See fair.go for the order of tenants.
 package schedule
 
 import (
@@ -60,13 +60,18 @@ type queue struct {
 	historyServed time.Time
 	// idleUntil delays provisional tasks.
 	idleUntil time.Time
+	share
 }
 
 // Schedule holds the ranges that await analysis. It is not safe for concurrent use, and Add must not
-// be called between Next and the corresponding Done or Retry.
+// be called for a tenant between Start and the corresponding Done or Retry.
 type Schedule struct {
 	settleTime time.Duration
 	tenants    map[string]*queue
+	// running is the number of tasks that have started and not ended.
+	running int
+	// virtualTime is the largest share.used with which a regular task has started.
+	virtualTime time.Duration
 }
 
 // New returns an empty Schedule. settleTime is the time without writes after which data is complete.
@@ -159,24 +164,28 @@ type Task struct {
 	Provisional bool
 	// Failures counts the preceding attempts.
 	Failures int
-	// Started is the wall-clock time of the call to Next.
+	// Started is the wall-clock time of the call to Start.
 	Started time.Time
 
 	job *job
 }
 
-// Next returns the task to run now, if there is one.
-func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
-	for name, q := range s.tenants {
-		if j := s.next(q, now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
-			t, ok = Task{
-				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))}, Pending: j.Range,
-				Provisional: s.isProvisional(j, now), Failures: j.failures, WriteTime: j.written, job: j, Started: now,
-			}, true
-			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
-		}
+// Start returns the task to run now, if there is one. The caller must pass it to Done or Retry.
+func (s *Schedule) Start(now time.Time) (Task, bool) {
+	name, j := s.selectJob(now)
+	if j == nil {
+		return Task{}, false
 	}
-	return t, ok
+
+	s.begin(s.tenants[name], j, now)
+
+	t := Task{
+		Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))}, Pending: j.Range,
+		Provisional: s.isProvisional(j, now), Failures: j.failures, WriteTime: j.written, job: j, Started: now,
+	}
+	t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
+
+	return t, true
 }
 
 func (s *Schedule) isProvisional(j *job, now time.Time) bool {
@@ -196,13 +205,15 @@ func (s *Schedule) Idle(now time.Time) map[string]evidence.Time {
 	return idle
 }
 
-// Waiting returns the live ranges whose next analysis is not due yet, by tenant.
+// Waiting returns, by tenant, the live ranges whose next analysis is not due yet or waits for that of another tenant.
 func (s *Schedule) Waiting(now time.Time) map[string]evidence.Range {
 	waiting := map[string]evidence.Range{}
 
 	for name, q := range s.tenants {
 		for _, j := range q.jobs {
-			if s.isProvisional(j, now) && later(j.due, q.idleUntil).After(now) {
+			mustWait := later(j.due, q.idleUntil).After(now) || s.running > 0 && !q.isUrgent
+
+			if s.isProvisional(j, now) && mustWait && !q.isRunning {
 				waiting[name] = j.Range
 			}
 		}
@@ -210,7 +221,7 @@ func (s *Schedule) Waiting(now time.Time) map[string]evidence.Range {
 	return waiting
 }
 
-// Hasten makes the live data of a tenant due at once.
+// Hasten makes the live data of a tenant due at once, and gives it priority over other tenants.
 func (s *Schedule) Hasten(tenant string, now time.Time) {
 	q := s.tenants[tenant]
 	if q == nil {
@@ -218,6 +229,7 @@ func (s *Schedule) Hasten(tenant string, now time.Time) {
 	}
 
 	s.Wake(tenant, now)
+	q.isUrgent = true
 	q.nextLive = earlier(q.nextLive, now)
 
 	for _, j := range q.jobs {
@@ -249,6 +261,10 @@ func (s *Schedule) next(q *queue, now time.Time) (next *job) {
 
 			hasHistory = true
 			j.served = q.historyServed
+		}
+
+		if s.isUrgent(q, j, now) {
+			return j
 		}
 
 		if next == nil || j.served.Before(next.served) {
@@ -285,6 +301,11 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	if o.Until > j.End {
 		j.End = o.Until
 		j.replay = j.replay || j.Duration() > MaxLive
+	}
+
+	// The first notification may be the decision that awaits the next analysis.
+	if !t.job.replay {
+		q.isUrgent = q.isUrgent && o.Urgent && t.Provisional
 	}
 
 	if t.Provisional {
@@ -335,7 +356,9 @@ func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 // Retry records that a task has failed. It is repeated after the delay, with a chunk that halves with
 // each failure in case it was too expensive.
 func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
-	s.charge(t, now)
+	q := s.charge(t, now)
+	q.isUrgent = false // a task that keeps failing must not displace others
+
 	t.job.due = now.Add(delay)
 	t.job.deadline = t.job.due
 	t.job.chunk = retryChunk(t.job.failures)
@@ -348,6 +371,7 @@ func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, Max
 func (s *Schedule) charge(t Task, now time.Time) *queue {
 	q, cost := s.tenants[t.Tenant], now.Sub(t.Started)
 	q.served, t.job.served = now, now
+	s.end(q, cost)
 
 	if t.job.isHistory(now) {
 		q.historyServed = now

@@ -25,7 +25,7 @@ func TestLiveDataIsAnalyzedPeriodicallyAndOnceWhenSettled(t *testing.T) {
 		if now <= 12 {
 			s.Add("a", seconds(now, now+1), second(now-1), second(now))
 		}
-		if task, ok := s.Next(second(now)); ok {
+		if task, ok := s.Start(second(now)); ok {
 			provisional[now] = task.Provisional
 			s.Done(task, Outcome{Unsettled: time.Second}, second(now))
 		}
@@ -41,7 +41,7 @@ func TestReplayIsDebouncedAndSparseChunksGrow(t *testing.T) {
 		if now < 4 {
 			s.Add("a", seconds(now*3600, (now+1)*3600), second(now-1), second(now))
 		}
-		if task, ok := s.Next(second(now)); ok {
+		if task, ok := s.Start(second(now)); ok {
 			tasks = append(tasks, fmt.Sprint(now, task.Range.Duration().Minutes()))
 			s.Done(task, Outcome{Sparse: true}, second(now))
 		}
@@ -60,7 +60,7 @@ func TestTenantsTakeTurnsWithoutPauses(t *testing.T) {
 
 	busy := map[string]int{}
 	for now := range 1000 {
-		if task, ok := s.Next(second(now)); ok {
+		if task, ok := s.Start(second(now)); ok {
 			busy[task.Tenant]++
 			s.Done(task, Outcome{}, second(now+1))
 		}
@@ -75,7 +75,7 @@ func TestPartialAnalysisIsRepeatedForALimitedTime(t *testing.T) {
 
 	last := 0
 	for now := range 2000 {
-		if task, ok := s.Next(second(now)); ok {
+		if task, ok := s.Start(second(now)); ok {
 			require.Equal(t, seconds(0, 600), task.Range)
 			s.Done(task, Outcome{Partial: true}, second(now))
 			last = now
@@ -88,7 +88,7 @@ func TestRepeatedRangeIsNotReportedAsWritten(t *testing.T) {
 	s := New(settleTime)
 	s.Repeat("a", seconds(0, 600), second(0), second(0))
 	s.Add("a", seconds(600, 605), second(0), second(0))
-	task, _ := s.Next(second(5))
+	task, _ := s.Start(second(5))
 	require.Equal(t, seconds(0, 605), task.Range)
 	require.Equal(t, seconds(600, 605), task.Written)
 }
@@ -104,7 +104,7 @@ func TestHistoryIsAnalyzedInOrderAndTakesTurnsWithCurrentData(t *testing.T) {
 	var starts []int64
 
 	for at := second(now + 60); ; at = at.Add(time.Second) {
-		task, ok := s.Next(at)
+		task, ok := s.Start(at)
 		if !ok {
 			break
 		}
@@ -123,14 +123,14 @@ func TestSlowReplayIsNotAnalyzedUntilItsIncompletePartIsRepeated(t *testing.T) {
 	s.Add("tenant", seconds(0, 1800), first, last)
 
 	now := last.Add(quietTime)
-	task, ok := s.Next(now)
+	task, ok := s.Start(now)
 	require.True(t, ok)
 
 	s.Done(task, Outcome{Unsettled: MinChunk}, now)
 	require.Equal(t, first, s.AnalyzedTime("tenant", now))
 
 	now = last.Add(settleTime)
-	task, ok = s.Next(now)
+	task, ok = s.Start(now)
 	require.True(t, ok)
 
 	s.Done(task, Outcome{}, now)

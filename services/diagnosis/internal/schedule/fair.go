@@ -1,0 +1,90 @@
+package schedule
+
+import (
+	"cmp"
+	"time"
+)
+
+// maxRunning limits the concurrent tasks, each of which holds a snapshot. Only an urgent task starts beside another, so
+// that a first notification does not wait for the replay or the known incidents of another tenant.
+const maxRunning = 2
+
+// share is the state of a tenant in start-time fair queueing (Goyal, Vin and Cheng, SIGCOMM 1996). Tenants with work
+// get equal time, however long their tasks take. A tenant runs one task at a time.
+type share struct {
+	// used is the virtual time at which the last task ended. Time without work earns no credit.
+	used      time.Duration
+	isRunning bool
+	// isUrgent is true from the detection of new harm until an analysis has decided about it.
+	isUrgent bool
+}
+
+// candidate is a tenant with a job that is due.
+type candidate struct {
+	tenant   string
+	job      *job
+	isUrgent bool
+	used     time.Duration
+	served   time.Time
+}
+
+func (c candidate) precedes(other candidate) bool {
+	if c.isUrgent != other.isUrgent {
+		return c.isUrgent
+	}
+	return cmp.Or(cmp.Compare(c.used, other.used), c.served.Compare(other.served), cmp.Compare(c.tenant, other.tenant)) < 0
+}
+
+// selectJob returns the job to start with its tenant, or nil.
+func (s *Schedule) selectJob(now time.Time) (string, *job) {
+	var best candidate
+
+	for name, q := range s.tenants {
+		if q.isRunning {
+			continue
+		}
+
+		j := s.next(q, now)
+		if j == nil {
+			continue
+		}
+
+		c := candidate{tenant: name, job: j, isUrgent: s.isUrgent(q, j, now), used: max(q.used, s.virtualTime), served: q.served}
+		if best.job == nil || c.precedes(best) {
+			best = c
+		}
+	}
+
+	canStart := s.running == 0 || best.isUrgent && s.running < maxRunning
+	if !canStart {
+		return "", nil
+	}
+	return best.tenant, best.job
+}
+
+func (s *Schedule) isUrgent(q *queue, j *job, now time.Time) bool {
+	return q.isUrgent && s.isProvisional(j, now)
+}
+
+func (s *Schedule) begin(q *queue, j *job, now time.Time) {
+	q.used = max(q.used, s.virtualTime)
+	q.isRunning = true
+	s.running++
+
+	// An urgent task runs out of turn.
+	if !s.isUrgent(q, j, now) {
+		s.virtualTime = q.used
+	}
+}
+
+func (s *Schedule) end(q *queue, cost time.Duration) {
+	q.used += cost
+	q.isRunning = false
+	s.running--
+}
+
+// IsRunning reports whether a task of a tenant has started and not ended.
+func (s *Schedule) IsRunning(tenant string) bool {
+	q := s.tenants[tenant]
+	return q != nil && q.isRunning
+}
