@@ -59,7 +59,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, fleet, day, insert, search, cluster or, with -baseline, metrics")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, fleet, tenants, day, insert, search, cluster or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
@@ -105,7 +105,7 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "fleet", "day", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, fleet, day, insert, search, cluster or metrics, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "fleet", "tenants", "day", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, fleet, tenants, day, insert, search, cluster or metrics, got %q", o.only)
 	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
@@ -180,6 +180,14 @@ func run(ctx context.Context, args []string) error {
 		section, err := o.fleet.Measure(ctx, env, o.binary, o.data, os.Stderr)
 		if err != nil {
 			return fmt.Errorf("fleet: %w", err)
+		}
+
+		sections = append(sections, section)
+	}
+	if o.only == "tenants" {
+		section, err := system.MeasureTenants(ctx, env, o.binary, o.data)
+		if err != nil {
+			return fmt.Errorf("tenants: %w", err)
 		}
 
 		sections = append(sections, section)
