@@ -39,7 +39,7 @@ export function useInstrumentation(service: string, range: TimeRange) {
   return useQuery(
     `instrumentation ${service} ${range.from} ${range.to}`,
     (signal) => assembly.checkInstrumentation({ service, ...statisticsTimes(range, Date.now()) }, { signal }),
-    { intervalMillis: refreshMillis(range, 60_000) },
+    { intervalMillis: refreshMillis(range, 300_000) },
   );
 }
 
