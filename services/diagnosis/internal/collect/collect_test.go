@@ -36,6 +36,8 @@ type fakeStores struct {
 	ledger    []*evidencev1.Series
 	// roots has the service of some traces, by their time.
 	roots map[int64]string
+	// children is the number of spans of a trace besides its root.
+	children int
 	// requests has those for other series than the ledger.
 	requests []*evidencev1.ReadSeriesRequest
 	// The number of points and strata that were read.
@@ -142,9 +144,12 @@ func (f *fakeStores) SampleTraces(ctx context.Context, in *evidencev1.SampleTrac
 			span.Attributes = []*evidencev1.Attribute{{Key: "customer.id", Value: tenant.FromContext(ctx)}}
 		}
 
-		out.Traces = append(out.Traces, &evidencev1.Trace{
-			Id: fmt.Append(nil, t), Start: t, Weight: f.values[traces][t], Spans: []*evidencev1.Span{span},
-		})
+		trace := &evidencev1.Trace{Id: fmt.Append(nil, t), Start: t, Weight: f.values[traces][t], Spans: []*evidencev1.Span{span}}
+		for range f.children {
+			trace.Spans = append(trace.Spans, &evidencev1.Span{Entity: span.GetEntity(), Name: "child"})
+		}
+
+		out.Traces = append(out.Traces, trace)
 	}
 	return out, nil
 }

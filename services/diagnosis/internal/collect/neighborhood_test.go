@@ -209,3 +209,41 @@ func TestNeighborhoodHasOnlyTheTracesOfEntriesThatReachTheHarm(t *testing.T) {
 	require.Equal(t, []string{"s0096", "no entry"}, roots)
 	require.Empty(t, healthy.Traces[0].Spans[0].Attributes, "an earlier snapshot is not modified")
 }
+
+func TestHealthyLargeSystemHoldsNoSpansButKeepsItsSample(t *testing.T) {
+	newStores := func() (*fakeStores, *Collector) {
+		f, c := newFakeStores()
+		f.setChains(100)
+		f.roots = map[int64]string{int64(window(1)): "s0096", int64(window(2)): "s0092"}
+		f.children = 100
+
+		for w := 1; w <= 2; w++ {
+			f.write(w, spans, traces, logs)
+		}
+		return f, c
+	}
+
+	healthy := Request{Range: windows(0, ledgerWindows)}
+	harmed := Request{Range: healthy.Range, Causes: []string{"s0098"}}
+
+	_, fresh := newStores()
+	want := collectFor(t, fresh, "a", harmed).Traces
+	require.Len(t, want[0].Spans, 101)
+
+	for _, gainsSpan := range []bool{false, true} {
+		f, c := newStores()
+		collectFor(t, c, "a", healthy)
+
+		entry := c.cache.get(cacheKey{"a", strataKind, window(0)})
+		for _, trace := range entry.value.(stratum).traces {
+			require.Len(t, trace.Spans, 1)
+		}
+
+		if gainsSpan {
+			f.children++
+			require.Len(t, collectFor(t, c, "a", harmed).Traces[0].Spans, 102)
+		} else {
+			require.Equal(t, want, collectFor(t, c, "a", harmed).Traces)
+		}
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
@@ -110,7 +109,7 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 		entries[i] = cacheEntry{} // a stratum that is read again must not be held twice
 
 		for _, t := range s.update(ctx, entry) {
-			if s.isRelevant(&t) {
+			if s.isRelevant(&t) && !t.IsSummary() {
 				c.input.Traces = append(c.input.Traces, t)
 			} else {
 				c.input.OtherTraces = append(c.input.OtherTraces, t)
@@ -134,8 +133,15 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 		st = s.read(ctx, r)
 	}
 
-	if s.needsAttributes(r) && s.traceErr == nil {
-		st.traces = s.withAttributes(ctx, st.traces)
+	st.traces = s.summarizeOthers(st.traces)
+
+	if s.traceErr == nil {
+		st.traces = s.completeRelevant(ctx, r, st.traces)
+	}
+
+	// A trace that has changed without an update is sampled again.
+	if !isRead && s.traceErr == nil && s.lacksSpans(st.traces) {
+		return s.update(ctx, cacheEntry{key: entry.key, created: entry.created})
 	}
 
 	sizeBytes := 0
@@ -151,12 +157,33 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 	return st.traces
 }
 
-// withAttributes returns traces, or a copy in which the relevant ones have their attributes.
-func (s *sampler) withAttributes(ctx context.Context, traces []snapshot.Trace) []snapshot.Trace {
-	req := &evidencev1.SampleTracesRequest{Limit: int32(s.quota), WithAttributes: true, Until: int64(s.until)}
+// summarizeOthers returns traces, or a copy in which only the relevant ones have their spans. While a large system is
+// healthy, there are none.
+func (s *sampler) summarizeOthers(traces []snapshot.Trace) []snapshot.Trace {
+	if s.reachesHarm == nil {
+		return traces
+	}
+
+	traces = slices.Clone(traces)
 
 	for i := range traces {
-		if t := &traces[i]; !t.HasAttributes && len(t.Spans) > 0 && s.isRelevant(t) {
+		if t := &traces[i]; !t.IsSummary() && !s.isRelevant(t) {
+			*t = t.Summarize()
+		}
+	}
+	return traces
+}
+
+// completeRelevant returns the traces of a stratum, or a copy in which the relevant ones have their spans and, if the
+// request needs them, their attributes.
+func (s *sampler) completeRelevant(ctx context.Context, stratum evidence.Range, traces []snapshot.Trace) []snapshot.Trace {
+	req := &evidencev1.SampleTracesRequest{Limit: int32(s.quota), WithAttributes: s.needsAttributes(stratum), Until: int64(s.until)}
+
+	for i := range traces {
+		t := &traces[i]
+		lacksAttributes := req.GetWithAttributes() && !t.HasAttributes && len(t.Spans) > 0
+
+		if (t.IsSummary() || lacksAttributes) && s.isRelevant(t) {
 			id, _ := hex.DecodeString(t.ID) // encoded by package snapshot
 			req.TraceIds = append(req.TraceIds, id)
 		}
@@ -168,10 +195,15 @@ func (s *sampler) withAttributes(ctx context.Context, traces []snapshot.Trace) [
 
 	var out *evidencev1.SampleTracesResponse
 
-	out, s.traceErr = call(ctx, "read trace attributes", s.clients.Traces.SampleTraces, req)
+	out, s.traceErr = call(ctx, "read sampled traces", s.clients.Traces.SampleTraces, req)
 	traces = slices.Clone(traces)
-	snapshot.AddAttributes(traces, out.GetTraces())
+	snapshot.SetSpans(traces, req, out.GetTraces())
+
 	return traces
+}
+
+func (s *sampler) lacksSpans(traces []snapshot.Trace) bool {
+	return slices.ContainsFunc(traces, func(t snapshot.Trace) bool { return t.IsSummary() && s.isRelevant(&t) })
 }
 
 // isRelevant reports whether t may concern a harm. A trace is selected by its entries alone, so that the sample of
@@ -185,7 +217,7 @@ func (s *sampler) isRelevant(t *snapshot.Trace) bool {
 
 	for i := range t.Spans {
 		span := &t.Spans[i]
-		if span.Parent >= 0 && span.Kind != int(otlp.KindConsumer) {
+		if !snapshot.IsEntry(span) {
 			continue
 		}
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -16,6 +17,8 @@ type Trace struct {
 	evidence.Trace
 	// HasAttributes is true if the attributes of the spans were read.
 	HasAttributes bool
+	// omittedSpans is the number of spans that Summarize has removed.
+	omittedSpans int
 	// templates holds the template ID of each element of Logs.
 	templates []string
 	// responses lists the services that responded to the calls of the trace.
@@ -34,13 +37,40 @@ type response struct {
 
 // SizeBytes estimates the memory that t uses.
 func (t *Trace) SizeBytes() int {
-	const traceBytes, spanBytes, attributeBytes, logBytes = 192, 200, 48, 40
+	const traceBytes, spanBytes, attributeBytes, logBytes, responseBytes = 192, 200, 48, 40, 48
 
-	size := traceBytes + spanBytes*len(t.Spans) + logBytes*len(t.Logs)
+	size := traceBytes + spanBytes*len(t.Spans) + logBytes*len(t.Logs) + responseBytes*len(t.responses)
 	for i := range t.Spans {
 		size += attributeBytes * len(t.Spans[i].Attributes)
 	}
 	return size
+}
+
+// IsEntry reports whether a span begins a request or the processing of a message.
+func IsEntry(s *evidence.Span) bool { return s.Parent < 0 || s.Kind == int(otlp.KindConsumer) }
+
+// IsSummary reports whether t lacks spans. It may then only be one of Input.OtherTraces.
+func (t *Trace) IsSummary() bool { return t.omittedSpans > 0 }
+
+// Summarize returns t with only the names of its entry spans. SetSpans reverses that.
+func (t *Trace) Summarize() Trace {
+	summary := *t
+	summary.Spans = nil
+
+	for i := range t.Spans {
+		if s := &t.Spans[i]; IsEntry(s) {
+			summary.Spans = append(summary.Spans, evidence.Span{Parent: -1, Entity: s.Entity, Name: s.Name})
+		}
+	}
+
+	if len(summary.Spans) == len(t.Spans) {
+		return *t
+	}
+
+	summary.HasAttributes = false
+	summary.omittedSpans = len(t.Spans) - len(summary.Spans)
+
+	return summary
 }
 
 // interner deduplicates strings.
@@ -111,9 +141,9 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 	return t
 }
 
-// AddAttributes replaces elements of traces with copies that have the attributes of the same stored trace. A trace
-// that has gained spans since it was sampled is not changed.
-func AddAttributes(traces []Trace, stored []*evidencev1.Trace) {
+// SetSpans replaces elements of traces with copies that have the spans of the same stored trace, which req has returned.
+// A trace that has gained spans since it was sampled is not changed.
+func SetSpans(traces []Trace, req *evidencev1.SampleTracesRequest, stored []*evidencev1.Trace) {
 	texts, byID := interner{}, map[string]*evidencev1.Trace{}
 	for _, t := range stored {
 		byID[hex.EncodeToString(t.GetId())] = t
@@ -123,16 +153,13 @@ func AddAttributes(traces []Trace, stored []*evidencev1.Trace) {
 		t := &traces[i]
 
 		spans := byID[t.ID].GetSpans()
-		if len(spans) == 0 || len(spans) != len(t.Spans) {
+		if len(spans) == 0 || len(spans) != len(t.Spans)+t.omittedSpans {
 			continue
 		}
 
-		t.HasAttributes = true
-		t.Spans = slices.Clone(t.Spans)
-
-		for j, s := range spans {
-			t.Spans[j].Attributes = newAttributes(s.GetAttributes(), texts)
-		}
+		t.Spans = newTrace(byID[t.ID], nil, texts).Spans
+		t.HasAttributes = req.GetWithAttributes()
+		t.omittedSpans = 0
 	}
 }
 
