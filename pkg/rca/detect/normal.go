@@ -54,6 +54,15 @@ func (s *State) IsUsualPause(service string, gap evidence.Range, lead time.Durat
 	return known != nil && known.Traffic.IsUsualPause(gap, lead)
 }
 
+// LongestSettlingTime returns the age from which the verdicts of a window no longer depend on its age.
+func (s *State) LongestSettlingTime() time.Duration {
+	longest := harm.ExportDelay
+	for id := range s.Services {
+		longest = max(longest, s.SettlingTime(harm.Unfinished, id))
+	}
+	return longest
+}
+
 // SettlingTime returns how long later spans may change what a window says about one kind of harm in an owner. Until
 // then, work appears to be unfinished or missing because it is in progress or its spans are on their way.
 func (s *State) SettlingTime(kind harm.Kind, owner string) time.Duration {

@@ -19,7 +19,7 @@ const (
 	// The request ledger of a tenant is watched for at most one part in watchCostFactor of the time.
 	watchCostFactor = 4
 	// While detection is calm, that is one part in calmCostFactor, unless the looks would be more than maxCalm apart.
-	calmCostFactor, maxCalm = 25, 2 * eventtime.Step
+	calmCostFactor, maxCalm = 100, eventtime.Step
 	// An anomaly divides the idle time between analyses by anomalySpeedup.
 	anomalySpeedup = 3
 	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
@@ -35,6 +35,8 @@ type watchState struct {
 	seen   requestCount
 	alerts []*detect.Alert
 	isCalm bool
+	// progress spares a look most of the windows after the checkpoint.
+	progress watchProgress
 	// wakeTime is the earliest time at which an anomaly causes an analysis.
 	wakeTime time.Time
 }
@@ -150,38 +152,21 @@ func (m *Monitor) updateAlerts(ctx context.Context, state *tenantState, written 
 	}
 
 	// Most writes are logs and metrics, which change no entry.
-	seen := countRequests(ledger)
+	seen := countRequests(ledger, evidence.Range{End: r.End})
 	if seen == state.seen {
 		return nil
 	}
 
-	detection := detect.Resume(ledger)
-	detection.Advance(ledger, r.End, incident.Dismissals(m.deps.Store.View(name).Known()))
+	detection, err := state.progress.detect(ledger, resumed.Time, incident.Dismissals(m.deps.Store.View(name).Known()))
+	if err != nil {
+		return err
+	}
 
 	state.seen = seen
 	state.isCalm = detection.IsCalm()
 	state.alerts = slices.DeleteFunc(detection.Alerts, func(a *detect.Alert) bool { return a.Status == detect.Resolved })
 
 	return nil
-}
-
-// requestCount tells whether two snapshots of the ledger differ.
-type requestCount struct {
-	lastWindow evidence.Time
-	requests   float64
-}
-
-func countRequests(ledger *evidence.Snapshot) (c requestCount) {
-	for i := range ledger.Entries {
-		e := &ledger.Entries[i]
-
-		for j, requests := range e.Requests {
-			c.lastWindow = max(c.lastWindow, e.Times[j])
-			c.requests += requests
-		}
-	}
-
-	return c
 }
 
 // watchAnomalies brings forward the analysis of a tenant in which the streaming detector has found a symptom.
