@@ -3,6 +3,7 @@
 // The metric store records which event-time ranges were written at which revision. A Collector
 // caches what it has read and, on the next call, reads only the ranges that have changed since. It reads the
 // request ledger first, and other telemetry only for the services near a suspect; see neighborhood.go.
+// The cache has only a summary of the traces that reach no suspect.
 package collect
 
 import (
