@@ -31,9 +31,8 @@ const (
 	sparsePoints, densePoints = 120, 360
 	// healthInterval is how often service states are assessed while no incident changes.
 	healthInterval = 15 * time.Second
-	// The time between analyses of healthy live data is proportional to their size. Service states expire soon
-	// after maxIdle.
-	idlePerSeries, maxIdle = 5 * time.Millisecond, 45 * time.Second
+	// The time between analyses of healthy live data is proportional to their size.
+	idlePerSeries = 5 * time.Millisecond
 )
 
 var (
@@ -226,7 +225,7 @@ func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Ou
 	}
 
 	if !deferred && !hasActiveIncident(f.incidents) {
-		outcome.Idle = min(time.Duration(size(f.Whole))*idlePerSeries, maxIdle)
+		outcome.Idle = min(time.Duration(size(f.Whole))*idlePerSeries, schedule.MaxIdle)
 	}
 
 	state.wakeTime = t.started.Add(outcome.Idle / anomalySpeedup)

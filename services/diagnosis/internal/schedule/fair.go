@@ -9,11 +9,16 @@ import (
 // that a first notification does not wait for the replay or the known incidents of another tenant.
 const maxRunning = 2
 
+// MaxIdle is the longest time between analyses of healthy live data. Service states expire soon after it.
+const MaxIdle = 45 * time.Second
+
 // share is the state of a tenant in start-time fair queueing (Goyal, Vin and Cheng, SIGCOMM 1996). Tenants with work
 // get equal time, however long their tasks take. A tenant runs one task at a time.
 type share struct {
 	// used is the virtual time at which the last task ended. Time without work earns no credit.
-	used      time.Duration
+	used time.Duration
+	// liveCost is the duration of the last live task.
+	liveCost  time.Duration
 	isRunning bool
 	// isUrgent is true from the detection of new harm until an analysis has decided about it.
 	isUrgent bool
@@ -81,6 +86,23 @@ func (s *Schedule) end(q *queue, cost time.Duration) {
 	q.used += cost
 	q.isRunning = false
 	s.running--
+}
+
+// idleTime extends the idle time of a healthy tenant, so that the live analyses of all tenants together take about one
+// part in liveCostFactor of the time.
+func (s *Schedule) idleTime(q *queue, own time.Duration, now time.Time) time.Duration {
+	if own == 0 {
+		return 0
+	}
+
+	var others time.Duration
+
+	for _, other := range s.tenants {
+		if other != q && now.Sub(other.served) <= MaxLive {
+			others += other.liveCost
+		}
+	}
+	return max(own, min(liveCostFactor*others, MaxIdle))
 }
 
 // IsRunning reports whether a task of a tenant has started and not ended.

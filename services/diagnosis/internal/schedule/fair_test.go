@@ -78,3 +78,24 @@ func TestNewHarmPrecedesTheKnownIncidentsOfOtherTenants(t *testing.T) {
 	s.Done(deferred, Outcome{}, now)
 	require.Equal(t, "t01", start().Tenant)
 }
+
+func TestHealthyTenantsLeaveMostOfTheTimeUnused(t *testing.T) {
+	const cost = 500 * time.Millisecond
+
+	s := New(settleTime)
+	busy := time.Duration(0)
+
+	for now := second(0); now.Before(second(600)); now = now.Add(cost) {
+		for n := range 20 {
+			end := int(now.Unix())
+			s.Add(fmt.Sprint(n), seconds(end, end+1), now, now)
+		}
+
+		if task, ok := s.Start(now); ok {
+			busy += cost
+			s.Done(task, Outcome{Idle: time.Second}, now.Add(cost))
+		}
+	}
+
+	require.InDelta(t, 0.28, busy.Seconds()/600, 0.05)
+}

@@ -288,7 +288,8 @@ type Outcome struct {
 	Skipped time.Duration
 	// Until, if set, is the time up to which the job must continue, because the task has changed incidents that last.
 	Until evidence.Time
-	// Idle is the time from the start of a provisional task for which the next one can wait.
+	// Idle is the time from the start of a provisional task for which the next one can wait. It is 0 unless the
+	// tenant is healthy.
 	Idle time.Duration
 }
 
@@ -309,7 +310,7 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	}
 
 	if t.Provisional {
-		q.idleUntil = t.Started.Add(o.Idle)
+		q.idleUntil = t.Started.Add(s.idleTime(q, o.Idle, now))
 		if o.Urgent || q.idleUntil.After(q.nextLive) {
 			// An incident may be about to open, so the next analysis must not wait for the regular
 			// interval. For an idle tenant, that is the analysis that follows Wake.
@@ -378,6 +379,7 @@ func (s *Schedule) charge(t Task, now time.Time) *queue {
 	}
 
 	if !t.job.replay {
+		q.liveCost = cost
 		q.nextLive = t.Started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
 	}
 	return q
