@@ -97,10 +97,13 @@ func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidenc
 		return out
 	}
 
-	var windows spanseries.Windows
-	s.AddTo(&windows, start, r.end)
+	r.windows = r.windows[:0]
+	s.AddTo(&r.windows, start, r.end)
 
-	for _, w := range windows {
+	out.Times = make([]int64, 0, len(r.windows))
+	out.Values = make([]float64, 0, len(r.windows))
+
+	for _, w := range r.windows {
 		if w.Count > 0 {
 			out.Times = append(out.Times, w.Time)
 			out.Values = append(out.Values, w.Count)

@@ -71,6 +71,8 @@ type Request struct {
 	// Checkpoint becomes Snapshot.Checkpoint. It has seen the windows up to CheckpointTime.
 	Checkpoint     []byte
 	CheckpointTime evidence.Time
+	// Seen, if set, lets Ledger omit the windows that the caller has already judged.
+	Seen Position
 	// Omitted lists the services whose metrics Series does not need.
 	Omitted []string
 	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces

@@ -12,17 +12,25 @@ import (
 // minRecent is the shortest time from which the call graph is derived.
 const minRecent = 5 * time.Minute
 
+// Position describes the windows up to a time, as they were at a revision. That is a cursor of Updates.
+type Position struct {
+	Time     evidence.Time
+	Revision uint64
+}
+
 // Ledger returns a snapshot of the context's tenant that has only the request ledger. It has all windows after the
-// checkpoint of req, and may lack earlier ones.
+// checkpoint of req, and may lack earlier ones. If the windows of req.Seen are unchanged, it has only the later ones, and
+// its range starts at req.Seen.Time.
 func (c *Collector) Ledger(ctx context.Context, req Request) (*evidence.Snapshot, error) {
 	run, err := c.newCollection(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 
-	run.input.Ledger, err = run.readRecentLedger(ctx)
-	if err == nil && run.needsWholeLedger() {
-		err = run.addEarlierLedger(ctx)
+	if run.canResume() {
+		err = run.readUnseenLedger(ctx)
+	} else {
+		err = run.readLedgerSinceCheckpoint(ctx)
 	}
 
 	if err != nil {
@@ -30,6 +38,34 @@ func (c *Collector) Ledger(ctx context.Context, req Request) (*evidence.Snapshot
 	}
 
 	return run.build(), nil
+}
+
+func (c *collection) canResume() bool {
+	isInRange := c.Range.Start < c.Seen.Time && c.Seen.Time < c.Range.End
+
+	return isInRange && !c.changed(evidencev1.Source_SOURCE_SPANS, evidence.Range{End: c.Seen.Time}, c.Seen.Revision)
+}
+
+// readUnseenLedger bypasses the cache. Adding a few windows to each cached series costs more than reading them.
+func (c *collection) readUnseenLedger(ctx context.Context) error {
+	c.input.Range.Start = c.Seen.Time
+
+	req := newLedgerRequest()
+	req.Range = toProto(c.input.Range)
+
+	set, err := c.refreshSeries(ctx, req, seriesSet{})
+	c.input.Ledger = set.series
+
+	return err
+}
+
+func (c *collection) readLedgerSinceCheckpoint(ctx context.Context) (err error) {
+	c.input.Ledger, err = c.readRecentLedger(ctx)
+	if err != nil || !c.needsWholeLedger() {
+		return err
+	}
+
+	return c.addEarlierLedger(ctx)
 }
 
 // recentStart returns the time after which the ledger of all services is read.

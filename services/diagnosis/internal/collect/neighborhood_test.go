@@ -104,6 +104,29 @@ func TestLedgerOfOmittedServicesBeginsBeforeTheCheckpoint(t *testing.T) {
 	}
 }
 
+func TestLedgerOmitsSeenWindowsUnlessTheyAreRevised(t *testing.T) {
+	f, c := newFakeStores()
+	f.setChains(4)
+
+	req := liveRequest()
+	req.Seen = Position{Time: window(ledgerWindows - 5), Revision: uint64(len(f.written))}
+
+	read := func() *evidence.Snapshot {
+		ledger, err := c.Ledger(tenant.NewContext(t.Context(), "a"), req)
+		require.NoError(t, err)
+
+		return ledger
+	}
+
+	f.write(ledgerWindows-4, spans)
+	require.Equal(t, req.Seen.Time, read().Range.Start)
+	require.Len(t, read().Entries[0].Times, 5)
+
+	f.write(ledgerWindows-5, spans)
+	require.Equal(t, req.Range, read().Range)
+	require.Len(t, read().Entries[0].Times, 60)
+}
+
 func TestEntryThatHasLongBeenDownHasItsEarlierLedger(t *testing.T) {
 	f, c := newFakeStores()
 	f.setChains(100)

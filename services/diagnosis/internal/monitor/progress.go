@@ -6,6 +6,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
 
 const (
@@ -19,37 +20,45 @@ const (
 // watchProgress is the state of detection at a time between the checkpoint and the end of the ledger. The zero value
 // has none.
 type watchProgress struct {
-	// folded is the range from the checkpoint to state, and count describes the ledger in it.
-	folded evidence.Range
-	count  requestCount
-	state  []byte
+	// checkpointTime is that of the checkpoint which state continues, and seen describes the windows that it has judged.
+	checkpointTime evidence.Time
+	seen           collect.Position
+	state          []byte
 }
 
-// detect returns the state of detection at the end of a ledger, whose checkpoint has seen the windows up to a time. It
-// resumes from p unless the checkpoint or the windows that p has seen have changed, and advances p.
-func (p *watchProgress) detect(ledger *evidence.Snapshot, checkpointTime evidence.Time, dismissed []incident.Known) (*detect.State, error) {
-	isCurrent := p.state != nil && p.folded.Start == checkpointTime && p.folded.End <= ledger.Range.End
-	if !isCurrent || countRequests(ledger, p.folded) != p.count {
-		*p = watchProgress{folded: evidence.Range{Start: checkpointTime, End: checkpointTime}, state: ledger.Checkpoint}
+// position returns the value of collect.Request.Seen for a checkpoint that has seen the windows up to a time.
+func (p *watchProgress) position(checkpointTime evidence.Time) collect.Position {
+	if checkpointTime != p.checkpointTime {
+		return collect.Position{}
 	}
+	return p.seen
+}
+
+// detect returns the state of detection at the end of a ledger, and advances p. The ledger is the result of a request
+// with the position of p, and has all writes up to a revision.
+func (p *watchProgress) detect(ledger *evidence.Snapshot, checkpointTime evidence.Time, revision uint64, dismissed []incident.Known) (*detect.State, error) {
+	if isContinued := p.state != nil && ledger.Range.Start == p.position(checkpointTime).Time; !isContinued {
+		*p = watchProgress{checkpointTime: checkpointTime, seen: collect.Position{Time: checkpointTime}, state: ledger.Checkpoint}
+	}
+
+	p.seen.Revision = revision
 
 	detection, err := detect.Decode(p.state)
 	if err != nil {
 		return nil, err
 	}
 
-	complete := min(ledger.Complete, countRequests(ledger, ledger.Range).lastWindow)
+	complete := min(ledger.Complete, countRequests(ledger).lastWindow)
 	settled := complete.Add(-max(watchLag, detection.LongestSettlingTime()))
 
-	if settled.Sub(p.folded.End) >= watchStride {
+	if settled.Sub(p.seen.Time) >= watchStride {
 		detection.Advance(ledger, settled, dismissed)
 
 		if p.state, err = detection.Encode(); err != nil {
 			return nil, err
 		}
 
-		p.folded.End = settled
-		p.count = countRequests(ledger, p.folded)
+		p.seen.Time = settled
 	}
 
 	detection.Advance(ledger, ledger.Range.End, dismissed)
@@ -59,27 +68,17 @@ func (p *watchProgress) detect(ledger *evidence.Snapshot, checkpointTime evidenc
 
 // requestCount tells whether two snapshots of the ledger differ.
 type requestCount struct {
-	lastWindow      evidence.Time
-	requests, timed float64
-	revisions       int
+	lastWindow evidence.Time
+	requests   float64
 }
 
-func countRequests(ledger *evidence.Snapshot, r evidence.Range) (c requestCount) {
+func countRequests(ledger *evidence.Snapshot) (c requestCount) {
 	for i := range ledger.Entries {
 		e := &ledger.Entries[i]
 
-		for j, t := range e.Times {
-			if r.Contains(t) {
-				c.lastWindow = max(c.lastWindow, t)
-				c.requests += e.Requests[j]
-				c.timed += e.Timed[j]
-			}
-		}
-	}
-
-	for _, revision := range ledger.Revisions {
-		if r.Contains(revision.Start) {
-			c.revisions++
+		for j, requests := range e.Requests {
+			c.lastWindow = max(c.lastWindow, e.Times[j])
+			c.requests += requests
 		}
 	}
 

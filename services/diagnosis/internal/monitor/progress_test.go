@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -37,30 +38,52 @@ func ledgerUntil(last, first, end int) *evidence.Snapshot {
 	return &evidence.Snapshot{Range: r, Complete: r.End, Entries: []evidence.Entry{e}}
 }
 
+// after returns the part of a result of ledgerUntil that follows a time.
+func after(ledger *evidence.Snapshot, at evidence.Time) *evidence.Snapshot {
+	e := &ledger.Entries[0]
+	from := int(at.Sub(windowEnd(0)) / (5 * time.Second))
+
+	e.Times = e.Times[from:]
+	e.Requests = e.Requests[from:]
+	e.Timed = e.Timed[from:]
+
+	for _, column := range e.Charges[0].Columns() {
+		*column = (*column)[from:]
+	}
+
+	ledger.Range.Start = at
+	return ledger
+}
+
 func TestWatchResumesItsProgressUnlessTheLedgerIsRevised(t *testing.T) {
 	var p watchProgress
 
-	look := func(ledger *evidence.Snapshot) []*detect.Alert {
-		got, err := p.detect(ledger, 0, nil)
+	look := func(whole, read *evidence.Snapshot) []*detect.Alert {
+		got, err := p.detect(read, 0, 7, nil)
 		require.NoError(t, err)
 
 		want := detect.NewState()
-		want.Advance(ledger, ledger.Range.End, nil)
+		want.Advance(whole, whole.Range.End, nil)
 		require.Equal(t, want.OpenAlerts(), got.OpenAlerts())
 		require.Equal(t, want.Windows, got.Windows)
-		require.LessOrEqual(t, ledger.Range.End.Sub(p.folded.End), 2*watchLag)
+		require.LessOrEqual(t, whole.Range.End.Sub(p.position(0).Time), 2*watchLag)
 
 		return got.Alerts
 	}
 
-	for last := 30; last <= 50; last++ {
-		require.Empty(t, look(ledgerUntil(last, 0, 0)))
+	require.Empty(t, look(ledgerUntil(30, 0, 0), ledgerUntil(30, 0, 0)))
+
+	for last := 31; last <= 50; last++ {
+		require.Empty(t, look(ledgerUntil(last, 0, 0), after(ledgerUntil(last, 0, 0), p.seen.Time)))
 	}
 
-	// Late spans show failures in windows that the progress has seen.
-	require.NotEmpty(t, look(ledgerUntil(50, 32, 42)))
+	// Late spans show failures in windows that the progress has seen, so the whole ledger is read.
+	require.NotEmpty(t, look(ledgerUntil(50, 32, 42), ledgerUntil(50, 32, 42)))
 
 	for last := 51; last <= 70; last++ {
-		look(ledgerUntil(last, 32, 42))
+		look(ledgerUntil(last, 32, 42), after(ledgerUntil(last, 32, 42), p.seen.Time))
 	}
+
+	require.EqualValues(t, 7, p.position(0).Revision)
+	require.Zero(t, p.position(windowEnd(10)), "a new checkpoint replaces the progress")
 }

@@ -146,18 +146,20 @@ func (m *Monitor) updateAlerts(ctx context.Context, state *tenantState, written 
 
 	r := schedule.Expand(written, nil)
 
-	ledger, err := m.deps.Source.Ledger(ctx, collect.Request{Range: r, Checkpoint: resumed.State, CheckpointTime: resumed.Time})
+	req := collect.Request{Range: r, Checkpoint: resumed.State, CheckpointTime: resumed.Time, Seen: state.progress.position(resumed.Time)}
+
+	ledger, err := m.deps.Source.Ledger(ctx, req)
 	if err != nil {
 		return err
 	}
 
 	// Most writes are logs and metrics, which change no entry.
-	seen := countRequests(ledger, evidence.Range{End: r.End})
+	seen := countRequests(ledger)
 	if seen == state.seen {
 		return nil
 	}
 
-	detection, err := state.progress.detect(ledger, resumed.Time, incident.Dismissals(m.deps.Store.View(name).Known()))
+	detection, err := state.progress.detect(ledger, resumed.Time, m.cursor, incident.Dismissals(m.deps.Store.View(name).Known()))
 	if err != nil {
 		return err
 	}

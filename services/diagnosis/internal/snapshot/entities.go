@@ -23,12 +23,14 @@ type directory struct {
 	responders entity.Unique[target, string]
 	// ids caches the results of id.
 	ids map[[2]string]string
+	// ledgerCallees caches the results of callee for the charges of the ledger, which share few targets.
+	ledgerCallees map[target]string
 }
 
 func newDirectory(in *Input) *directory {
 	d := &directory{
 		aliases: in.Aliases, kinds: map[string]evidence.EntityKind{}, nodes: map[string]string{},
-		responders: entity.Unique[target, string]{}, ids: map[[2]string]string{},
+		responders: entity.Unique[target, string]{}, ids: map[[2]string]string{}, ledgerCallees: map[target]string{},
 	}
 
 	for _, traces := range [][]Trace{in.Traces, in.OtherTraces} {

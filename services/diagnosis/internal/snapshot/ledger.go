@@ -216,8 +216,17 @@ func (d *directory) owner(labels map[string]string) (id string, kind evidence.En
 
 	dependency := labels[spanseries.OwnerKind]
 	id = d.id(owner, dependency)
-	if callee := d.callee(target{client, owner}); dependency != "" && callee != "" {
-		id = callee
+	if dependency != "" {
+		id = cmp.Or(d.ledgerCallee(target{client, owner}), id)
 	}
 	return id, cmp.Or(d.kinds[id], entityKind(dependency))
+}
+
+func (d *directory) ledgerCallee(t target) string {
+	callee, isCached := d.ledgerCallees[t]
+	if !isCached {
+		callee = d.callee(t)
+		d.ledgerCallees[t] = callee
+	}
+	return callee
 }
