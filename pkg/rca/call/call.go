@@ -129,6 +129,8 @@ type Table struct {
 	parties    map[[2]string]*Party
 	byCallee   map[string][]Row
 	senders    *baseline.Senders
+	// tracesOf and tracesCalling have the indexes of the traces by the entities and by the peers of their spans.
+	tracesOf, tracesCalling map[string][]int
 }
 
 // NewTable returns the table of the traces of s.
@@ -161,20 +163,41 @@ func (t *Table) To(callee string) []Row {
 		return rows
 	}
 
-	sender := entity.Identified(callee)
+	if t.tracesOf == nil {
+		t.indexTraces()
+	}
 
-	for i := range t.snapshot.Traces {
-		trace := &t.snapshot.Traces[i]
+	traces := slices.Concat(t.tracesOf[entity.Identified(callee)], t.tracesCalling[callee])
+	slices.Sort(traces)
 
-		if slices.ContainsFunc(trace.Spans, func(s evidence.Span) bool { return s.Entity == sender || s.Peer == callee }) {
-			rows = t.appendRows(rows, newTree(trace), callee)
-		}
+	for _, i := range slices.Compact(traces) {
+		rows = t.appendRows(rows, newTree(&t.snapshot.Traces[i]), callee)
 	}
 
 	slices.SortStableFunc(rows, byStart)
 	t.byCallee[callee] = rows
 
 	return rows
+}
+
+func (t *Table) indexTraces() {
+	t.tracesOf = map[string][]int{}
+	t.tracesCalling = map[string][]int{}
+
+	add := func(index map[string][]int, id string, trace int) {
+		if known := index[id]; len(known) == 0 || known[len(known)-1] != trace {
+			index[id] = append(known, trace)
+		}
+	}
+
+	for i := range t.snapshot.Traces {
+		spans := t.snapshot.Traces[i].Spans
+
+		for j := range spans {
+			add(t.tracesOf, spans[j].Entity, i)
+			add(t.tracesCalling, spans[j].Peer, i)
+		}
+	}
 }
 
 func (t *Table) party(entity, instance string) *Party {
