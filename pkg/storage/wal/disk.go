@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
@@ -117,6 +116,10 @@ func (d osDir) Close() error             { return d.dir.Close() }
 // zeroFillBytes is how far a new file is zero-filled ahead of small writes.
 const zeroFillBytes = 1 << 20
 
+// zeroWriteBytes is the size of each write of zeros. Linux caches a larger write in a larger folio, and counts all
+// of that as written whenever an append changes a part of it.
+const zeroWriteBytes = 16 << 10
+
 // osFile implements file. WriteParts is not safe for concurrent use.
 type osFile struct {
 	*os.File
@@ -136,24 +139,34 @@ func (f *osFile) WriteParts(parts [][]byte, at int64) error {
 	for _, p := range parts {
 		end += int64(len(p))
 	}
+
 	if f.fresh && end > f.zeroedTo {
-		if f.zeroedTo = end; end-at < zeroFillBytes/2 {
-			parts = f.appendZeros(slices.Clip(parts), min(zeroFillBytes, f.size-end))
+		f.zeroedTo = end
+
+		if isSmall := end-at < zeroFillBytes/2; isSmall {
+			if err := f.zeroUntil(min(end+zeroFillBytes, f.size)); err != nil {
+				return err
+			}
 		}
 	}
 	return f.vectors.write(f.File, parts, at)
 }
 
-func (f *osFile) appendZeros(parts [][]byte, n int64) [][]byte {
+// zeroUntil writes zeros from f.zeroedTo up to an offset.
+func (f *osFile) zeroUntil(end int64) error {
 	if f.zeros == nil {
-		f.zeros = make([]byte, zeroFillBytes/16)
+		f.zeros = make([]byte, zeroWriteBytes)
 	}
 
-	f.zeroedTo += max(n, 0)
-	for ; n > 0; n -= int64(len(f.zeros)) {
-		parts = append(parts, f.zeros[:min(n, int64(len(f.zeros)))])
+	for f.zeroedTo < end {
+		n, err := f.WriteAt(f.zeros[:min(end-f.zeroedTo, zeroWriteBytes)], f.zeroedTo)
+		if err != nil {
+			return err
+		}
+
+		f.zeroedTo += int64(n)
 	}
-	return parts
+	return nil
 }
 
 func (f *osFile) Size() (int64, error) {
