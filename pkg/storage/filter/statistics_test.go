@@ -36,6 +36,7 @@ func newBuilder() *StatisticsBuilder { return NewStatisticsBuilder(func([]byte, 
 
 func addSpans(b *StatisticsBuilder, spans []*Span) {
 	b.Reset()
+
 	for _, s := range spans {
 		b.AddSpans(s.Traces, func(int32) string { return s.Service })
 	}

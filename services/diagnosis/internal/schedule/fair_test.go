@@ -61,6 +61,7 @@ func TestNewHarmPrecedesTheKnownIncidentsOfOtherTenants(t *testing.T) {
 	require.Empty(t, start().Tenant)
 
 	s.Done(refresh, Outcome{}, now)
+
 	last := start()
 	require.Equal(t, "t19", last.Tenant)
 

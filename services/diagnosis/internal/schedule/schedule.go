@@ -229,6 +229,7 @@ func (s *Schedule) Hasten(tenant string, now time.Time) {
 	}
 
 	s.Wake(tenant, now)
+
 	q.isUrgent = true
 	q.nextLive = earlier(q.nextLive, now)
 

@@ -102,6 +102,7 @@ func (t *Table) firstRowTime(p partition) (int64, error) {
 	first := int64(math.MaxInt64)
 
 	it.First()
+
 	for n := 0; n < sampledSeries && it.Valid(); n++ {
 		suffix := it.Key()[len(rows):]
 		first = min(first, p.rowTime(suffix[8:]))
