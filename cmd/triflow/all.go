@@ -15,6 +15,8 @@ import (
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly"
 	"github.com/triflow/triflow/services/assembly"
 	"github.com/triflow/triflow/services/diagnosis"
@@ -112,7 +114,9 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 
 // addServices creates all services except the gateway and connects them in-process.
 func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
-	local := rpc.NewLocal(p.interceptors, rpcTimeout)
+	// These messages are large or frequent, and are built for each call.
+	local := rpc.NewLocal(p.interceptors, rpcTimeout,
+		&evidencev1.ReadSeriesResponse{}, &evidencev1.SampleTracesResponse{}, &anomalyv1.ReportProgressRequest{})
 	conn := local.Conn()
 	p.conn = func(string) grpc.ClientConnInterface { return conn }
 

@@ -141,3 +141,17 @@ func TestDefaultTimeoutIsNamed(t *testing.T) {
 	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
 	require.ErrorContains(t, err, "time limit of 1ms")
 }
+
+func TestMovedResponseIsNotCopied(t *testing.T) {
+	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
+	require.NoError(t, err)
+
+	local := rpc.NewLocal(i, time.Minute, &gatewayv1.GetConfigResponse{})
+	service := &fakeService{response: response()}
+	gatewayv1.RegisterConfigServiceServer(local, service)
+
+	got, err := gatewayv1.NewConfigServiceClient(local.Conn()).GetConfig(t.Context(), &gatewayv1.GetConfigRequest{})
+	require.NoError(t, err)
+	require.True(t, proto.Equal(response(), got))
+	require.Same(t, service.response.GetSettings()[0], got.GetSettings()[0])
+}

@@ -6,6 +6,8 @@ import (
 	"github.com/fullstorydev/grpchan"
 	"github.com/fullstorydev/grpchan/inprocgrpc"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // Local is an in-process gRPC channel. Messages are copied instead of serialized. Deadlines,
@@ -17,9 +19,17 @@ type Local struct {
 
 // NewLocal returns a channel that applies timeout to unary calls without a deadline. All services
 // must be registered before the first call.
-func NewLocal(i *Interceptors, timeout time.Duration) *Local {
+//
+// Unary messages of the same types as moved are passed without a copy. Their sender must not keep a
+// reference to any part of them.
+func NewLocal(i *Interceptors, timeout time.Duration, moved ...proto.Message) *Local {
+	cloner := movingCloner{isMoved: map[protoreflect.MessageType]bool{}}
+	for _, m := range moved {
+		cloner.isMoved[m.ProtoReflect().Type()] = true
+	}
+
 	channel := (&inprocgrpc.Channel{}).WithServerUnaryInterceptor(i.Unary).WithServerStreamInterceptor(i.Stream)
-	return &Local{channel: channel, timeout: timeout}
+	return &Local{channel: channel.WithCloner(cloner), timeout: timeout}
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -30,4 +40,28 @@ func (l *Local) RegisterService(desc *grpc.ServiceDesc, impl any) {
 // Conn returns the client connection. It is safe for concurrent use.
 func (l *Local) Conn() grpc.ClientConnInterface {
 	return grpchan.InterceptClientConn(l.channel, unaryDefaults(l.timeout), streamDefaults)
+}
+
+// movingCloner makes shallow copies of some message types.
+type movingCloner struct {
+	inprocgrpc.ProtoCloner
+	isMoved map[protoreflect.MessageType]bool
+}
+
+// Copy implements inprocgrpc.Cloner.
+func (c movingCloner) Copy(out, in any) error {
+	from, isFromMessage := in.(proto.Message)
+	to, isToMessage := out.(proto.Message)
+
+	haveSameType := isFromMessage && isToMessage && from.ProtoReflect().Type() == to.ProtoReflect().Type()
+	if !haveSameType || !c.isMoved[from.ProtoReflect().Type()] {
+		return c.ProtoCloner.Copy(out, in)
+	}
+
+	proto.Reset(to)
+
+	for field, value := range from.ProtoReflect().Range {
+		to.ProtoReflect().Set(field, value)
+	}
+	return nil
 }
