@@ -108,16 +108,33 @@ func (p part) observe(s *evidence.Snapshot, prepared []series.Prepared, bad stat
 		}
 	}
 
-	var ownSeries []series.Prepared
-	for i := range prepared {
-		if !p.others[prepared[i].Entity] {
-			ownSeries = append(ownSeries, prepared[i])
+	observations := slices.Concat(
+		series.Observe(s, p.seriesOf(prepared), w), silence.Observe(s, prepared, w), flow.Observe(&own, w), observeCustomMetrics(s, w, m), bad.observations())
+	return slices.DeleteFunc(observations, func(o symptom.Observation) bool { return p.others[o.Entity] })
+}
+
+// seriesOf returns the series of the entities of p. The result may be all itself.
+func (p part) seriesOf(all []series.Prepared) []series.Prepared {
+	n := 0
+
+	for i := range all {
+		if !p.others[all[i].Entity] {
+			n++
 		}
 	}
 
-	observations := slices.Concat(
-		series.Observe(s, ownSeries, w), silence.Observe(s, prepared, w), flow.Observe(&own, w), observeCustomMetrics(s, w, m), bad.observations())
-	return slices.DeleteFunc(observations, func(o symptom.Observation) bool { return p.others[o.Entity] })
+	if n == len(all) {
+		return all
+	}
+
+	own := make([]series.Prepared, 0, n)
+
+	for i := range all {
+		if !p.others[all[i].Entity] {
+			own = append(own, all[i])
+		}
+	}
+	return own
 }
 
 // window returns r with all earlier time outside the given incidents as its baseline.

@@ -147,10 +147,15 @@ func (s *Senders) Sources(sender Sender) []evidence.Source {
 	return slices.Sorted(maps.Keys(s.items[sender]))
 }
 
-// Windows returns the sorted windows in which a sender sent one of the sources or, without sources, anything.
+// Windows returns the sorted windows in which a sender sent one of the sources or, without sources, anything. The
+// result must not be modified.
 func (s *Senders) Windows(sender Sender, sources ...evidence.Source) (times []evidence.Time) {
 	for source, items := range s.items[sender] {
-		if len(sources) == 0 || slices.Contains(sources, source) {
+		switch {
+		case len(sources) > 0 && !slices.Contains(sources, source):
+		case times == nil:
+			times = slices.Clip(items.Times)
+		default:
 			times = evidence.Union(times, items.Times)
 		}
 	}

@@ -131,6 +131,8 @@ type Table struct {
 	senders    *baseline.Senders
 	// tracesOf and tracesCalling have the indexes of the traces by the entities and by the peers of their spans.
 	tracesOf, tracesCalling map[string][]int
+	// trees is parallel to the traces, and is filled on demand.
+	trees []*tree
 }
 
 // NewTable returns the table of the traces of s.
@@ -171,7 +173,11 @@ func (t *Table) To(callee string) []Row {
 	slices.Sort(traces)
 
 	for _, i := range slices.Compact(traces) {
-		rows = t.appendRows(rows, newTree(&t.snapshot.Traces[i]), callee)
+		if t.trees[i] == nil {
+			t.trees[i] = newTree(&t.snapshot.Traces[i])
+		}
+
+		rows = t.appendRows(rows, t.trees[i], callee)
 	}
 
 	slices.SortStableFunc(rows, byStart)
@@ -181,6 +187,7 @@ func (t *Table) To(callee string) []Row {
 }
 
 func (t *Table) indexTraces() {
+	t.trees = make([]*tree, len(t.snapshot.Traces))
 	t.tracesOf = map[string][]int{}
 	t.tracesCalling = map[string][]int{}
 

@@ -56,15 +56,16 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 		switch p := fromMetric(s); {
 		case p.Class == semantics.Ignored, p.Class == semantics.Status:
 		case p.isPart():
-			parts = append(parts, &p)
+			parts = append(parts, new(p))
 		case p.countsRequests():
-			requests = append(requests, &p)
+			requests = append(requests, new(p))
 		default:
 			prepared = append(prepared, p)
 		}
 	}
 
-	prepared = slices.Concat(prepared, combineRequests(requests), sumParts(parts))
+	prepared = append(prepared, combineRequests(requests)...)
+	prepared = append(prepared, sumParts(parts)...)
 	removePlaceholders(prepared)
 
 	for i := range prepared {

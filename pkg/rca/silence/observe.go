@@ -25,6 +25,8 @@ type observer struct {
 	snapshot *evidence.Snapshot
 	senders  *baseline.Senders
 	window   symptom.Window
+	// itemsOf has the series of the signal evidence.Items by entity.
+	itemsOf map[string][]*evidence.Series
 }
 
 // gap is a period without any telemetry from a sender, as measured in the source that shows it best.
@@ -36,7 +38,13 @@ type gap struct {
 // Observe tests each entity for silence in a window. It omits those that are idle or whose telemetry is only lost.
 // prepared is the result of series.Prepare for s.
 func Observe(s *evidence.Snapshot, prepared []series.Prepared, w symptom.Window) (observations []symptom.Observation) {
-	o := observer{snapshot: s, senders: baseline.NewSenders(s), window: w}
+	o := observer{snapshot: s, senders: baseline.NewSenders(s), window: w, itemsOf: map[string][]*evidence.Series{}}
+
+	for i := range s.Series {
+		if items := &s.Series[i]; items.Signal == evidence.Items {
+			o.itemsOf[items.Entity] = append(o.itemsOf[items.Entity], items)
+		}
+	}
 
 	for _, id := range o.senders.Entities() {
 		if lag, ok := o.stalledConsumer(id); ok {
@@ -163,10 +171,9 @@ func (o *observer) observation(id string, instances []string, g gap) symptom.Obs
 
 // items returns the rate of the telemetry of an entity, or of one of the given instances.
 func (o *observer) items(id string, instances []string, source evidence.Source) *evidence.Series {
-	for i := range o.snapshot.Series {
-		s := &o.snapshot.Series[i]
-		isSender := s.Entity == id && (len(instances) == 0 || slices.Contains(instances, s.Instance))
-		if isSender && s.Signal == evidence.Items && s.Source == source {
+	for _, s := range o.itemsOf[id] {
+		isSender := len(instances) == 0 || slices.Contains(instances, s.Instance)
+		if isSender && s.Source == source {
 			return s
 		}
 	}

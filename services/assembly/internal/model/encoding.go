@@ -55,6 +55,7 @@ func ParseSummary(b []byte) (*TraceSummary, error) {
 		return nil, ErrCorruptSummary
 	}
 
+	summary.Groups = slices.Grow(summary.Groups, int(n))
 	for range n {
 		summary.Groups = append(summary.Groups, Group{Service: string(r.Bytes()), Operation: string(r.Bytes()), Failed: r.Bool()})
 	}
