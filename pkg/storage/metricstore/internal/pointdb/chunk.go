@@ -78,15 +78,45 @@ func (c *cursor) next() {
 
 // skipThrough advances to the first window after a time.
 func (c *cursor) skipThrough(at int64) {
-	for c.at <= at {
-		c.next()
-	}
+	c.skipBefore(at + 1)
 }
 
-func (c chunk) lastTime() (last int64) {
-	for w := c.first(); w.at != exhausted; w.next() {
-		last = w.at
+// skipBefore advances to the first window from a time on. It returns the time of the last window that it has passed, and
+// the number of bytes after that one. ok is false if it has passed none.
+func (c *cursor) skipBefore(at int64) (last int64, restBytes int, ok bool) {
+	if c.at >= at {
+		return 0, 0, false
 	}
+
+	// Unlike next, this loop stores no pointer, which is slow during a garbage collection.
+	last, rest := c.at, c.rest.Buf
+
+	for {
+		distance, n := binary.Uvarint(rest)
+		if n <= 0 || last+int64(distance) >= at {
+			break
+		}
+
+		size, m := binary.Uvarint(rest[n:])
+		if m <= 0 || size > uint64(len(rest)-n-m) {
+			break // next reports the error
+		}
+
+		last += int64(distance)
+		rest = rest[n+m+int(size):]
+	}
+
+	c.at = last
+	c.rest.Buf = rest
+	c.next()
+
+	return last, len(rest), true
+}
+
+func (c chunk) lastTime() int64 {
+	first := c.first()
+	last, _, _ := first.skipBefore(exhausted)
+
 	return last
 }
 
@@ -103,10 +133,9 @@ func (m *merger) add(c chunk, b cursor) (chunk, error) {
 
 	// Most additions change only the end of c.
 	a, unchanged := c.first(), 0
-	for a.at < b.at {
-		unchanged = len(c) - len(a.rest.Buf)
-		m.tail.last = a.at
-		a.next()
+	if last, restBytes, ok := a.skipBefore(b.at); ok {
+		unchanged = len(c) - restBytes
+		m.tail.last = last
 	}
 
 	for a.at != exhausted || b.at != exhausted {
