@@ -132,3 +132,25 @@ func (s *Store) Descriptors(ctx context.Context) []*translate.Descriptor {
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.descriptors))
 }
+
+// ExceptMetrics returns a matcher for the series of all OTLP metrics but those with some names.
+func (s *Store) ExceptMetrics(ctx context.Context, names []string) *labels.Matcher {
+	names = slices.Sorted(slices.Values(names))
+
+	// The TSDB would evaluate a negation by visiting all series. It looks up alternative literals in a map.
+	var literals []string
+
+	for _, d := range s.Descriptors(ctx) {
+		if _, isNamed := slices.BinarySearch(names, d.Name); isNamed {
+			continue
+		}
+
+		family := regexp.QuoteMeta(d.Family)
+		literals = append(literals, family)
+
+		if d.IsDistribution() {
+			literals = append(literals, family+"_bucket", family+"_count", family+"_sum")
+		}
+	}
+	return labels.MustNewMatcher(labels.MatchRegexp, model.MetricNameLabel, strings.Join(literals, "|"))
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"slices"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -230,6 +231,8 @@ type IncrementQuery struct {
 // labels. It omits series and intervals without an increase, and may fail with ErrTooManyValues.
 func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*anomalyv1.IncrementSeries, err error) {
 	err = s.ViewDerived(ctx, q.Matchers, func(all []DerivedSeries) error {
+		slices.SortFunc(all, func(a, b DerivedSeries) int { return labels.Compare(a.Labels, b.Labels) })
+
 		values := 0
 		for _, series := range all {
 			increments := series.sumIntervals(q)

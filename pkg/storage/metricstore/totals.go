@@ -1,7 +1,6 @@
 package metricstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -22,8 +21,8 @@ type DerivedSeries struct {
 	reader *pointdb.Reader
 }
 
-// ViewDerived calls view with the series that match any of the sets, sorted by labels. They are valid
-// during the call. It is cheaper than ReadIncrements for callers that need no buckets.
+// ViewDerived calls view with the series that match any of the sets, in the order of their positions on
+// disk. They are valid during the call. It is cheaper than ReadIncrements for callers that need no buckets.
 func (s *Store) ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view func([]DerivedSeries) error) error {
 	if err := s.enter(); err != nil {
 		return err
@@ -40,17 +39,13 @@ func (s *Store) ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view 
 		return err
 	}
 
-	selected := t.derived.Select(sets...)
+	selected := t.derived.SelectInStorageOrder(sets...)
 	found := make([]DerivedSeries, len(selected))
 	for i, series := range selected {
 		found[i] = DerivedSeries{series, r}
 	}
 	return errors.Join(view(found), r.Close())
 }
-
-// InStorageOrder compares series by their position on disk. Consecutive series then share their blocks, so that
-// reading many of them does not depend on the block cache.
-func InStorageOrder(a, b DerivedSeries) int { return cmp.Compare(a.ID(), b.ID()) }
 
 // Increased reports whether the series increased in the range.
 func (s DerivedSeries) Increased(start, end int64) bool {
@@ -65,10 +60,16 @@ func (s DerivedSeries) Last(start, end int64) int64 {
 	return start
 }
 
+// Sums returns the positive increment of each window in the range, without buckets. The result is valid until the
+// next call on any series of the view.
+func (s DerivedSeries) Sums(start, end int64) []pointdb.Sum {
+	return s.reader.Sums(s.Series, start, end, 1)
+}
+
 // AddTo adds the increments in the range to windows, without their buckets. It does not allocate if
 // windows has enough capacity.
 func (s DerivedSeries) AddTo(windows *spanseries.Windows, start, end int64) {
-	sums := s.reader.Sums(s.Series, start, end, 1)
+	sums := s.Sums(start, end)
 	if len(sums) == 0 {
 		return
 	}

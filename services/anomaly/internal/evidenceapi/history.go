@@ -56,6 +56,12 @@ func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64,
 	if !r.history {
 		return r.start, nil
 	}
+
+	// The search would read all series of a new tenant, because it never finds enough windows.
+	if start := r.start - evidence.History.Milliseconds(); !r.hasDataUntil(ctx, start) {
+		return start, nil
+	}
+
 	var windows spanseries.Windows
 	err := r.store.ViewDerived(ctx, itemsSelector(signal), func(items []metricstore.DerivedSeries) error {
 		for end, reads := r.start, 0; end > 0 && reads < maxHistoryReads && len(windows) < historyWindows; reads++ {

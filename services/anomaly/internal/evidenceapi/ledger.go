@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
@@ -26,34 +25,33 @@ func (r *reader) readLedger(ctx context.Context) error {
 	}
 
 	var out []*evidencev1.Series
-	points := 0
-	for _, name := range ledgerNames() {
-		err := r.store.ViewDerived(ctx, r.ledgerSelector(name), func(stored []metricstore.DerivedSeries) error {
-			slices.SortFunc(stored, metricstore.InStorageOrder)
 
-			for _, s := range stored {
-				series := r.ledgerSeries(s, start)
-				points += len(series.GetTimes())
-				if points > maxFamilyPoints {
-					return metricstore.ErrTooManyValues
-				}
-				if len(series.GetTimes()) > 0 {
-					out = append(out, series)
-				}
+	// The series of all names share their blocks on disk, so they are read in one pass.
+	err = r.store.ViewDerived(ctx, r.ledgerSelector(), func(stored []metricstore.DerivedSeries) error {
+		points := 0
+
+		for _, s := range stored {
+			series := r.ledgerSeries(s, start)
+			if series == nil {
+				continue
 			}
-			return ctx.Err()
-		})
-		if errors.Is(err, metricstore.ErrTooManyValues) {
-			r.out.Warnings = append(r.out.Warnings, "The request ledger has too many points in this time range. Causes were ranked by their symptoms.")
-			return nil
+
+			points += len(series.GetTimes())
+			if points > maxFamilyPoints {
+				return metricstore.ErrTooManyValues
+			}
+
+			out = append(out, series)
 		}
-		if err != nil {
-			return err
-		}
+		return ctx.Err()
+	})
+	if errors.Is(err, metricstore.ErrTooManyValues) {
+		r.out.Warnings = append(r.out.Warnings, "The request ledger has too many points in this time range. Causes were ranked by their symptoms.")
+		return nil
 	}
 
 	r.out.Series = append(r.out.Series, out...)
-	return nil
+	return err
 }
 
 // ledgerNames returns the names of the series in the request ledger and in the provisional one.
@@ -65,51 +63,57 @@ func ledgerNames() []string {
 	return names
 }
 
-// ledgerSelector selects the series with a name that belong to the entries that the request needs.
-func (r *reader) ledgerSelector(name string) selector {
-	all := selector(metricstore.Selector(name))
+// ledgerSelector selects the series of the entries that the request needs.
+func (r *reader) ledgerSelector() (all selector) {
+	for _, name := range ledgerNames() {
+		all = append(all, metricstore.Selector(name)...)
+	}
+
 	if !r.in.GetExclusive() {
 		return all
 	}
 	return all.and(selector{{serviceMatcher(labels.MatchRegexp, r.in.GetServices())}})
 }
 
+// ledgerSeries returns the points of s after a time, or nil if there are none. Most series of failures have none.
 func (r *reader) ledgerSeries(s metricstore.DerivedSeries, start int64) *evidencev1.Series {
+	sums := s.Sums(start, r.end)
+	if len(sums) == 0 {
+		return nil
+	}
+
 	out := &evidencev1.Series{
 		Id:         s.Labels.Hash(),
 		Signal:     string(evidence.Ledger),
 		Name:       s.Labels.Get(model.MetricNameLabel),
-		Attributes: s.Labels.Map(),
+		Attributes: map[string]string{},
+		Times:      make([]int64, len(sums)),
+		Values:     make([]float64, len(sums)),
 	}
-	delete(out.Attributes, model.MetricNameLabel)
 
-	name, _ := spanseries.CutProvisional(out.GetName())
-	class := spanseries.Classify(s.Labels.Get)
-
-	if isTimed := !class.Failed && !class.Excluded && !class.LongRunning; isTimed && name == spanseries.Entries {
-		for t, h := range s.Histograms(start, r.end) {
-			if h.Count > 0 {
-				out.Times = append(out.Times, t)
-				out.Values = append(out.Values, h.Count)
-				out.Durations = append(out.Durations, coarseDurations(h))
-			}
+	s.Labels.Range(func(l labels.Label) {
+		if l.Name != model.MetricNameLabel {
+			out.Attributes[l.Name] = l.Value
 		}
-		return out
+	})
+
+	for i, sum := range sums {
+		out.Times[i] = sum.Time
+		out.Values[i] = sum.Count
 	}
 
-	r.windows = r.windows[:0]
-	s.AddTo(&r.windows, start, r.end)
-
-	out.Times = make([]int64, 0, len(r.windows))
-	out.Values = make([]float64, 0, len(r.windows))
-
-	for _, w := range r.windows {
-		if w.Count > 0 {
-			out.Times = append(out.Times, w.Time)
-			out.Values = append(out.Values, w.Count)
+	if name, _ := spanseries.CutProvisional(out.GetName()); name == spanseries.Entries && isTimed(s.Labels) {
+		for _, h := range s.Histograms(start, r.end) {
+			out.Durations = append(out.Durations, coarseDurations(h))
 		}
 	}
 	return out
+}
+
+// isTimed reports whether detection judges the durations of the entries with some labels.
+func isTimed(ls labels.Labels) bool {
+	class := spanseries.Classify(ls.Get)
+	return !class.Failed && !class.Excluded && !class.LongRunning
 }
 
 // coarseDurations returns h with the buckets of evidence.Bucket.

@@ -73,6 +73,13 @@ func (r *reader) streamSelector(ctx context.Context) (all selector, anomalyIDs [
 		}
 	}
 
+	required := selector{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
+
+	if optional := r.in.GetOptionalMetrics(); len(optional) > 0 {
+		required = selector{{r.store.ExceptMetrics(ctx, optional)}}
+		r.reportSelection("optional metrics", slices.Concat(central, anomalyIDs))
+	}
+
 	return slices.Concat(
 		all,
 		ofServices(central[:min(1, len(central))]),
@@ -80,7 +87,7 @@ func (r *reader) streamSelector(ctx context.Context) (all selector, anomalyIDs [
 		ofServices(central),
 		ofServices(anomalous),
 		health.and(exceptServices(r.in.GetOmittedServices())),
-		exceptServices(slices.Concat(r.in.GetOmittedServices(), r.in.GetPeripheralServices())),
+		required.and(exceptServices(slices.Concat(r.in.GetOmittedServices(), r.in.GetPeripheralServices()))),
 	), anomalyIDs, nil
 }
 
@@ -136,9 +143,9 @@ func ofServices(ids []string) (s selector) {
 	return s
 }
 
-// exceptServices selects the streams that do not belong to some services.
+// exceptServices restricts another selector to the streams that do not belong to some services.
 func exceptServices(ids []string) selector {
-	matchers := []*labels.Matcher{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}
+	var matchers []*labels.Matcher
 	if len(ids) == 0 {
 		return selector{matchers}
 	}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -13,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -47,8 +48,6 @@ type reader struct {
 	history    bool
 	// preferred and omitted have the services of the request.
 	preferred, omitted map[string]bool
-	// windows is reused by ledgerSeries.
-	windows spanseries.Windows
 }
 
 func (srv *server) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest) (*evidencev1.ReadSeriesResponse, error) {
@@ -79,7 +78,9 @@ func (srv *server) ListMetrics(ctx context.Context, _ *evidencev1.ListMetricsReq
 	out := &evidencev1.ListMetricsResponse{}
 	for _, d := range srv.store.Descriptors(ctx) {
 		distribution := d.Type == model.MetricTypeHistogram || d.Type == model.MetricTypeSummary
-		out.Metrics = append(out.Metrics, &evidencev1.Metric{Name: d.Name, Unit: d.Unit, Distribution: distribution})
+		out.Metrics = append(out.Metrics, &evidencev1.Metric{
+			Name: d.Name, Unit: d.Unit, Distribution: distribution, AttributeKeys: slices.Collect(maps.Keys(d.Labels)),
+		})
 	}
 	return out, nil
 }

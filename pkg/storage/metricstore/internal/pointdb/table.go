@@ -2,6 +2,7 @@ package pointdb
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -148,9 +149,19 @@ func (t *Table) Select(sets ...[]*labels.Matcher) []Series {
 	return t.selectSeries(context.Background(), sets...)
 }
 
-// selectSeries is like Select, but its result is incomplete if ctx is done. It evaluates no matcher while it holds
-// t.mu, because a slow regular expression would delay writes.
+// SelectInStorageOrder is like Select, but sorts the series by their position on disk. Consecutive series then share
+// their blocks, so that reading many of them does not depend on the block cache.
+func (t *Table) SelectInStorageOrder(sets ...[]*labels.Matcher) []Series {
+	return t.selectSorted(context.Background(), sets, func(a, b Series) int { return cmp.Compare(a.ID(), b.ID()) })
+}
+
+// selectSeries is like Select, but its result is incomplete if ctx is done.
 func (t *Table) selectSeries(ctx context.Context, sets ...[]*labels.Matcher) []Series {
+	return t.selectSorted(ctx, sets, func(a, b Series) int { return labels.Compare(a.Labels, b.Labels) })
+}
+
+// selectSorted evaluates no matcher while it holds t.mu, because a slow regular expression would delay writes.
+func (t *Table) selectSorted(ctx context.Context, sets [][]*labels.Matcher, compare func(a, b Series) int) []Series {
 	var found []Series
 
 	for _, matchers := range sets {
@@ -170,7 +181,7 @@ func (t *Table) selectSeries(ctx context.Context, sets ...[]*labels.Matcher) []S
 		}
 	}
 
-	slices.SortFunc(found, func(a, b Series) int { return labels.Compare(a.Labels, b.Labels) })
+	slices.SortFunc(found, compare)
 	return slices.CompactFunc(found, func(a, b Series) bool { return a.entry == b.entry })
 }
 

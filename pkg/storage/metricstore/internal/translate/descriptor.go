@@ -94,10 +94,15 @@ func (d *Descriptor) Temporality(delta bool) Temporality {
 	return Cumulative
 }
 
-// distinguishingKeys are resource attributes that distinguish the series of one entity.
-var distinguishingKeys = []string{
-	"k8s.container.name", "k8s.container.status.last_terminated_reason", "k8s.persistentvolumeclaim.name",
-	"k8s.volume.name", "k8s.volume.type", "rabbitmq.queue.name", "tlscheck.target",
+// distinguishingKeys are resource attributes that distinguish the series of one entity, with their labels.
+var distinguishingKeys = []struct{ key, label string }{
+	{key: "k8s.container.name", label: "k8s_container_name"},
+	{key: "k8s.container.status.last_terminated_reason", label: "k8s_container_status_last_terminated_reason"},
+	{key: "k8s.persistentvolumeclaim.name", label: "k8s_persistentvolumeclaim_name"},
+	{key: "k8s.volume.name", label: "k8s_volume_name"},
+	{key: "k8s.volume.type", label: "k8s_volume_type"},
+	{key: "rabbitmq.queue.name", label: "rabbitmq_queue_name"},
+	{key: "tlscheck.target", label: "tlscheck_target"},
 }
 
 // Attributes returns the point attributes of a series with its distinguishingKeys, and the labels of
@@ -105,9 +110,9 @@ var distinguishingKeys = []string{
 func (d *Descriptor) Attributes(ls labels.Labels) (attributes map[string]string, rest labels.Labels) {
 	attributes = map[string]string{}
 	b := labels.NewBuilder(ls).Del(model.MetricNameLabel, StreamLabel, model.BucketLabel, model.QuantileLabel)
-	for _, key := range distinguishingKeys {
-		if value := ls.Get(normalize(key)); value != "" {
-			attributes[key] = value
+	for _, k := range distinguishingKeys {
+		if value := ls.Get(k.label); value != "" {
+			attributes[k.key] = value
 		}
 	}
 

@@ -221,8 +221,10 @@ type ReadSeriesRequest struct {
 	HealthMetrics []string `protobuf:"bytes,11,rep,name=health_metrics,json=healthMetrics,proto3" json:"health_metrics,omitempty"`
 	// IDs of the services whose OTLP metrics are not needed, except for state metrics and health metrics.
 	PeripheralServices []string `protobuf:"bytes,12,rep,name=peripheral_services,json=peripheralServices,proto3" json:"peripheral_services,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Names of the OTLP metrics that are needed only for the entities in services, and for those with an anomaly.
+	OptionalMetrics []string `protobuf:"bytes,13,rep,name=optional_metrics,json=optionalMetrics,proto3" json:"optional_metrics,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReadSeriesRequest) Reset() {
@@ -336,6 +338,13 @@ func (x *ReadSeriesRequest) GetHealthMetrics() []string {
 func (x *ReadSeriesRequest) GetPeripheralServices() []string {
 	if x != nil {
 		return x.PeripheralServices
+	}
+	return nil
+}
+
+func (x *ReadSeriesRequest) GetOptionalMetrics() []string {
+	if x != nil {
+		return x.OptionalMetrics
 	}
 	return nil
 }
@@ -907,7 +916,9 @@ type Metric struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Unit  string                 `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`
 	// Whether it is a histogram or a summary.
-	Distribution  bool `protobuf:"varint,3,opt,name=distribution,proto3" json:"distribution,omitempty"`
+	Distribution bool `protobuf:"varint,3,opt,name=distribution,proto3" json:"distribution,omitempty"`
+	// The keys of the attributes of its points, in any order.
+	AttributeKeys []string `protobuf:"bytes,4,rep,name=attribute_keys,json=attributeKeys,proto3" json:"attribute_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -961,6 +972,13 @@ func (x *Metric) GetDistribution() bool {
 		return x.Distribution
 	}
 	return false
+}
+
+func (x *Metric) GetAttributeKeys() []string {
+	if x != nil {
+		return x.AttributeKeys
+	}
+	return nil
 }
 
 // ListUpdatesRequest selects updates.
@@ -2276,7 +2294,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xe1\x03\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\x8c\x04\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
@@ -2290,7 +2308,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\tsummarize\x18\n" +
 	" \x01(\bB\x02\x18\x01R\tsummarize\x12%\n" +
 	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x12/\n" +
-	"\x13peripheral_services\x18\f \x03(\tR\x12peripheralServices\"\x83\x01\n" +
+	"\x13peripheral_services\x18\f \x03(\tR\x12peripheralServices\x12)\n" +
+	"\x10optional_metrics\x18\r \x03(\tR\x0foptionalMetrics\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
@@ -2348,11 +2367,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06counts\x18\x02 \x03(\x01R\x06counts\"\x14\n" +
 	"\x12ListMetricsRequest\"L\n" +
 	"\x13ListMetricsResponse\x125\n" +
-	"\ametrics\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.MetricR\ametrics\"T\n" +
+	"\ametrics\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.MetricR\ametrics\"{\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04unit\x18\x02 \x01(\tR\x04unit\x12\"\n" +
-	"\fdistribution\x18\x03 \x01(\bR\fdistribution\"\\\n" +
+	"\fdistribution\x18\x03 \x01(\bR\fdistribution\x12%\n" +
+	"\x0eattribute_keys\x18\x04 \x03(\tR\rattributeKeys\"\\\n" +
 	"\x12ListUpdatesRequest\x12%\n" +
 	"\x0eafter_revision\x18\x01 \x01(\x04R\rafterRevision\x12\x1f\n" +
 	"\vall_tenants\x18\x02 \x01(\bR\n" +
