@@ -88,6 +88,15 @@ func (v *vocabulary) guess(s Series, labels map[string]string) *Meaning {
 	return m
 }
 
+// IsQualifier reports whether the value of an attribute with some key can give a class or an outcome to a metric
+// whose name has none.
+func (t *Table) IsQualifier(key string) bool {
+	name := split(Normalize(key))
+	_, isStatus := t.words.outcome(name, "error")
+
+	return isStatus || name.has(t.words.Qualifiers)
+}
+
 // refine sets each property that m lacks from the first matching rule that has it.
 func (m *Meaning) refine(rules []wordRule, name, all words) {
 	for _, r := range rules {

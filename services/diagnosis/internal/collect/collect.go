@@ -3,7 +3,8 @@
 // The metric store records which event-time ranges were written at which revision. A Collector
 // caches what it has read and, on the next call, reads only the ranges that have changed since. It reads the
 // request ledger first, and other telemetry only for the services near a suspect; see neighborhood.go.
-// The cache has only a summary of the traces that reach no suspect.
+// The cache has only a summary of the traces that reach no suspect. Of a large system without suspects, it has no
+// series, and no traces are read.
 package collect
 
 import (
@@ -15,7 +16,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/membudget"
-	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -55,6 +55,10 @@ func New(clients Clients, base *knowledge.Base, now func() time.Time, maxCacheBy
 // AllTraces is the value of Request.AttributesSince that precedes all traces.
 const AllTraces evidence.Time = 1
 
+// FirstBaseline is the time before a harm that Request.AttributesSince should include in its first diagnosis. Reading
+// all traces would delay the notification by seconds. The next diagnosis does.
+const FirstBaseline = 3 * time.Minute
+
 // Request selects the contents of a snapshot.
 type Request struct {
 	// Range is the time to analyze. The latest earlier data is added as history, whatever its age.
@@ -76,7 +80,7 @@ type Request struct {
 	// Omitted lists the services whose metrics Series does not need.
 	Omitted []string
 	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces
-	// have them only if they are cached.
+	// have them only if they are cached. If services are omitted, other traces are not read at all.
 	AttributesSince evidence.Time
 	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
 	Fresh bool
@@ -85,12 +89,12 @@ type Request struct {
 // collection holds the state of one call to Collect.
 type collection struct {
 	Request
-	clients Clients
-	metrics *semantics.Table
-	cache   *cache
-	tenant  string
-	updates *evidencev1.ListUpdatesResponse
-	input   snapshot.Input
+	clients   Clients
+	knowledge *knowledge.Base
+	cache     *cache
+	tenant    string
+	updates   *evidencev1.ListUpdatesResponse
+	input     snapshot.Input
 	// near has the sorted entities whose earlier ledger is read if services are omitted.
 	near []string
 	// preferred has the IDs of the entities that are read first if a limit is reached.
@@ -124,6 +128,10 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 
 	run.selectServices()
 
+	if run.isIdle() {
+		run.discardRecentLedger()
+	}
+
 	if err := run.addEarlierLedger(ctx); err != nil {
 		return nil, err
 	}
@@ -133,7 +141,10 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	}
 
 	withLogs := run.activeStrata(evidence.Logs)
-	run.readTraces(ctx, withLogs)
+	if !run.isIdle() {
+		run.readTraces(ctx, withLogs)
+	}
+
 	run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
 
 	return run.finish(ctx)
@@ -162,7 +173,7 @@ func (c *Collector) newCollection(ctx context.Context, req Request) (*collection
 		return nil, err
 	}
 
-	run := &collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
+	run := &collection{Request: req, clients: c.clients, knowledge: c.knowledge, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
 	run.Causes = c.withAliases(req.Causes)
 	run.Services = c.withAliases(req.Services)
 	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}

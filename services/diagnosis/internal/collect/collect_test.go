@@ -34,6 +34,7 @@ type fakeStores struct {
 	now       time.Time
 	traceErr  error
 	ledger    []*evidencev1.Series
+	metrics   []*evidencev1.Metric
 	// roots has the service of some traces, by their time.
 	roots map[int64]string
 	// children is the number of spans of a trace besides its root.
@@ -76,8 +77,8 @@ func (f *fakeStores) ListUpdates(_ context.Context, in *evidencev1.ListUpdatesRe
 	return &evidencev1.ListUpdatesResponse{Updates: f.written[in.GetAfterRevision():], Revision: uint64(len(f.written)), Watermark: f.watermark}, nil
 }
 
-func (*fakeStores) ListMetrics(context.Context, *evidencev1.ListMetricsRequest, ...grpc.CallOption) (*evidencev1.ListMetricsResponse, error) {
-	return &evidencev1.ListMetricsResponse{}, nil
+func (f *fakeStores) ListMetrics(context.Context, *evidencev1.ListMetricsRequest, ...grpc.CallOption) (*evidencev1.ListMetricsResponse, error) {
+	return &evidencev1.ListMetricsResponse{Metrics: f.metrics}, nil
 }
 
 func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest, _ ...grpc.CallOption) (*evidencev1.ReadSeriesResponse, error) {

@@ -27,15 +27,27 @@ func (c *Collector) Ledger(ctx context.Context, req Request) (*evidence.Snapshot
 		return nil, err
 	}
 
-	if run.canResume() {
-		err = run.readUnseenLedger(ctx)
-	} else {
-		err = run.readLedgerSinceCheckpoint(ctx)
+	read := newLedgerRequest()
+	read.Range = toProto(req.Range)
+
+	switch {
+	case run.canResume():
+		run.input.Range.Start = req.Seen.Time
+		read.Range.Start = int64(req.Seen.Time)
+	case run.needsWholeLedger():
+		read.Range.Start = int64(floor(req.Range.Start, startAlignment))
+		read.History = true
+	default:
+		read.Range.Start = int64(req.CheckpointTime)
 	}
 
+	// Adding a few windows to each cached series would cost more than reading them.
+	set, err := run.refreshSeries(ctx, read, seriesSet{})
 	if err != nil {
 		return nil, err
 	}
+
+	run.input.Ledger = set.series
 
 	return run.build(), nil
 }
@@ -44,28 +56,6 @@ func (c *collection) canResume() bool {
 	isInRange := c.Range.Start < c.Seen.Time && c.Seen.Time < c.Range.End
 
 	return isInRange && !c.changed(evidencev1.Source_SOURCE_SPANS, evidence.Range{End: c.Seen.Time}, c.Seen.Revision)
-}
-
-// readUnseenLedger bypasses the cache. Adding a few windows to each cached series costs more than reading them.
-func (c *collection) readUnseenLedger(ctx context.Context) error {
-	c.input.Range.Start = c.Seen.Time
-
-	req := newLedgerRequest()
-	req.Range = toProto(c.input.Range)
-
-	set, err := c.refreshSeries(ctx, req, seriesSet{})
-	c.input.Ledger = set.series
-
-	return err
-}
-
-func (c *collection) readLedgerSinceCheckpoint(ctx context.Context) (err error) {
-	c.input.Ledger, err = c.readRecentLedger(ctx)
-	if err != nil || !c.needsWholeLedger() {
-		return err
-	}
-
-	return c.addEarlierLedger(ctx)
 }
 
 // recentStart returns the time after which the ledger of all services is read.
@@ -80,6 +70,10 @@ func (c *collection) needsWholeLedger() bool { return c.CheckpointTime < c.recen
 
 func (c *collection) readRecentLedger(ctx context.Context) ([]*snapshot.Series, error) {
 	return c.readSliding(ctx, newLedgerRequest(), evidence.Range{Start: c.recentStart(), End: c.Range.End})
+}
+
+func (c *collection) discardRecentLedger() {
+	c.cache.discard(c.seriesKey(newLedgerRequest(), c.recentStart()))
 }
 
 // addEarlierLedger adds the ledger before recentStart to the input. The profiles stand for that of omitted services.

@@ -143,6 +143,9 @@ func (c *collection) selectServices() {
 	c.preferred = slices.DeleteFunc(appendNew(slices.Clone(harmed), adjacent...), c.isOmitted)
 }
 
+// isIdle reports whether the system is large and has no suspect.
+func (c *collection) isIdle() bool { return len(c.Omitted) > 0 && len(c.preferred) == 0 }
+
 func (c *collection) isOmitted(id string) bool {
 	_, found := slices.BinarySearch(c.Omitted, id)
 	return found

@@ -2,11 +2,13 @@ package collect
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -77,11 +79,12 @@ func TestNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
 func TestLedgerOfOmittedServicesBeginsBeforeTheCheckpoint(t *testing.T) {
 	tests := map[string]struct {
 		checkpoint evidence.Time
-		windows    int
+		// The windows of an analysis and of the watch.
+		windows, watched int
 	}{
-		"recent checkpoint": {checkpoint: window(ledgerWindows - 24), windows: 60},
-		"old checkpoint":    {checkpoint: window(30), windows: ledgerWindows},
-		"no checkpoint":     {windows: ledgerWindows},
+		"recent checkpoint": {checkpoint: window(ledgerWindows - 24), windows: 60, watched: 24},
+		"old checkpoint":    {checkpoint: window(30), windows: ledgerWindows, watched: ledgerWindows},
+		"no checkpoint":     {windows: ledgerWindows, watched: ledgerWindows},
 	}
 
 	for name, tt := range tests {
@@ -99,7 +102,7 @@ func TestLedgerOfOmittedServicesBeginsBeforeTheCheckpoint(t *testing.T) {
 
 			ledger, err := c.Ledger(tenant.NewContext(t.Context(), "a"), req)
 			require.NoError(t, err)
-			require.Equal(t, entries[24], ledger.Entries[24])
+			require.Equal(t, entries[24].Times[tt.windows-tt.watched:], ledger.Entries[24].Times)
 		})
 	}
 }
@@ -124,7 +127,7 @@ func TestLedgerOmitsSeenWindowsUnlessTheyAreRevised(t *testing.T) {
 
 	f.write(ledgerWindows-5, spans)
 	require.Equal(t, req.Range, read().Range)
-	require.Len(t, read().Entries[0].Times, 60)
+	require.Len(t, read().Entries[0].Times, 24)
 }
 
 func TestEntryThatHasLongBeenDownHasItsEarlierLedger(t *testing.T) {
@@ -215,9 +218,9 @@ func TestNeighborhoodHasOnlyTheTracesOfEntriesThatReachTheHarm(t *testing.T) {
 		f.write(w, spans, traces)
 	}
 
-	req := Request{Range: windows(0, ledgerWindows)}
-	healthy := collectFor(t, c, "a", req)
-	require.Len(t, healthy.Traces, 1)
+	req := Request{Range: windows(0, ledgerWindows), Causes: []string{"s0002"}}
+	earlier := collectFor(t, c, "a", req)
+	require.Len(t, earlier.Traces, 1)
 
 	req.Causes = []string{"s0098"}
 	req.AttributesSince = AllTraces
@@ -230,10 +233,10 @@ func TestNeighborhoodHasOnlyTheTracesOfEntriesThatReachTheHarm(t *testing.T) {
 	}
 
 	require.Equal(t, []string{"s0096", "no entry"}, roots)
-	require.Empty(t, healthy.Traces[0].Spans[0].Attributes, "an earlier snapshot is not modified")
+	require.Empty(t, earlier.Traces[0].Spans[0].Attributes, "an earlier snapshot is not modified")
 }
 
-func TestHealthyLargeSystemHoldsNoSpansButKeepsItsSample(t *testing.T) {
+func TestSecondFaultFindsTheSpansOfSummarizedTraces(t *testing.T) {
 	newStores := func() (*fakeStores, *Collector) {
 		f, c := newFakeStores()
 		f.setChains(100)
@@ -246,8 +249,8 @@ func TestHealthyLargeSystemHoldsNoSpansButKeepsItsSample(t *testing.T) {
 		return f, c
 	}
 
-	healthy := Request{Range: windows(0, ledgerWindows)}
-	harmed := Request{Range: healthy.Range, Causes: []string{"s0098"}}
+	first := Request{Range: windows(0, ledgerWindows), Causes: []string{"s0002"}}
+	harmed := Request{Range: first.Range, Causes: []string{"s0098"}}
 
 	_, fresh := newStores()
 	want := collectFor(t, fresh, "a", harmed).Traces
@@ -255,7 +258,7 @@ func TestHealthyLargeSystemHoldsNoSpansButKeepsItsSample(t *testing.T) {
 
 	for _, gainsSpan := range []bool{false, true} {
 		f, c := newStores()
-		collectFor(t, c, "a", healthy)
+		collectFor(t, c, "a", first)
 
 		entry := c.cache.get(cacheKey{"a", strataKind, window(0)})
 		for _, trace := range entry.value.(stratum).traces {
@@ -268,5 +271,83 @@ func TestHealthyLargeSystemHoldsNoSpansButKeepsItsSample(t *testing.T) {
 		} else {
 			require.Equal(t, want, collectFor(t, c, "a", harmed).Traces)
 		}
+	}
+}
+
+// newTracedSystem returns the stores of n services. The entry s0000 has a trace in each window.
+func newTracedSystem(n int) (*fakeStores, *Collector) {
+	f, c := newFakeStores()
+	f.setChains(n)
+	f.roots = map[int64]string{}
+
+	for w := 1; w <= ledgerWindows; w++ {
+		f.roots[int64(window(w))] = "s0000"
+		f.write(w, spans, traces)
+	}
+	return f, c
+}
+
+func TestHealthyLargeSystemReadsNoTracesAndHoldsNothing(t *testing.T) {
+	f, c := newTracedSystem(100)
+
+	require.NotEmpty(t, collectFor(t, c, "a", liveRequest()).Entries)
+
+	_, err := c.Ledger(tenant.NewContext(t.Context(), "a"), liveRequest())
+	require.NoError(t, err)
+	require.Zero(t, f.strata)
+	require.Zero(t, c.CacheBytes())
+
+	require.NotEmpty(t, collectFor(t, c, "a", liveRequest("s0001")).Traces)
+	require.Positive(t, c.CacheBytes())
+}
+
+func TestFirstDiagnosisOfLargeSystemDefersEarlierTraces(t *testing.T) {
+	_, c := newTracedSystem(100)
+
+	firstTrace := func(attributesSince evidence.Time) evidence.Time {
+		req := liveRequest("s0001")
+		req.AttributesSince = attributesSince
+
+		return collectFor(t, c, "a", req).Traces[0].Start
+	}
+
+	require.Equal(t, window(151), firstTrace(window(150)))
+
+	whole := firstTrace(AllTraces)
+	require.Less(t, whole, liveRequest().Range.Start)
+	require.Equal(t, whole, firstTrace(window(150)), "cached traces are used")
+}
+
+func TestLargeSystemHasTracesOfRecentHistoryAndOfBaselines(t *testing.T) {
+	// The read starts at window 60, and the history of the fake adds a minute.
+	req := Request{Range: windows(118, ledgerWindows), Causes: []string{"s0001"}, Baselines: []evidence.Range{windows(10, 12)}}
+
+	_, c := newTracedSystem(100)
+	sampled := collectFor(t, c, "a", req).Traces
+
+	require.Equal(t, window(11), sampled[0].Start)
+	require.Equal(t, window(59), sampled[2].Start)
+}
+
+func TestOnlyUnknownMetricsOfLargeSystemAreOptional(t *testing.T) {
+	for services, want := range map[int][]string{neighborhoodSize: nil, 100: {"app.widgets"}} {
+		f, c := newFakeStores()
+		f.setChains(services)
+		f.metrics = []*evidencev1.Metric{
+			{Name: "app.widgets", AttributeKeys: []string{"shard"}},
+			{Name: "app.payments", AttributeKeys: []string{"status"}},
+			{Name: "app.gadgets"},
+			{Name: "container.cpu.usage"},
+			{Name: "system.network.io"},
+			{Name: "otel.sdk.exporter.span.exported"},
+		}
+
+		c.knowledge = &knowledge.Base{
+			Metrics:  c.knowledge.Metrics,
+			Symptoms: []*knowledge.Symptom{{Metric: regexp.MustCompile("gadgets")}},
+		}
+
+		collectFor(t, c, "a", liveRequest())
+		require.Equal(t, want, f.requests[1].GetOptionalMetrics())
 	}
 }

@@ -42,14 +42,14 @@ func exclusiveServices(req *evidencev1.ReadSeriesRequest) []string {
 
 // readSeries sets the series of the input. Without history, it reads only those of the preferred services.
 func (c *collection) readSeries(ctx context.Context, withHistory bool) error {
-	stateMetrics, healthMetrics, err := c.listMetrics(ctx)
+	metrics, err := c.newMetricsRequest(ctx)
 	if err != nil {
 		return err
 	}
 
 	requests := []*evidencev1.ReadSeriesRequest{
 		{Source: evidencev1.Source_SOURCE_SPANS, View: evidencev1.SpanView_SPAN_VIEW_SERVICES},
-		{Source: evidencev1.Source_SOURCE_METRICS, StateMetrics: stateMetrics, HealthMetrics: healthMetrics, PeripheralServices: c.peripheral},
+		metrics,
 		{Source: evidencev1.Source_SOURCE_LOGS},
 	}
 
@@ -77,25 +77,48 @@ func (c *collection) readSeries(ctx context.Context, withHistory bool) error {
 	return nil
 }
 
-// listMetrics returns the names of the tenant's metrics that bad states depend on, and of those that measure
-// requests or resources. The anomaly service cannot select them, because it does not have the users' tables.
-func (c *collection) listMetrics(ctx context.Context) (states, health []string, err error) {
+// newMetricsRequest returns a request that has the tenant's metrics by their use. The anomaly service cannot tell
+// that, because it does not have the users' tables.
+func (c *collection) newMetricsRequest(ctx context.Context) (*evidencev1.ReadSeriesRequest, error) {
 	out, err := call(ctx, "list metrics", c.clients.Series.ListMetrics, &evidencev1.ListMetricsRequest{})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
+
+	req := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_METRICS, PeripheralServices: c.peripheral}
 
 	var names []string
 
 	for _, m := range out.GetMetrics() {
 		names = append(names, m.GetName())
 
-		class := c.metrics.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()}).Class
-		if !slices.Contains([]semantics.Class{semantics.Unknown, semantics.Ignored, semantics.Network}, class) {
-			health = append(health, m.GetName())
+		meaning := c.knowledge.Metrics.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()})
+		if !slices.Contains([]semantics.Class{semantics.Unknown, semantics.Ignored, semantics.Network}, meaning.Class) {
+			req.HealthMetrics = append(req.HealthMetrics, m.GetName())
+		}
+
+		if len(c.Omitted) > 0 && c.isUnknown(m, meaning) {
+			req.OptionalMetrics = append(req.OptionalMetrics, m.GetName())
 		}
 	}
-	return c.metrics.StateMetrics(names), health, nil
+
+	req.StateMetrics = c.knowledge.Metrics.StateMetrics(names)
+
+	return req, nil
+}
+
+// isUnknown reports whether no series of a metric can have a class or a symptom. meaning is that of its name.
+func (c *collection) isUnknown(m *evidencev1.Metric, meaning *semantics.Meaning) bool {
+	if meaning.Class != semantics.Unknown || !meaning.Guessed() {
+		return false
+	}
+
+	for _, s := range c.knowledge.Symptoms {
+		if s.Metric != nil && s.Metric.MatchString(m.GetName()) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(m.GetAttributeKeys(), c.knowledge.Metrics.IsQualifier)
 }
 
 // readUntil returns the series that req selects in the range up to a time and in the baselines, sorted by ID.
@@ -184,9 +207,14 @@ func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest
 		if set, err = c.refreshSeries(ctx, req, set); err != nil {
 			return nil, err
 		}
+
+		set.sizeBytes = snapshot.ShareColumns(set.series)
 	}
 
-	c.cache.put(entry, set, set.sizeBytes, c.updates.GetRevision())
+	if !c.isIdle() {
+		c.cache.put(entry, set, set.sizeBytes, c.updates.GetRevision())
+	}
+
 	c.input.Warnings = append(c.input.Warnings, set.warnings...)
 
 	return set.series, nil
@@ -223,7 +251,7 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 		s.Meaning = meanings[s.ID]
 
 		if s.Meaning == nil && s.Signal == "" {
-			s.Meaning = s.Resolve(c.metrics)
+			s.Meaning = s.Resolve(c.knowledge.Metrics)
 		}
 
 		read[i] = &s
@@ -236,6 +264,5 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 		omitted: req.GetOmittedServices(), peripheral: req.GetPeripheralServices(), exclusive: exclusiveServices(req),
 		selection: out.GetSelection(), warnings: out.GetWarnings(),
 	}
-	set.sizeBytes = snapshot.ShareColumns(set.series)
 	return set, nil
 }

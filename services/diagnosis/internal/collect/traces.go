@@ -24,6 +24,9 @@ const (
 	// The quota of a stratum is a power of two, so that it rarely changes. If minQuota would exceed
 	// maxTraces, strata are skipped.
 	minQuota, maxQuota = 8, 256
+	// historyStrata is the history of a large system. Its traces are read only after it has a suspect, and each
+	// stratum then delays a diagnosis.
+	historyStrata = int(5 * time.Minute / stratumLength)
 	// logMargin allows for clock skew and for the unknown duration of a trace without spans.
 	logMargin = 5 * time.Second
 )
@@ -80,12 +83,13 @@ type sampler struct {
 }
 
 func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]bool) {
-	if len(c.Omitted) > 0 {
-		c.reachesHarm = entriesReaching(c.input.Ledger, c.traced)
-	}
-
 	active := c.activeStrata(evidence.Spans)
 	maps.Copy(active, withLogs)
+
+	if len(c.Omitted) > 0 {
+		c.reachesHarm = entriesReaching(c.input.Ledger, c.traced)
+		c.limitHistory(active)
+	}
 
 	limit := maxTraces
 	if c.Range.Duration() >= longRange && c.AttributesSince == 0 {
@@ -108,6 +112,10 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 	for i, entry := range entries {
 		entries[i] = cacheEntry{} // a stratum that is read again must not be held twice
 
+		if entry.value == nil && s.isDeferred(entry.key.start) {
+			continue
+		}
+
 		for _, t := range s.update(ctx, entry) {
 			if s.isRelevant(&t) && !t.IsSummary() {
 				c.input.Traces = append(c.input.Traces, t)
@@ -121,9 +129,30 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 	c.warn("The logs of traces", s.logErr)
 }
 
+// limitHistory removes the strata before the range, except for the last historyStrata and those of the baselines.
+func (c *collection) limitHistory(active map[evidence.Time]bool) {
+	starts := slices.Sorted(maps.Keys(active))
+	beforeRange, _ := slices.BinarySearch(starts, c.Range.Start)
+
+	for _, start := range starts[:max(0, beforeRange-historyStrata)] {
+		if r := stratumRange(start); !slices.ContainsFunc(c.Baselines, r.Overlaps) {
+			delete(active, start)
+		}
+	}
+}
+
+// isDeferred reports whether the stratum with a start is left to the next diagnosis; see FirstBaseline.
+func (s *sampler) isDeferred(start evidence.Time) bool {
+	return len(s.Omitted) > 0 && stratumRange(start).End <= s.AttributesSince
+}
+
+func stratumRange(start evidence.Time) evidence.Range {
+	return evidence.Range{Start: start, End: start.Add(stratumLength)}
+}
+
 // update returns the current traces of the stratum of a cache entry.
 func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace {
-	r := evidence.Range{Start: entry.key.start, End: entry.key.start.Add(stratumLength)}
+	r := stratumRange(entry.key.start)
 	st, _ := entry.value.(stratum)
 
 	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) || s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision)
@@ -157,8 +186,7 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 	return st.traces
 }
 
-// summarizeOthers returns traces, or a copy in which only the relevant ones have their spans. While a large system is
-// healthy, there are none.
+// summarizeOthers returns traces, or a copy in which only the relevant ones have their spans.
 func (s *sampler) summarizeOthers(traces []snapshot.Trace) []snapshot.Trace {
 	if s.reachesHarm == nil {
 		return traces

@@ -33,6 +33,8 @@ const (
 	healthInterval = 15 * time.Second
 	// The time between analyses of healthy live data is proportional to their size.
 	idlePerSeries = 5 * time.Millisecond
+	// uncachedCostFactor applies to a large system, whose series are read again for each of them.
+	uncachedCostFactor = 3
 )
 
 var (
@@ -225,7 +227,7 @@ func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Ou
 	}
 
 	if !deferred && !hasActiveIncident(f.incidents) {
-		outcome.Idle = min(time.Duration(size(f.Whole))*idlePerSeries, schedule.MaxIdle)
+		outcome.Idle = idleTime(f.Whole)
 	}
 
 	state.wakeTime = t.started.Add(outcome.Idle / anomalySpeedup)
@@ -233,14 +235,18 @@ func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Ou
 	return outcome, nil
 }
 
-// size returns about the number of stored series behind s.
-func size(s *evidence.Snapshot) int {
+// idleTime returns the time between analyses of a healthy system, given its snapshot.
+func idleTime(s *evidence.Snapshot) time.Duration {
 	n := len(s.Series)
 	for i := range s.Entries {
 		n += len(s.Entries[i].Charges)
 	}
 
-	return n
+	if len(s.Omitted) > 0 {
+		n *= uncachedCostFactor
+	}
+
+	return min(time.Duration(n)*idlePerSeries, schedule.MaxIdle)
 }
 
 // hasActiveIncident reports whether any incident is ongoing. It ignores a chronic bad state, which has

@@ -100,7 +100,12 @@ func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
 		}
 	}
 
-	events = append(events, detection.Advance(s, s.Range.End, dismissed)...)
+	if f.Detection != nil && !t.isReplay() { // only a replay needs the events
+		detection = f.Detection
+	} else {
+		events = append(events, detection.Advance(s, s.Range.End, dismissed)...)
+	}
+
 	t.setOrdinaryPause(s, detection)
 
 	return events, nil

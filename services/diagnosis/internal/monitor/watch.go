@@ -22,9 +22,6 @@ const (
 	calmCostFactor, maxCalm = 100, eventtime.Step
 	// An anomaly divides the idle time between analyses by anomalySpeedup.
 	anomalySpeedup = 3
-	// firstCohortBaseline is the time before a harm for which the first diagnosis reads the attributes of
-	// traces. Reading all of them would delay the notification by seconds. The next diagnosis does.
-	firstCohortBaseline = 3 * time.Minute
 )
 
 // watchState is the result of watching the request ledger of a tenant.
@@ -110,7 +107,7 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 		"start", news.Range.Start.UTC(), "data_end", written.End.UTC(), "duration", cost)
 
 	if state.attributesSince == 0 {
-		state.attributesSince = news.Range.Start.Add(-firstCohortBaseline)
+		state.attributesSince = news.Range.Start.Add(-collect.FirstBaseline)
 	}
 
 	m.mu.Lock()

@@ -80,6 +80,8 @@ type Reading struct {
 	Whole *evidence.Snapshot
 	// Suspects is empty unless services are omitted. A request that names them is read faster.
 	Suspects rca.Suspects
+	// Detection is the state at the end of Whole. It is nil unless services are omitted.
+	Detection *detect.State
 }
 
 // AdHoc calls use with the input for a user's request, which bypasses the cache.
@@ -168,8 +170,8 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 		}
 	}
 
-	r, state, err := s.collect(ctx, req, in)
-	if err != nil || state == nil {
+	r, err := s.collect(ctx, req, in)
+	if err != nil || r.Detection == nil {
 		return r, err
 	}
 
@@ -178,21 +180,34 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 		req.Causes = slices.Concat(r.Suspects.Causes, req.Causes)
 		req.Services = slices.Concat(r.Suspects.Others, req.Services)
 
-		if r, state, err = s.collect(ctx, req, in); err != nil || state == nil {
+		if req.AttributesSince == 0 && !req.Replay {
+			req.AttributesSince = firstBaselineStart(r.Detection)
+		}
+
+		if r, err = s.collect(ctx, req, in); err != nil || r.Detection == nil {
 			return r, err
 		}
 	}
 
-	r.Snapshot, err = rca.Neighborhood(r.Whole, state)
+	r.Snapshot, err = rca.Neighborhood(r.Whole, r.Detection)
 
 	return r, err
 }
 
-// collect adds a snapshot to in. If that omits services, it also finds the suspects, and returns the state of
-// detection at its end.
-func (s *Source) collect(ctx context.Context, req collect.Request, in analysis.Input) (r Reading, state *detect.State, err error) {
+// firstBaselineStart returns collect.Request.AttributesSince for the first diagnosis of the open alerts, or 0.
+func firstBaselineStart(state *detect.State) (start evidence.Time) {
+	for _, a := range state.Alerts {
+		if own := a.Range.Start.Add(-collect.FirstBaseline); a.Status != detect.Resolved {
+			start = min(cmp.Or(start, own), own)
+		}
+	}
+	return start
+}
+
+// collect adds a snapshot to in. If that omits services, it also runs detection and finds the suspects.
+func (s *Source) collect(ctx context.Context, req collect.Request, in analysis.Input) (r Reading, err error) {
 	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
-		return r, nil, err
+		return r, err
 	}
 
 	reported, err := s.deps.Store.ChangesUntil(tenant.FromContext(ctx), req.Range.End, maxChanges)
@@ -200,12 +215,12 @@ func (s *Source) collect(ctx context.Context, req collect.Request, in analysis.I
 
 	r = Reading{Input: in, Whole: in.Snapshot}
 	if err != nil || len(r.Whole.Omitted) == 0 {
-		return r, nil, err
+		return r, err
 	}
 
-	state = detect.Resume(r.Whole)
-	state.Advance(r.Whole, req.Range.End, incident.Dismissals(in.Known))
-	r.Suspects = rca.FindSuspects(r.Whole, state, rca.Model{Knowledge: s.deps.Knowledge})
+	r.Detection = detect.Resume(r.Whole)
+	r.Detection.Advance(r.Whole, req.Range.End, incident.Dismissals(in.Known))
+	r.Suspects = rca.FindSuspects(r.Whole, r.Detection, rca.Model{Knowledge: s.deps.Knowledge})
 
 	anomalous, err := anomalies.Suspects(ctx, s.deps.Anomaly, s.deps.Knowledge.Metrics, req.Range)
 	if err != nil { // harm to requests must not wait for them
@@ -214,7 +229,7 @@ func (s *Source) collect(ctx context.Context, req collect.Request, in analysis.I
 
 	r.Suspects.Others = append(r.Suspects.Others, anomalous...)
 
-	return r, state, nil
+	return r, nil
 }
 
 func withHistory(r evidence.Range) evidence.Range {
