@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -221,6 +222,8 @@ type harness struct {
 	memory *membudget.Budget
 	// inputEnd is Deps.InputEnd.
 	inputEnd chan struct{}
+
+	clockMu sync.Mutex // guards now while the monitor runs concurrently
 }
 
 func newHarness(t *testing.T, slow map[string]evidence.Range, knowledgeFiles ...string) *harness {
@@ -232,10 +235,25 @@ func newHarness(t *testing.T, slow map[string]evidence.Range, knowledgeFiles ...
 	return h
 }
 
+func (h *harness) readClock() time.Time {
+	h.clockMu.Lock()
+	defer h.clockMu.Unlock()
+
+	return h.now
+}
+
+// advanceClock also publishes the earlier changes of the fakes to a waiting monitor, which reads the clock first.
+func (h *harness) advanceClock(d time.Duration) {
+	h.clockMu.Lock()
+	defer h.clockMu.Unlock()
+
+	h.now = h.now.Add(d)
+}
+
 func (h *harness) open() {
 	var err error
 	h.Service, err = newService(h.cfg, Deps{
-		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir, Anomaly: h,
+		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: h.readClock, Dir: h.dir, Anomaly: h,
 		Memory: h.memory, Shared: h.shared, InputEnd: h.inputEnd,
 	}, func(*knowledge.Base) source.Collector { return h })
 	require.NoError(h.t, err)

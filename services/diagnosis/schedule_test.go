@@ -178,7 +178,7 @@ func (h *harness) runConcurrently() (send func(from, to float64)) {
 	return func(from, to float64) {
 		for step := from * 12; step < to*12; step++ {
 			h.written = append(h.written, minutes(step/12, (step+1)/12))
-			h.now = h.now.Add(5 * time.Second)
+			h.advanceClock(5 * time.Second)
 
 			time.Sleep(time.Second)
 			synctest.Wait()
@@ -227,13 +227,13 @@ func TestWritesDuringAnAnalysisAreAnalyzedAfterIt(t *testing.T) {
 		h.runConcurrently()(2.5, 6)
 		lastWrite := h.now
 
-		h.now = h.now.Add(time.Minute)
+		h.advanceClock(time.Minute)
 		require.Less(t, h.monitor.AnalyzedTime(tenant.Default), lastWrite)
 
 		close(release)
 		synctest.Wait()
 
-		h.now = h.now.Add(time.Minute)
+		h.advanceClock(time.Minute)
 		time.Sleep(time.Second)
 		synctest.Wait()
 
