@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxRunning limits the concurrent tasks, each of which holds a snapshot. Only an urgent task starts beside another, so
-// that a first notification does not wait for the replay or the known incidents of another tenant.
+// maxRunning limits the concurrent tasks, each of which holds a snapshot. At most one is not urgent, so that a first
+// notification does not wait for the replay or the known incidents of another tenant.
 const maxRunning = 2
 
 // MaxIdle is the longest time between analyses of healthy live data. Service states expire soon after it.
@@ -22,6 +22,8 @@ type share struct {
 	isRunning bool
 	// isUrgent is true from the detection of new harm until an analysis has decided about it.
 	isUrgent bool
+	// isHealthy is true if the last analysis of live data found no harm.
+	isHealthy bool
 }
 
 // candidate is a tenant with a job that is due.
@@ -34,6 +36,10 @@ type candidate struct {
 }
 
 func (c candidate) precedes(other candidate) bool {
+	if other.job == nil {
+		return true
+	}
+
 	if c.isUrgent != other.isUrgent {
 		return c.isUrgent
 	}
@@ -42,7 +48,7 @@ func (c candidate) precedes(other candidate) bool {
 
 // selectJob returns the job to start with its tenant, or nil.
 func (s *Schedule) selectJob(now time.Time) (string, *job) {
-	var best candidate
+	var best, bestHealthy candidate
 
 	for name, q := range s.tenants {
 		if q.isRunning {
@@ -55,16 +61,27 @@ func (s *Schedule) selectJob(now time.Time) (string, *job) {
 		}
 
 		c := candidate{tenant: name, job: j, isUrgent: s.isUrgent(q, j, now), used: max(q.used, s.virtualTime), served: q.served}
-		if best.job == nil || c.precedes(best) {
+		if c.precedes(best) {
 			best = c
+		}
+
+		if q.isHealthy && !c.isUrgent && !j.replay && c.precedes(bestHealthy) {
+			bestHealthy = c
 		}
 	}
 
-	canStart := s.running == 0 || best.isUrgent && s.running < maxRunning
-	if !canStart {
+	switch {
+	case s.running == 0:
+		return best.tenant, best.job
+	case s.running == maxRunning:
 		return "", nil
+	case s.regular == nil && bestHealthy.job != nil:
+		// Only an analysis finds harm that is not in the request ledger, so urgent tasks must not displace it.
+		return bestHealthy.tenant, bestHealthy.job
+	case best.isUrgent:
+		return best.tenant, best.job
 	}
-	return best.tenant, best.job
+	return "", nil
 }
 
 func (s *Schedule) isUrgent(q *queue, j *job, now time.Time) bool {
@@ -79,6 +96,7 @@ func (s *Schedule) begin(q *queue, j *job, now time.Time) {
 	// An urgent task runs out of turn.
 	if !s.isUrgent(q, j, now) {
 		s.virtualTime = q.used
+		s.regular = q
 	}
 }
 
@@ -86,6 +104,10 @@ func (s *Schedule) end(q *queue, cost time.Duration) {
 	q.used += cost
 	q.isRunning = false
 	s.running--
+
+	if s.regular == q {
+		s.regular = nil
+	}
 }
 
 // idleTime extends the idle time of a healthy tenant, so that the live analyses of all tenants together take about one

@@ -80,6 +80,53 @@ func TestNewHarmPrecedesTheKnownIncidentsOfOtherTenants(t *testing.T) {
 	require.Equal(t, "t01", start().Tenant)
 }
 
+func TestHarmInMetricsDoesNotWaitForUrgentTenants(t *testing.T) {
+	s := New(settleTime)
+	now := second(5)
+
+	start := func() Task {
+		task, _ := s.Start(now)
+		return task
+	}
+
+	s.Add("metrics", seconds(0, 5), now, now)
+	s.Done(start(), Outcome{Idle: time.Second}, now)
+
+	now = second(10)
+
+	for _, name := range []string{"known", "metrics", "urgent-1", "urgent-2"} {
+		s.Add(name, seconds(5, 10), now, now)
+	}
+
+	s.Hasten("urgent-1", now)
+	s.Hasten("urgent-2", now)
+
+	require.Equal(t, "urgent-1", start().Tenant)
+
+	first := start()
+	require.Equal(t, "metrics", first.Tenant)
+	require.Empty(t, start().Tenant)
+
+	s.Done(first, Outcome{Urgent: true}, now)
+
+	other := start()
+	require.Equal(t, "urgent-2", other.Tenant)
+
+	s.Done(other, Outcome{}, now)
+
+	now = second(15)
+	s.Add("metrics", seconds(10, 15), now, now)
+
+	decision := start()
+	require.Equal(t, "metrics", decision.Tenant, "its deferred decision is urgent")
+
+	s.Done(decision, Outcome{}, now)
+
+	now = second(20)
+	s.Add("metrics", seconds(15, 20), now, now)
+	require.Empty(t, start().Tenant, "its known incident is not")
+}
+
 func TestHealthyTenantsLeaveMostOfTheTimeUnused(t *testing.T) {
 	const cost = 500 * time.Millisecond
 

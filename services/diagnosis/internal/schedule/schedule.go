@@ -70,6 +70,8 @@ type Schedule struct {
 	tenants    map[string]*queue
 	// running is the number of tasks that have started and not ended.
 	running int
+	// regular is the queue of the running task that is not urgent, or nil.
+	regular *queue
 	// virtualTime is the largest share.used with which a regular task has started.
 	virtualTime time.Duration
 }
@@ -307,7 +309,9 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 
 	// The first notification may be the decision that awaits the next analysis.
 	if !t.job.replay {
-		q.isUrgent = q.isUrgent && o.Urgent && t.Provisional
+		isFirstDecision := q.isUrgent || q.isHealthy
+		q.isUrgent = isFirstDecision && o.Urgent && t.Provisional
+		q.isHealthy = o.Idle > 0
 	}
 
 	if t.Provisional {
@@ -359,7 +363,10 @@ func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 // each failure in case it was too expensive.
 func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 	q := s.charge(t, now)
-	q.isUrgent = false // a task that keeps failing must not displace others
+
+	// A task that keeps failing must not displace others.
+	q.isUrgent = false
+	q.isHealthy = false
 
 	t.job.due = now.Add(delay)
 	t.job.deadline = t.job.due
