@@ -3,14 +3,12 @@ package metricstore
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/metadata"
@@ -127,8 +125,7 @@ func (w *incrementWriter) addSeries(in *anomalyv1.SeriesUpdate) {
 	counts.add(Invalid, len(in.GetIncrements())-stored)
 
 	for _, e := range in.GetExemplars() {
-		ids := labels.FromStrings("span_id", hex.EncodeToString(e.GetSpanId()), "trace_id", hex.EncodeToString(e.GetTraceId()))
-		w.addExemplar(series.Labels, exemplar.Exemplar{Labels: ids, Value: e.GetValue(), Ts: e.GetTime()})
+		w.addDerivedExemplar(series, e)
 	}
 }
 

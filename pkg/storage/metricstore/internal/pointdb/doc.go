@@ -8,7 +8,7 @@
 //	prefix partition 's'   series           → kind, labels
 //	prefix partition 0     series time [id] → start time, value; or a chunk of increments up to that time
 //	prefix partition level series time      → time of the last point, sum
-//	prefix log       number                 → increments of one transaction, or a part of them
+//	prefix log       number ['z']           → increments of one transaction, or a part of them
 //
 // Levels 1 to 3 are rollups over 5 minutes, 1 hour and 6 hours. A rollup exists for each non-empty
 // interval before the one that contains the series' newest row. An in-order write therefore

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/klauspost/compress/s2"
 
 	"github.com/triflow/triflow/pkg/storage/codec"
 )
@@ -25,6 +26,8 @@ const (
 	// A record is stored in parts of about partBytes. Pebble (v2.1.7) never splits a value across blocks, and
 	// a seek beyond the last row loads the block that follows it, even if that is outside the iterator's bounds.
 	partBytes = 8 << 10
+	// compressedPart ends the key of a part that is compressed with S2, as all are since format 8.
+	compressedPart = 'z'
 )
 
 // head tracks the increments that have not been added to rows yet. They are in entry.pending, and in
@@ -86,7 +89,9 @@ func (x *Txn) writeLog(first uint32) {
 	number := first
 
 	for part := range parts(x.record) {
-		x.check(x.batch.Set(x.table.logKey(number), part, nil))
+		x.buf = s2.Encode(x.buf[:cap(x.buf)], part)
+		x.check(x.batch.Set(append(x.table.logKey(number), compressedPart), x.buf, nil))
+
 		number++
 	}
 }
@@ -97,7 +102,15 @@ func (t *Table) logKey(part uint32) []byte {
 
 func (t *Table) replayLog() error {
 	bounds := &pebble.IterOptions{LowerBound: t.logKey(0), UpperBound: t.logKey(math.MaxUint32)}
-	return Scan(t.db, bounds, func(_, record []byte) error { return t.apply(record, 0) })
+
+	return Scan(t.db, bounds, func(key, part []byte) (err error) {
+		if isCompressed := len(key) > len(bounds.LowerBound); isCompressed {
+			if part, err = s2.Decode(nil, part); err != nil {
+				return errors.Join(ErrCorrupt, err)
+			}
+		}
+		return t.apply(part, 0)
+	})
 }
 
 // apply adds a committed log record to the head. now is the wall time of the write, or zero if the

@@ -40,6 +40,29 @@ func observations(count float64, bucket int32) Value {
 	}}
 }
 
+func TestUncompressedLogCanBeContinued(t *testing.T) {
+	table := openTable(t)
+	add := func(x *Txn) { x.AddIncrement(labels.FromStrings("a", "b"), window, Value{F: 1}) }
+
+	commit(t, table, 1, add)
+
+	e := table.Select(nil)[0].entry
+	require.NoError(t, table.db.DeleteRange(table.logKey(0), table.logKey(1), nil))
+	require.NoError(t, table.db.Set(table.logKey(0), appendRun(nil, e.id, e.pending), nil))
+
+	for want := 1.0; want <= 3; want++ {
+		reopened, err := Open(table.db, table.prefix)
+		require.NoError(t, err)
+
+		r, err := reopened.NewReader()
+		require.NoError(t, err)
+		require.Equal(t, []Sum{{Time: window, Count: want}}, r.Sums(reopened.Select(nil)[0], 0, hour, 1))
+		require.NoError(t, r.Close())
+
+		commit(t, reopened, 2, add)
+	}
+}
+
 func TestRowsOfEarlierVersionsCanBeRevised(t *testing.T) {
 	table, ls := openTable(t), labels.FromStrings("a", "b")
 	commit(t, table, 1, func(x *Txn) {

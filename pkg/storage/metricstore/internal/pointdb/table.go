@@ -143,6 +143,17 @@ func (t *Table) index(e *entry) {
 	})
 }
 
+// Labels returns the labels of the series with an ID. They are empty if the table has no such series.
+func (t *Table) Labels(id uint64) labels.Labels {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+
+	if e := t.byID[id]; e != nil {
+		return e.labels
+	}
+	return labels.EmptyLabels()
+}
+
 // Select returns the series that match any of the matcher sets, sorted by labels. It includes
 // series whose increments have all been retracted.
 func (t *Table) Select(sets ...[]*labels.Matcher) []Series {
