@@ -11,6 +11,7 @@ import (
 // Pebble key prefixes. Integers are big-endian.
 //
 //	'p' serviceID templateID      → template as JSON
+//	'n' serviceID templateID      → its count and last time, which replace those in the JSON
 //	'h' serviceID                 → history as JSON
 //	'a' sender                    → last applied position
 //	'd' number                    → digest of a request
@@ -21,6 +22,7 @@ import (
 //	'm'                           → magic and version, then the fields of meta
 const (
 	kindTemplate     = 'p'
+	kindCount        = 'n'
 	kindHistory      = 'h'
 	kindPosition     = 'a'
 	kindDigest       = 'd'
@@ -64,8 +66,8 @@ func (m *meta) parse(b []byte) error {
 	return nil
 }
 
-func templateKey(service string, t drain.ID) []byte {
-	return append(append([]byte{kindTemplate}, service...), t[:]...)
+func templateKey(kind byte, service string, t drain.ID) []byte {
+	return append(append([]byte{kind}, service...), t[:]...)
 }
 
 // parseTemplateKey returns the service ID in a template key.

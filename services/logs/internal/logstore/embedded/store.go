@@ -17,7 +17,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
@@ -128,27 +127,14 @@ func (s *Store) Size() (records, bytes int64) {
 
 // Recover implements logstore.Store.
 func (s *Store) Recover() (logstore.Recovered, error) {
-	rec := logstore.Recovered{Templates: map[string][]drain.Template{}, Histories: map[string]logstore.History{}, Positions: map[string]uint64{}}
+	rec := logstore.Recovered{Histories: map[string]logstore.History{}, Positions: map[string]uint64{}}
 	db, done, err := s.acquire()
 	if err != nil {
 		return rec, err
 	}
 	defer done()
 
-	err = blockdb.Scan(db, kindTemplate, func(key, value []byte) error {
-		service, err := parseTemplateKey(key)
-		if err != nil {
-			return err
-		}
-		var t drain.Template
-		if err := json.Unmarshal(value, &t); err != nil {
-			return fmt.Errorf("template of %s: %w", service, err)
-		}
-
-		rec.Templates[service] = append(rec.Templates[service], t)
-		return nil
-	})
-	if err != nil {
+	if rec.Templates, err = readTemplates(db); err != nil {
 		return logstore.Recovered{}, fmt.Errorf("recover log templates: %w", err)
 	}
 
@@ -207,7 +193,7 @@ func (s *Store) Commit(_ context.Context, c *logstore.Commit) error {
 	}
 
 	updated.end = draft.End
-	putTemplates(w, c)
+	putTemplates(db, w, c)
 	putCheckpoint(w, c)
 	putFingerprints(w, c)
 	updated.digests = putDigests(w, c.Digests, updated.digests)
@@ -219,30 +205,6 @@ func (s *Store) Commit(_ context.Context, c *logstore.Commit) error {
 	s.meta = updated
 	s.stored.Store(updated.stored)
 	return nil
-}
-
-// putTemplates writes template changes. Deletions come first, because a template can be removed and
-// recreated within one commit.
-func putTemplates(w *blockdb.Batch, c *logstore.Commit) {
-	for service, ids := range c.Removed {
-		for _, t := range ids {
-			w.Delete(templateKey(service, t))
-		}
-	}
-
-	for service, templates := range c.Templates {
-		for _, t := range templates {
-			value, err := json.Marshal(t)
-			w.Check(err)
-			w.Set(templateKey(service, t.ID), value)
-		}
-	}
-
-	for service, h := range c.Histories {
-		value, err := json.Marshal(h)
-		w.Check(err)
-		w.Set(append([]byte{kindHistory}, service...), value)
-	}
 }
 
 // putCheckpoint writes the checkpoint, positions and outbox entries.
