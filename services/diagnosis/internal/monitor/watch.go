@@ -22,6 +22,9 @@ const (
 	calmCostFactor, maxCalm = 100, eventtime.Step
 	// An anomaly divides the idle time between analyses by anomalySpeedup.
 	anomalySpeedup = 3
+	// alertWait is how long anomalies cause no analysis after detection has ceased to be calm. An alert is then likely
+	// to follow, and its diagnosis would have to wait for that analysis.
+	alertWait = 3 * eventtime.Step
 )
 
 // watchState is the result of watching the request ledger of a tenant.
@@ -70,7 +73,7 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 		return false
 	}
 
-	earlier := state.alerts
+	earlier, wasCalm := state.alerts, state.isCalm
 	err := m.updateAlerts(ctx, state, written)
 
 	now := m.deps.Now()
@@ -79,6 +82,10 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 	pause := watchCostFactor * cost
 	if state.isCalm {
 		pause = max(pause, min(calmCostFactor*cost, maxCalm))
+	}
+
+	if wasCalm && !state.isCalm {
+		state.wakeTime = now.Add(alertWait)
 	}
 
 	state.watched = state.written

@@ -175,8 +175,7 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 		return r, err
 	}
 
-	// A new suspect was read only as far as detection needs it.
-	if requested := (rca.Suspects{Causes: req.Causes, Others: req.Services}); !requested.Includes(r.Suspects) {
+	if lacksSuspects(req, r.Suspects) {
 		req.Causes = slices.Concat(r.Suspects.Causes, req.Causes)
 		req.Services = slices.Concat(r.Suspects.Others, req.Services)
 
@@ -192,6 +191,18 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 	r.Snapshot, err = rca.Neighborhood(r.Whole, r.Detection)
 
 	return r, err
+}
+
+// lacksSuspects reports whether req must be repeated, because it has read a suspect only as far as detection needs it.
+// A first diagnosis is repeated only for a further cause. The next one reads the other suspects.
+func lacksSuspects(req collect.Request, found rca.Suspects) bool {
+	if isFirstDiagnosis := req.AttributesSince > collect.AllTraces && !req.Replay; isFirstDiagnosis {
+		found.Others = nil
+	}
+
+	requested := rca.Suspects{Causes: req.Causes, Others: req.Services}
+
+	return !requested.Includes(found)
 }
 
 // firstBaselineStart returns collect.Request.AttributesSince for the first diagnosis of the open alerts, or 0.
