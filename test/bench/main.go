@@ -76,7 +76,7 @@ func parse(args []string) (o options, err error) {
 	o.load.Shape = loadgen.ShopShape(512)
 	flags.DurationVar(&o.load.Duration, "duration", 20*time.Second, "load duration for the system suite and for comparisons, which add a warm-up of equal length")
 	flags.IntVar(&o.load.Connections, "connections", 4, "connections in the system suite and with -baseline, each with one export in flight")
-	flags.Float64Var(&o.load.Rate, "rate", 0, "spans per second in the system suite and with -baseline; 0 is unlimited")
+	flags.Float64Var(&o.load.Rate, "rate", 0, "spans per second in the system and sdk suites and with -baseline; 0 is unlimited, or 50,000 for sdk")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -168,7 +168,7 @@ func run(ctx context.Context, args []string) error {
 		sections = append(sections, s.Section(env))
 	}
 	if o.selected("sdk") || o.only == "sdk" {
-		s := system.SDKSuite{Collector: o.collector, Baseline: o.baseline, Duration: o.load.Duration, Rounds: o.rounds}
+		s := system.SDKSuite{Collector: o.collector, Baseline: o.baseline, Duration: o.load.Duration, Rounds: o.rounds, Rate: o.load.Rate}
 		section, err := s.Measure(ctx, env, o.binary, o.data, os.Stderr)
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package system
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,11 +18,13 @@ type SDKSuite struct {
 	Collector, Baseline string
 	Duration            time.Duration
 	Rounds              int
+	// Rate is in spans per second. It defaults to 50,000.
+	Rate float64
 }
 
 // Measure runs all rounds and prints each result to progress.
 func (s SDKSuite) Measure(ctx context.Context, env report.Environment, binary, dir string, progress io.Writer) (report.Section, error) {
-	c := Comparison{load: loadgen.Load{Duration: s.Duration, Connections: 4, Rate: 50_000, Shape: loadgen.SDKShape(512)}}
+	c := Comparison{load: loadgen.Load{Duration: s.Duration, Connections: 4, Rate: cmp.Or(s.Rate, 50_000), Shape: loadgen.SDKShape(512)}}
 	type subject struct {
 		name  string
 		start func() (target, error)
