@@ -308,15 +308,21 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident,
 	return c.Write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, cli.Join("\n", sections...))
 }
 
-// runOffline calls use while all services run on a temporary directory and an in-memory network. Only
-// diagnosis is configurable, so the settings of a server cannot forward telemetry or run playbooks.
-// The analysis begins after inputEnd is closed.
-func runOffline(ctx context.Context, cfg diagnosis.Config, inputEnd <-chan struct{}, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
+// runOffline is runInMemory for a finite input. Only diagnosis is configurable, so the settings of a
+// server cannot forward telemetry or run playbooks.
+func runOffline(ctx context.Context, cfg diagnosis.Config, inputEnd <-chan struct{}, stderr io.Writer, use func(context.Context, *http.Client) error) error {
 	all := settings.Defaults[allCmd]()
 	all.Diagnosis = cfg
+	all.Assembly.TraceMaxWait = all.Assembly.TraceIdleTimeout // a root that the input lacks will not arrive
+
+	return runInMemory(ctx, all, inputEnd, stderr, use)
+}
+
+// runInMemory calls use while all services run on a temporary directory and an in-memory network.
+// Unless inputEnd is nil, the analysis begins after it is closed.
+func runInMemory(ctx context.Context, all allCmd, inputEnd <-chan struct{}, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
 	all.LogLevel = "error"
 	all.Ingestion.Durability = "none"
-	all.Assembly.TraceMaxWait = all.Assembly.TraceIdleTimeout // a root that the input lacks will not arrive
 	all.Ingestion.HTTP, all.Gateway.Listen = offline.OTLPAddress, offline.GatewayAddress
 	all.Sampling.OpAMP = ""
 	all.Sampling.RemoteGRPC = ""

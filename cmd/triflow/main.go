@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/alecthomas/kong"
 	_ "golang.org/x/crypto/x509roots/fallback" // used only if the system has no CA roots, as in the image
@@ -111,10 +110,6 @@ type logsGroup struct {
 // Help returns the long help text.
 func (logsGroup) Help() string {
 	return `Without a command, "triflow logs" is short for "triflow serve logs". To search logs, use "triflow search logs".`
-}
-
-func main() {
-	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
 // run executes a command line and returns the exit code.

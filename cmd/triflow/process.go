@@ -123,7 +123,10 @@ func newStatelessProcess(service string, s commonFlags, stderr io.Writer) (_ *pr
 
 	p.closers = append(p.closers, func() error { return p.metrics.Close(context.Background()) })
 
-	p.add(stageAdmin, "memory", p.manageMemory, nil)
+	// The runtime reports collections from outside the bubble of a virtual clock, which is not allowed.
+	if !hasVirtualClock {
+		p.add(stageAdmin, "memory", p.manageMemory, nil)
+	}
 	if err := p.observeMemory(); err != nil {
 		return nil, err
 	}

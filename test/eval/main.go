@@ -1,6 +1,6 @@
 // Command eval scores log mining, anomaly detection and diagnosis on labeled data, beside plain
-// baselines, and prints a Markdown report. Without -data, it uses only the reports and recordings in
-// this repository. Each subpackage documents the files that it reads.
+// baselines, and prints a Markdown report. Without -data, it uses only the recordings of the
+// testbed. Each subpackage documents the files that it reads.
 //
 // It must run in the directory of the module test. See docs/how-to/evaluate-diagnosis.md.
 package main
@@ -21,10 +21,10 @@ import (
 	"github.com/triflow/triflow/test/eval/localization"
 	"github.com/triflow/triflow/test/eval/multivariate"
 	"github.com/triflow/triflow/test/eval/rca"
-	"github.com/triflow/triflow/test/eval/reports"
 	"github.com/triflow/triflow/test/eval/sequences"
 	"github.com/triflow/triflow/test/eval/series"
 	"github.com/triflow/triflow/test/eval/templates"
+	"github.com/triflow/triflow/test/harness/replay"
 )
 
 // The files that -update writes.
@@ -62,6 +62,7 @@ func externalSubjects() []subject {
 type evaluation struct {
 	dataDir string // empty without external data
 	binary  string
+	runner  replay.Runner
 
 	sections []string
 	// weights is nil if there are too few data sets to fit the ranking.
@@ -72,6 +73,7 @@ func main() {
 	var e evaluation
 	flag.StringVar(&e.dataDir, "data", "", "optional directory with the subdirectories logs, anomaly and rca")
 	flag.StringVar(&e.binary, "binary", "", "path of the triflow binary")
+	flag.StringVar(&e.runner.Binary, "virtual-binary", "", "path of the triflow binary with the tag virtualclock")
 
 	update := flag.Bool("update", false, "write "+reportFile+" and "+weightsFile)
 	flag.Parse()
@@ -92,8 +94,8 @@ func main() {
 }
 
 func (e *evaluation) validate(update bool) error {
-	if e.binary == "" {
-		return errors.New("-binary is required")
+	if e.binary == "" || e.runner.Binary == "" {
+		return errors.New("-binary and -virtual-binary are required")
 	}
 	if e.dataDir == "" {
 		if update {
@@ -120,20 +122,12 @@ func (e *evaluation) run(ctx context.Context) error {
 
 	fmt.Fprintln(os.Stderr, "Evaluating rca")
 
-	markdown, weights, err := rca.Run(ctx, e.dataDir, e.binary)
+	markdown, weights, err := rca.Run(ctx, e.dataDir, e.runner)
 	if err != nil {
 		return fmt.Errorf("rca: %w", err)
 	}
 	e.add(markdown)
 	e.weights = weights
-
-	fmt.Fprintln(os.Stderr, "Evaluating reports")
-
-	markdown, err = reports.Run(ctx, e.binary)
-	if err != nil {
-		return fmt.Errorf("reports: %w", err)
-	}
-	e.add(markdown)
 
 	return nil
 }

@@ -32,8 +32,6 @@ import (
 const (
 	// nodeAddress is the address of the node for its pods. See node.sh.
 	nodeAddress = "192.168.77.1"
-	// registryAddress is on the loopback interface of the node, where containerd accepts plain HTTP.
-	registryAddress = "127.0.0.1:5000"
 	// requestsPerSecond is the mean rate of the load on each application.
 	requestsPerSecond = 3
 )

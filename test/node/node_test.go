@@ -266,50 +266,6 @@ func (c *cluster) fix(t *testing.T, i *diagnosisv1.Incident) {
 	t.Errorf("the plan did not end the incident: %s", current.GetRemediation())
 }
 
-func (s scenario) recordingPath() string { return filepath.Join("testdata", s.name+".jsonl.zst") }
-
-// mismatch returns "" if incidents has one element, which names the object and the field of s.
-func (s scenario) mismatch(incidents []*diagnosisv1.Incident) string {
-	if len(incidents) != 1 || len(incidents[0].GetCauses()) == 0 {
-		return fmt.Sprintf("want one incident with a cause, got %q", titles(incidents))
-	}
-
-	cause := incidents[0].GetCauses()[0]
-
-	var object string
-	if o := cause.GetObject(); o != nil {
-		object = o.GetKind() + "/" + o.GetName()
-	}
-
-	hasObject := strings.HasPrefix(object, s.object) && (s.object != "" || object == "")
-	if !hasObject || !strings.HasSuffix(cause.GetField(), s.field) {
-		return fmt.Sprintf("want %s %s, got %s %s: %s", s.object, s.field, object, cause.GetField(), cause.GetTitle())
-	}
-
-	isCandidate := func(f *diagnosisv1.KubernetesField) bool { return strings.HasSuffix(f.GetPath(), s.candidate) }
-	if s.candidate != "" && !slices.ContainsFunc(cause.GetCandidates(), isCandidate) {
-		return fmt.Sprintf("want the candidate %s, got %s", s.candidate, cause.GetTitle())
-	}
-
-	if steps := cause.GetNextSteps(); len(steps) == 0 || !strings.Contains(steps[0], s.step) {
-		return fmt.Sprintf("want a step with %q, got %q", s.step, steps)
-	}
-
-	for _, change := range incidents[0].GetChanges() {
-		if change.GetImplicated() && s.object == "" {
-			return "want no implicated change, got " + change.GetDescription()
-		}
-	}
-	return ""
-}
-
-func titles(incidents []*diagnosisv1.Incident) (all []string) {
-	for _, i := range incidents {
-		all = append(all, i.GetTitle())
-	}
-	return all
-}
-
 func count(items []string, item string) (n int) {
 	for _, other := range items {
 		if other == item {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp/otlpfile"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
-	"github.com/triflow/triflow/test/eval/rca/replay"
-	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/replay"
 	"github.com/triflow/triflow/test/simulation/model"
 	"github.com/triflow/triflow/test/simulation/scenario"
 )
@@ -27,21 +27,15 @@ func TestExportSnapshots(t *testing.T) {
 		t.Skip("requires -export")
 	}
 
-	binary := filepath.Join(t.TempDir(), "triflow")
-	require.NoError(t, program.Build(t.Context(), "../..", binary))
-
-	server, err := replay.Start(t.Context(), binary)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, server.Stop()) })
+	runner := replay.Runner{Binary: "../../.bin/triflow-virtualclock"} // built by "make build-virtualclock"
 
 	paths, err := filepath.Glob("../../pkg/rca/testdata/snapshots/*.txt")
 	require.NoError(t, err)
 
 	for _, path := range paths {
 		stem := strings.TrimSuffix(path, ".txt")
-		tenant := replay.Tenant{Server: server, ID: filepath.Base(stem)}
 
-		t.Run(tenant.ID, func(t *testing.T) {
+		t.Run(filepath.Base(stem), func(t *testing.T) {
 			t.Parallel()
 
 			s, err := scenario.ReadFile(path)
@@ -49,14 +43,15 @@ func TestExportSnapshots(t *testing.T) {
 
 			var bundle bytes.Buffer
 
-			require.NoError(t, evidence.Write(&bundle, snapshotOf(t, tenant, s)))
+			err = runner.Serve(t.Context(), func(server *replay.Server) error { return evidence.Write(&bundle, snapshotOf(t, server, s)) })
+			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(stem+".bundle", bundle.Bytes(), 0o644))
 		})
 	}
 }
 
 // snapshotOf sends the telemetry of a scenario to a server, and returns the evidence that it exports.
-func snapshotOf(t *testing.T, tenant replay.Tenant, s *scenario.Scenario) *evidence.Snapshot {
+func snapshotOf(t *testing.T, server *replay.Server, s *scenario.Scenario) *evidence.Snapshot {
 	telemetry, err := model.Telemetry(s)
 	require.NoError(t, err)
 
@@ -67,13 +62,12 @@ func snapshotOf(t *testing.T, tenant replay.Tenant, s *scenario.Scenario) *evide
 		return nil
 	})
 	require.NoError(t, err)
-	require.NoError(t, tenant.Send(t.Context(), requests))
 
 	// The request ledger is complete once it has been analyzed.
-	_, err = tenant.Incidents(t.Context())
+	_, err = client.Analyze(server, requests)
 	require.NoError(t, err)
 
-	snapshot, err := tenant.Evidence(t.Context(), s.Start(), s.Start().Add(s.Duration))
+	snapshot, err := client.Evidence(server, s.Start(), s.Start().Add(s.Duration))
 	require.NoError(t, err)
 	require.Empty(t, snapshot.Warnings)
 

@@ -81,3 +81,12 @@ func TestSearchQueries(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 	require.Regexp(t, `^\S+ ERROR web late\n\S+ ERROR web first\n$`, string(out))
 }
+
+// measure returns the result of a check, or 0 while its query fails.
+func (s *system) measure(check restcheck.Check) float64 {
+	value, err := check.Measure(s.t.Context(), s.rest)
+	if err != nil {
+		s.t.Log(err)
+	}
+	return value
+}

@@ -3,7 +3,6 @@ package rca
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -11,25 +10,19 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/result"
+	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/fit"
 	"github.com/triflow/triflow/test/eval/rca/grade"
-	"github.com/triflow/triflow/test/eval/rca/replay"
+	"github.com/triflow/triflow/test/harness/replay"
 )
 
-const (
-	// concurrentCases is high because a case mostly waits for sampling and analysis timers.
-	concurrentCases = 16
-	setTimeout      = 30 * time.Minute
-	// maxSnapshot is the longest case that is also analyzed in one piece.
-	maxSnapshot = 72 * time.Hour
-)
+// maxSnapshot is the longest case that is also analyzed in one piece.
+const maxSnapshot = 72 * time.Hour
 
 // Methods that are told the time of the fault. The ablation adds one per result.Feature.
 const (
@@ -54,10 +47,10 @@ type caseResult struct {
 	told map[string][]grade.Outcome
 }
 
-// Run returns the report for the recordings in this repository and, unless dataDir is empty, the
+// Run returns the report for the recordings of the testbed and, unless dataDir is empty, the
 // cases in dataDir/rca. With enough data sets, it also returns the weights of the ranking that fit
 // them, and otherwise nil.
-func Run(ctx context.Context, dataDir, binary string) (markdown string, fitted rank.Weights, err error) {
+func Run(ctx context.Context, dataDir string, runner replay.Runner) (markdown string, fitted rank.Weights, err error) {
 	var found []dataset.Set
 	var edges string
 	if dataDir != "" {
@@ -68,13 +61,12 @@ func Run(ctx context.Context, dataDir, binary string) (markdown string, fitted r
 		}
 	}
 
-	// The paths of the recordings are relative to the module test.
-	found = append(found, dataset.Recordings("testbed", "../examples/incidents", "eval/rca/testdata"))
+	found = append(found, testbedSet())
 
 	var sets []setResult
 	for _, set := range found {
 		fmt.Fprintf(os.Stderr, "  %s: %d cases\n", set.Name, len(set.Cases))
-		results, err := runSet(ctx, binary, set)
+		results, err := runSet(ctx, runner, set)
 		if err != nil {
 			return "", nil, fmt.Errorf("%s: %w", set.Name, err)
 		}
@@ -89,56 +81,45 @@ func Run(ctx context.Context, dataDir, binary string) (markdown string, fitted r
 	return "## Root cause analysis\n" + validation + report(sets) + edges, fitted, nil
 }
 
-func runSet(ctx context.Context, binary string, set dataset.Set) ([]caseResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, setTimeout)
-	defer cancel()
-
-	server, err := replay.Start(ctx, binary)
-	if err != nil {
-		return nil, err
-	}
-
+func runSet(ctx context.Context, runner replay.Runner, set dataset.Set) ([]caseResult, error) {
 	results := make([]caseResult, len(set.Cases))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(concurrentCases)
 
-	for i, c := range set.Cases {
-		group.Go(func() error {
-			tenant := replay.Tenant{Server: server, ID: fmt.Sprint("case-", i)}
-			truth, err := results[i].replay(ctx, tenant, c)
-			if err == nil && !set.Variant && truth.End.Sub(truth.Start) <= maxSnapshot {
-				results[i].evidence = fit.Case{Set: set.Name, Name: c.Name, Truth: truth}
-				err = results[i].diagnose(ctx, tenant, truth)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", c.Name, err)
-			}
-			return nil
-		})
-	}
-	return results, errors.Join(group.Wait(), server.Stop())
+	err := replay.Each(ctx, len(set.Cases), func(ctx context.Context, i int) error {
+		c := set.Cases[i]
+		if err := runner.Serve(ctx, func(server *replay.Server) error { return results[i].run(server, set, c) }); err != nil {
+			return fmt.Errorf("%s: %w", c.Name, err)
+		}
+		return nil
+	})
+	return results, err
 }
 
-// replay grades the incidents that the telemetry alone opens, and their pages.
-func (r *caseResult) replay(ctx context.Context, tenant replay.Tenant, c dataset.Case) (grade.Truth, error) {
+// run grades the incidents that the telemetry alone opens, their pages, and the other methods.
+func (r *caseResult) run(server *replay.Server, set dataset.Set, c dataset.Case) error {
 	data, err := c.Load()
 	if err != nil {
-		return grade.Truth{}, err
-	}
-	if err := tenant.Send(ctx, data.Requests); err != nil {
-		return grade.Truth{}, err
+		return err
 	}
 
-	incidents, err := tenant.Incidents(ctx)
-	r.Result, r.duration = data.Truth.Match(incidents), data.Truth.End.Sub(data.Truth.Start)
+	incidents, err := client.Analyze(server, data.Requests)
+	if err != nil {
+		return err
+	}
+
+	r.Result = data.Truth.Match(incidents)
 	r.pages = data.Truth.MatchPages(incidents)
+	r.duration = data.Truth.End.Sub(data.Truth.Start)
+	if set.Variant || r.duration > maxSnapshot {
+		return nil
+	}
 
-	return data.Truth, err
+	r.evidence = fit.Case{Set: set.Name, Name: c.Name, Truth: data.Truth}
+	return r.diagnose(server, data.Truth)
 }
 
 // diagnose runs the methods that are told the time of each fault.
-func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth grade.Truth) error {
-	snapshot, err := tenant.Evidence(ctx, truth.Start, truth.End)
+func (r *caseResult) diagnose(server *replay.Server, truth grade.Truth) error {
+	snapshot, err := client.Evidence(server, truth.Start, truth.End)
 	if err != nil {
 		return err
 	}
@@ -150,7 +131,7 @@ func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth g
 		answers := ablate(fit.WithoutLedger(snapshot), during)
 		answers[nSigma] = largestIncrease(snapshot, during, meanAndDeviation)
 		answers[robust] = largestIncrease(snapshot, during, medianAndIQR)
-		if answers[onDemand], err = tenant.Diagnose(ctx, f.Start, f.End); err != nil {
+		if answers[onDemand], err = client.Diagnose(server, f.Start, f.End); err != nil {
 			return err
 		}
 

@@ -2,11 +2,9 @@ package reports
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -16,8 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/test/harness/program"
-	"github.com/triflow/triflow/test/harness/restcheck"
+	"github.com/triflow/triflow/test/harness/replay"
 )
 
 // historyEntry is an abbreviated OTLP request that recurs in the past of a report. Attributes are
@@ -43,36 +40,20 @@ type historyCopy struct {
 // copiesPerRequest is the number of copies whose telemetry is sent together.
 const copiesPerRequest = 100
 
-// sendHistory sends the entries in time order, so that they end at end, and waits for their analysis.
-func sendHistory(ctx context.Context, target Target, entries []historyEntry, end time.Time) error {
-	if len(entries) == 0 {
-		return nil
-	}
-
+// sendHistory sends the entries in time order, so that they end at end.
+func sendHistory(server *replay.Server, entries []historyEntry, end time.Time) error {
 	for batch := range slices.Chunk(historyCopies(entries, end), copiesPerRequest) {
-		if err := sendCopies(ctx, target, batch); err != nil {
+		if err := sendCopies(server, batch); err != nil {
 			return err
 		}
 	}
-
-	// Some checks show that no incident appeared, so all data must have been analyzed.
-	sent := time.Now()
-	for {
-		var incidents struct{ AnalyzedTime time.Time }
-		queryErr := restcheck.Get(ctx, target.Gateway+"/api/v1/incidents", &incidents)
-		if incidents.AnalyzedTime.After(sent) {
-			return nil
-		}
-		if err := program.Sleep(ctx, pollInterval); err != nil {
-			return fmt.Errorf("wait for the analysis: %w", errors.Join(err, queryErr))
-		}
-	}
+	return nil
 }
 
 // sendCopies sends one request per signal.
-func sendCopies(ctx context.Context, target Target, copies []historyCopy) error {
+func sendCopies(server *replay.Server, copies []historyCopy) error {
 	signals := map[string]string{"resourceSpans": "traces", "resourceMetrics": "metrics", "resourceLogs": "logs"}
-	for field, signal := range signals {
+	for _, field := range slices.Sorted(maps.Keys(signals)) {
 		var resources []any
 		for _, c := range copies {
 			own, _ := c.expand(c.body[field], field).([]any)
@@ -86,7 +67,7 @@ func sendCopies(ctx context.Context, target Target, copies []historyCopy) error 
 		if err != nil {
 			return err
 		}
-		if err := post(ctx, target.OTLPHTTP+"/v1/"+signal, body); err != nil {
+		if err := server.Export("/v1/"+signals[field], "application/json", body); err != nil {
 			return err
 		}
 	}
@@ -154,8 +135,8 @@ func (c historyCopy) expandObject(object map[string]any, key string) any {
 	}
 
 	out := map[string]any{}
-	for name, value := range object {
-		out[name] = c.expand(value, name)
+	for _, name := range slices.Sorted(maps.Keys(object)) { // the order determines the noise
+		out[name] = c.expand(object[name], name)
 	}
 
 	delete(out, "ms")

@@ -1,15 +1,12 @@
-// Package reports runs small inputs with known right answers against a running Triflow. Most are
+// Package reports holds small inputs with known right answers. Most are
 // modeled on a public bug report of another project. testdata/README.md describes their format.
 package reports
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
-	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,26 +14,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/test/harness/program"
+	"github.com/triflow/triflow/test/harness/replay"
 	"github.com/triflow/triflow/test/harness/restcheck"
 )
 
-const pollInterval = 250 * time.Millisecond
+// These durations are in virtual time.
+const (
+	// startInterval is longer than the start of the services. A report is sent at a multiple of it.
+	startInterval = 3 * time.Second
+	// answerDelay is the least time between the requests and the checks.
+	answerDelay = 30 * time.Second
+)
 
-// ErrWrongAnswer is wrapped by the error of a report whose checks did not hold.
-var ErrWrongAnswer = errors.New("wrong answer")
-
-// Target holds the base URLs of a Triflow that has received no telemetry yet.
-type Target struct {
-	Gateway  string
-	OTLPHTTP string
-}
-
-// Report is an input and the right results of queries.
-type Report struct {
-	// Name is the file name without its extension.
-	Name string `json:"-"`
-
+// report is an input and the right results of queries.
+type report struct {
 	Input   []request
 	History []historyEntry
 	Expect  []restcheck.Check
@@ -50,21 +41,21 @@ type request struct {
 	Interval int `json:"every_s"`
 }
 
-// Load reads the JSON files in dir, sorted by name. A file without checks is an error.
-func Load(dir string) ([]Report, error) {
+// Cases returns a case for each JSON file in dir. A file without checks is an error.
+func Cases(dir string) ([]replay.Case, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	if err != nil {
 		return nil, err
 	}
 
-	var reports []Report
+	var cases []replay.Case
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return nil, err
 		}
 
-		r := Report{Name: strings.TrimSuffix(filepath.Base(path), ".json")}
+		var r report
 		if err := json.Unmarshal(text, &r); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
@@ -72,48 +63,59 @@ func Load(dir string) ([]Report, error) {
 			return nil, fmt.Errorf("%s: expect must have at least one check", path)
 		}
 
-		reports = append(reports, r)
+		cases = append(cases, replay.Case{Name: "reports/" + strings.TrimSuffix(filepath.Base(path), ".json"), Run: r.run})
 	}
-	return reports, nil
+	return cases, nil
 }
 
-// Check sends the telemetry to target and waits until all checks hold at once. If they do not
-// within timeout, it returns ErrWrongAnswer with the checks that failed.
-func (r Report) Check(ctx context.Context, target Target, timeout time.Duration) error {
-	if err := r.sendInput(ctx, target); err != nil {
-		return fmt.Errorf("send input: %w", err)
+func (r report) run(ctx context.Context, runner replay.Runner) (checks []replay.Check, err error) {
+	err = runner.Serve(ctx, func(server *replay.Server) (err error) {
+		checks, err = r.check(server)
+		return err
+	})
+	return checks, err
+}
+
+// check sends the telemetry, and verifies all expectations at one instant.
+func (r report) check(server *replay.Server) ([]replay.Check, error) {
+	// The time that the services need to start varies, and must not shift the data against its windows.
+	start := server.Now().Truncate(startInterval).Add(startInterval)
+	if err := server.Sleep(start.Sub(server.Now())); err != nil {
+		return nil, err
 	}
 
-	start := time.Now().Truncate(time.Second)
-	if err := sendHistory(ctx, target, r.History, start); err != nil {
-		return fmt.Errorf("send history: %w", err)
+	if err := r.sendInput(server, start); err != nil {
+		return nil, fmt.Errorf("send input: %w", err)
+	}
+	if err := sendHistory(server, r.History, start); err != nil {
+		return nil, fmt.Errorf("send history: %w", err)
 	}
 
-	deadline := time.Now().Add(timeout)
-	for {
-		var failures error
-		for _, check := range r.Expect {
-			check.Query = resolveTimes(check.Query, start)
-			failures = errors.Join(failures, check.Verify(ctx, target.Gateway))
+	// Some checks show that no incident appeared, so all data must have been analyzed.
+	if err := server.AwaitAnalysis(); err != nil {
+		return nil, err
+	}
+	if err := server.Sleep(start.Add(answerDelay).Sub(server.Now())); err != nil {
+		return nil, err
+	}
+
+	var checks []replay.Check
+
+	for _, e := range r.Expect {
+		var response any
+		if err := server.GetJSON(e.Get, resolveTimes(e.Query, start), &response); err != nil {
+			return nil, fmt.Errorf("%s: %w", e.What, err)
 		}
 
-		if failures == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%w: %w", ErrWrongAnswer, failures)
-		}
-		if err := program.Sleep(ctx, pollInterval); err != nil {
-			return err
-		}
+		checks = append(checks, verify(e, response)...)
 	}
+	return checks, nil
 }
 
 var traceIDPrefix = regexp.MustCompile(`"traceId":"\w{4}`)
 
 // sendInput posts the input. Instead of waiting between repetitions, it dates them back.
-func (r Report) sendInput(ctx context.Context, target Target) error {
-	now := time.Now()
+func (r report) sendInput(server *replay.Server, now time.Time) error {
 	length := 0
 
 	for _, in := range r.Input {
@@ -130,7 +132,7 @@ func (r Report) sendInput(ctx context.Context, target Target) error {
 			if in.Times > 0 {
 				body = traceIDPrefix.ReplaceAll(body, fmt.Appendf(nil, `"traceId":"%04x`, second))
 			}
-			if err := post(ctx, target.OTLPHTTP+in.Post, body); err != nil {
+			if err := server.Export(in.Post, "application/json", body); err != nil {
 				return err
 			}
 		}
@@ -161,33 +163,15 @@ func shiftTo(text []byte, sent time.Time) []byte {
 }
 
 // resolveTimes returns query with each ${rfc3339-N} replaced by the time N seconds before start.
-func resolveTimes(query map[string]string, start time.Time) map[string]string {
-	resolved := maps.Clone(query)
+func resolveTimes(query map[string]string, start time.Time) url.Values {
+	resolved := url.Values{}
 	for key, value := range query {
 		var seconds int
 		if _, err := fmt.Sscanf(value, "${rfc3339%d}", &seconds); err == nil {
-			resolved[key] = start.Add(time.Duration(seconds) * time.Second).UTC().Format(time.RFC3339)
+			value = start.Add(time.Duration(seconds) * time.Second).UTC().Format(time.RFC3339)
 		}
+
+		resolved.Set(key, value)
 	}
 	return resolved
-}
-
-func post(ctx context.Context, target string, body []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
-
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-
-	// The Zipkin API answers 202.
-	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusAccepted {
-		return fmt.Errorf("POST %s: %s", req.URL.Path, resp.Status)
-	}
-	return nil
 }

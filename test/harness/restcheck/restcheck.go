@@ -35,11 +35,20 @@ type Check struct {
 // Verify queries the gateway at baseURL. It returns an error if the query fails or if the result
 // is not the expected one.
 func (c Check) Verify(ctx context.Context, baseURL string) error {
+	response, err := c.query(ctx, baseURL)
+	if err != nil {
+		return err
+	}
+	return c.VerifyResponse(response)
+}
+
+// VerifyResponse is like Verify for a decoded response.
+func (c Check) VerifyResponse(response any) error {
 	if c.Reduce == "list" {
-		return c.verifyList(ctx, baseURL)
+		return c.verifyList(response)
 	}
 
-	got, err := c.Measure(ctx, baseURL)
+	got, err := c.reduce(response)
 	if err != nil {
 		return err
 	}
@@ -57,8 +66,8 @@ func (c Check) Verify(ctx context.Context, baseURL string) error {
 	return fmt.Errorf("%s: got %v, want %v", c.What, got, c.Equals)
 }
 
-func (c Check) verifyList(ctx context.Context, baseURL string) error {
-	items, err := c.items(ctx, baseURL)
+func (c Check) verifyList(response any) error {
+	items, err := c.items(response)
 	if err != nil {
 		return err
 	}
@@ -73,7 +82,15 @@ func (c Check) verifyList(ctx context.Context, baseURL string) error {
 // Measure queries the gateway at baseURL and returns the count, sum or maximum of the items.
 // Numbers may be encoded as strings. The maximum of no items is 0.
 func (c Check) Measure(ctx context.Context, baseURL string) (float64, error) {
-	items, err := c.items(ctx, baseURL)
+	response, err := c.query(ctx, baseURL)
+	if err != nil {
+		return 0, err
+	}
+	return c.reduce(response)
+}
+
+func (c Check) reduce(response any) (float64, error) {
+	items, err := c.items(response)
 	if err != nil {
 		return 0, err
 	}
@@ -101,17 +118,20 @@ func (c Check) Measure(ctx context.Context, baseURL string) (float64, error) {
 	return 0, fmt.Errorf("%s: reduce must be count, sum, max or list, got %q", c.What, c.Reduce)
 }
 
-func (c Check) items(ctx context.Context, baseURL string) ([]any, error) {
+func (c Check) query(ctx context.Context, baseURL string) (any, error) {
 	query := url.Values{}
 	for key, value := range c.Query {
 		query.Set(key, value)
 	}
 
 	var response any
-	if err := Get(ctx, baseURL+c.Get+"?"+query.Encode(), &response); err != nil {
+	if err := get(ctx, baseURL+c.Get+"?"+query.Encode(), &response); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.What, err)
 	}
+	return response, nil
+}
 
+func (c Check) items(response any) ([]any, error) {
 	items := Select(response, c.Items)
 	for path, pattern := range c.Where {
 		re, err := regexp.Compile("^(?:" + pattern + ")$")
@@ -142,8 +162,8 @@ func matching(items []any, path string, re *regexp.Regexp) []any {
 	return kept
 }
 
-// Get decodes the JSON at target into response. Any status other than 200 is an error.
-func Get(ctx context.Context, target string, response any) error {
+// get decodes the JSON at target into response. Any status other than 200 is an error.
+func get(ctx context.Context, target string, response any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
 		return err

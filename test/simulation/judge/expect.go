@@ -9,19 +9,6 @@ import (
 	"github.com/triflow/triflow/test/simulation/scenario"
 )
 
-// Violations returns a sentence for each expectation that does not hold, and for each pending one that does.
-func (r *Result) Violations() (violations []string) {
-	for _, e := range r.Scenario.Expectations {
-		switch holds := r.Holds(&e); {
-		case holds && e.IsPending:
-			violations = append(violations, fmt.Sprintf(`%q holds now: change "pending" to "expect"`, e.Line))
-		case !holds && !e.IsPending:
-			violations = append(violations, fmt.Sprintf("%q does not hold", e.Line))
-		}
-	}
-	return violations
-}
-
 // Holds reports whether the result meets an expectation.
 func (r *Result) Holds(e *scenario.Expectation) bool {
 	switch e.Subject {
@@ -69,11 +56,7 @@ func (r *Result) hasPages(e *scenario.Expectation) bool {
 
 	var answers []Answer
 
-	for _, m := range r.Messages {
-		if !m.IsPage {
-			continue
-		}
-
+	for _, m := range r.Pages() {
 		isInTime := start-r.tolerance() <= m.At && m.At <= start+e.Within
 		if len(answers) == 0 && e.Within > 0 && !isInTime {
 			return false

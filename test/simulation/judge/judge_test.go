@@ -97,8 +97,38 @@ func TestExpectations(t *testing.T) {
 		"no text: CAUSE_CHANGED":                false,
 		"the true cause":                        false,
 	} {
-		assert.Equal(t, holds, len(resultOf(t, "at 1m orders fails\nexpect "+line, incident).Violations()) == 0, line)
-		assert.Equal(t, !holds, len(resultOf(t, "at 1m orders fails\npending "+line, incident).Violations()) == 0, line)
+		r := resultOf(t, "at 1m orders fails\nexpect "+line, incident)
+		assert.Equal(t, holds, r.Holds(&r.Scenario.Expectations[0]), line)
+	}
+}
+
+func TestCausesAreScoredAndPagesAreTested(t *testing.T) {
+	const wrongCause = "90s OPENED WARNING LIKELY web errors"
+
+	for _, tc := range []struct {
+		line, incident string
+		wantFailed     string
+	}{
+		{line: "expect one page: web", incident: wrongCause, wantFailed: "[]"},
+		{line: "expect one page: orders warning", incident: wrongCause, wantFailed: "[score]"},
+		{line: "expect one page: web critical", incident: wrongCause, wantFailed: "[test score]"},
+		{line: "expect one page within 10s: web", incident: wrongCause, wantFailed: "[test score]"},
+		{line: "expect no page", incident: wrongCause, wantFailed: "[test]"},
+		{line: "expect never: web", incident: wrongCause, wantFailed: "[test]"},
+		{line: "score never: web", incident: wrongCause, wantFailed: "[score]"},
+		{line: "expect the true cause", incident: wrongCause, wantFailed: "[score]"},
+		{line: "expect the true cause", incident: "90s OPENED INFO LIKELY orders errors", wantFailed: "[test score]"},
+		{line: "expect one page", incident: "90s OPENED WARNING CONFIRMED web errors", wantFailed: "[test]"},
+	} {
+		var failed []string
+
+		for _, check := range resultOf(t, "at 1m orders fails\n"+tc.line, tc.incident).Checks() {
+			if !check.Passed {
+				failed = append(failed, string(check.Kind))
+			}
+		}
+
+		assert.Equal(t, tc.wantFailed, fmt.Sprint(failed), "%s: %s", tc.line, tc.incident)
 	}
 }
 

@@ -3,31 +3,18 @@
 package judge
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/triflow/triflow/test/harness/replay"
 	"github.com/triflow/triflow/test/simulation/model"
 	"github.com/triflow/triflow/test/simulation/scenario"
-)
-
-const (
-	// timeout limits one analysis.
-	timeout = 20 * time.Minute
-	// runsPerCore is high, because an analysis mostly waits for the timers of the services. Each takes about 200 MB.
-	runsPerCore = 12
 )
 
 // Result is what Triflow made of a scenario. Its times count from the start of the run.
@@ -71,9 +58,8 @@ type Message struct {
 	IsAboutTelemetry bool
 }
 
-// Run simulates a scenario, and analyzes its telemetry with a binary in a temporary directory. It is safe for
-// concurrent use.
-func Run(ctx context.Context, binary string, s *scenario.Scenario) (*Result, error) {
+// Run simulates a scenario, and analyzes its telemetry. It is safe for concurrent use.
+func Run(ctx context.Context, runner replay.Runner, s *scenario.Scenario) (*Result, error) {
 	telemetry, harms, err := model.Run(s)
 	if err != nil {
 		return nil, err
@@ -84,77 +70,37 @@ func Run(ctx context.Context, binary string, s *scenario.Scenario) (*Result, err
 		return r, nil
 	}
 
-	output, err := diagnose(ctx, binary, telemetry)
+	output, err := runner.DiagnoseData(ctx, telemetry)
 	if err != nil {
 		return nil, err
 	}
 
 	if err := r.decode(output); err != nil {
-		return nil, fmt.Errorf("decode the output of %s: %w", binary, err)
+		return nil, fmt.Errorf("decode the output of %s: %w", runner.Binary, err)
 	}
 	return r, nil
 }
 
 // RunEach runs scenarios concurrently until one run fails. It passes each result to visit with the index of its
 // scenario. Those calls may be concurrent too.
-func RunEach(ctx context.Context, binary string, scenarios []*scenario.Scenario, visit func(int, *Result)) error {
-	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(runsPerCore * runtime.GOMAXPROCS(0))
-
-	for i, s := range scenarios {
-		if groupCtx.Err() != nil {
-			break
+func RunEach(ctx context.Context, runner replay.Runner, scenarios []*scenario.Scenario, visit func(int, *Result)) error {
+	return replay.Each(ctx, len(scenarios), func(ctx context.Context, i int) error {
+		r, err := Run(ctx, runner, scenarios[i])
+		if err != nil {
+			return fmt.Errorf("scenario %d with the seed %d: %w", i+1, scenarios[i].Seed, err)
 		}
 
-		group.Go(func() error {
-			r, err := Run(groupCtx, binary, s)
-			if err != nil {
-				return fmt.Errorf("scenario %d with the seed %d: %w", i+1, s.Seed, err)
-			}
-
-			visit(i, r)
-			return nil
-		})
-	}
-
-	err := group.Wait()
-	return cmp.Or(ctx.Err(), err)
+		visit(i, r)
+		return nil
+	})
 }
 
 // RunAll is like RunEach, but returns the results in the order of the scenarios.
-func RunAll(ctx context.Context, binary string, scenarios []*scenario.Scenario) ([]*Result, error) {
+func RunAll(ctx context.Context, runner replay.Runner, scenarios []*scenario.Scenario) ([]*Result, error) {
 	results := make([]*Result, len(scenarios))
 
-	err := RunEach(ctx, binary, scenarios, func(i int, r *Result) { results[i] = r })
+	err := RunEach(ctx, runner, scenarios, func(i int, r *Result) { results[i] = r })
 	return results, err
-}
-
-func diagnose(ctx context.Context, binary string, telemetry []byte) ([]byte, error) {
-	dir, err := os.MkdirTemp("", "triflow-simulation-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir)
-
-	path := filepath.Join(dir, "telemetry.binpb")
-	if err := os.WriteFile(path, telemetry, 0o600); err != nil {
-		return nil, err
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-
-	var stderr bytes.Buffer
-
-	cmd := exec.CommandContext(ctx, binary, "diagnose", "-o", "json", path)
-	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "GOMAXPROCS=1")
-	cmd.Stderr = &stderr
-
-	output, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("%s diagnose: %w: %s", binary, err, bytes.TrimSpace(stderr.Bytes()))
-	}
-	return output, nil
 }
 
 // jsonIncident has the fields of an incident that are judged.

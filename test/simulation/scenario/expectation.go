@@ -40,8 +40,8 @@ const (
 type Expectation struct {
 	// Line is the text after the keyword.
 	Line string
-	// IsPending marks a known defect. The check must fail.
-	IsPending bool
+	// IsScored is true for a "score" line, no part of which is a test.
+	IsScored bool
 
 	Subject Subject
 	Count   int
@@ -140,10 +140,32 @@ func parseCauses(text string) (causes []Cause, err error) {
 	return causes, nil
 }
 
+// WithoutCauses returns an expectation of the same pages or incidents, with only their severities.
+func (e *Expectation) WithoutCauses() Expectation {
+	count := *e
+	count.Causes = nil
+	count.Line, _, _ = strings.Cut(e.Line, ":")
+
+	separator := ": "
+
+	for _, c := range e.Causes {
+		for _, alternatives := range c.Properties {
+			if slices.Contains(severities(), alternatives[0]) {
+				count.Causes = append(count.Causes, Cause{Component: AnyComponent, Properties: [][]string{alternatives}})
+				count.Line += separator + AnyComponent + " " + strings.Join(alternatives, "|")
+				separator = ", "
+			}
+		}
+	}
+	return count
+}
+
+func severities() []string { return []string{"info", "warning", "critical"} }
+
 // propertyGroups lists the words of Triflow's API that can describe a cause. It has one of each group.
 func propertyGroups() [][]string {
 	return [][]string{
-		{"info", "warning", "critical"},
+		severities(),
 		{"inconclusive", "likely", "confirmed"},
 		strings.Fields(`unknown down errors slow_code cpu memory disk pool_exhaustion queueing slow_dependency unavailable_dependency
 			consumer_lag overload retry_storm changed_code_path lost_context dns_failure tls_failure rate_limited access_denied crash_loop

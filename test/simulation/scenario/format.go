@@ -72,8 +72,8 @@ func (s Setting) Assignment() string {
 
 // Keyword returns the first word of the line.
 func (e *Expectation) Keyword() string {
-	if e.IsPending {
-		return "pending"
+	if e.IsScored {
+		return "score"
 	}
 	return "expect"
 }

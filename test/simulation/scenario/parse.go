@@ -158,10 +158,10 @@ func (s *Scenario) parseLine(keyword string, words []string) (err error) {
 		err = s.parseSettings(words[0], words[1:])
 	case "at":
 		err = s.parseChange(words)
-	case "expect", "pending":
+	case "expect", "score":
 		err = s.addExpectation(keyword, rest)
 	default:
-		err = fmt.Errorf("unknown keyword %q: use seed, clock, until, system, dialect, set, at, expect or pending", keyword)
+		err = fmt.Errorf("unknown keyword %q: use seed, clock, until, system, dialect, set, at, expect or score", keyword)
 	}
 	return err
 }
@@ -453,7 +453,7 @@ func (s *Scenario) addExpectation(keyword, text string) error {
 		}
 	}
 
-	e.IsPending = keyword == "pending"
+	e.IsScored = keyword == "score"
 	s.Expectations = append(s.Expectations, e)
 
 	return nil

@@ -21,7 +21,7 @@ func TestParse(t *testing.T) {
 		system   web -> orders -> (redis, postgres-orders), billing->postgres
 		set      orders replicas=2
 		expect   one page within 60s: orders errors|bad_instance critical
-		pending  never: postgres, unknown`)
+		score    never: postgres, unknown`)
 	require.NoError(t, err)
 
 	require.Len(t, s.Routes, 2)
@@ -35,7 +35,7 @@ func TestParse(t *testing.T) {
 	}}, s.Changes)
 
 	assert.Equal(t, []scenario.Cause{{Component: "orders", Properties: [][]string{{"errors", "bad_instance"}, {"critical"}}}}, s.Expectations[0].Causes)
-	assert.True(t, s.Expectations[1].IsPending)
+	assert.True(t, s.Expectations[1].IsScored)
 
 	again, err := scenario.Parse(s.String())
 	require.NoError(t, err)

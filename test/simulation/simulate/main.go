@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
+	"github.com/triflow/triflow/test/harness/replay"
 	"github.com/triflow/triflow/test/simulation/generate"
 	"github.com/triflow/triflow/test/simulation/judge"
 	"github.com/triflow/triflow/test/simulation/model"
@@ -21,7 +21,7 @@ import (
 const maxSystems = 100_000
 
 type command struct {
-	binary  string
+	runner  replay.Runner
 	seed    uint64
 	systems int
 	shrinks bool
@@ -31,7 +31,7 @@ type command struct {
 func main() {
 	var c command
 
-	flag.StringVar(&c.binary, "binary", "triflow", "triflow binary to score")
+	flag.StringVar(&c.runner.Binary, "binary", "triflow", "triflow binary to score")
 	flag.Uint64Var(&c.seed, "seed", 1, "seed of the first system")
 	flag.IntVar(&c.systems, "systems", 1, "number of systems; one is printed as a scenario with its messages")
 	flag.BoolVar(&c.shrinks, "shrink", true, "shrink the system of a single seed if it fails")
@@ -104,7 +104,7 @@ func (c *command) runFiles(ctx context.Context, paths []string) error {
 		scenarios = append(scenarios, s)
 	}
 
-	results, err := judge.RunAll(ctx, c.binary, scenarios)
+	results, err := judge.RunAll(ctx, c.runner, scenarios)
 	if err != nil {
 		return err
 	}
@@ -114,17 +114,19 @@ func (c *command) runFiles(ctx context.Context, paths []string) error {
 	for i, r := range results {
 		fmt.Printf("%s\n%s", paths[i], r)
 
-		if violations := r.Violations(); len(violations) > 0 {
-			failed++
+		for _, check := range r.Checks() {
+			fmt.Println(check)
 
-			fmt.Printf("FAIL: %s\n", strings.Join(violations, "\nFAIL: "))
+			if !check.Passed {
+				failed++
+			}
 		}
 
 		fmt.Println()
 	}
 
 	if failed > 0 {
-		return fmt.Errorf("%d of %d scenarios failed", failed, len(paths))
+		return fmt.Errorf("failed checks: %d", failed)
 	}
 	return nil
 }
@@ -135,7 +137,7 @@ func (c *command) runSeed(ctx context.Context) error {
 		return err
 	}
 
-	r, err := judge.Run(ctx, c.binary, s)
+	r, err := judge.Run(ctx, c.runner, s)
 	if err != nil {
 		return err
 	}
@@ -161,7 +163,7 @@ func (c *command) shrink(ctx context.Context, r *judge.Result) (*judge.Result, e
 	defect := r.Grade().Defect()
 
 	small, err := scenario.Shrink(r.Scenario, func(candidates []*scenario.Scenario) (fails []bool, err error) {
-		results, err := judge.RunAll(ctx, c.binary, candidates)
+		results, err := judge.RunAll(ctx, c.runner, candidates)
 		if err != nil {
 			return nil, err
 		}
@@ -176,7 +178,7 @@ func (c *command) shrink(ctx context.Context, r *judge.Result) (*judge.Result, e
 	}
 
 	small.Expectations = r.Scenario.Expectations
-	return judge.Run(ctx, c.binary, small)
+	return judge.Run(ctx, c.runner, small)
 }
 
 // score prints the scores of consecutive seeds, and meanwhile each defect to standard error.
@@ -191,7 +193,7 @@ func (c *command) score(ctx context.Context) (err error) {
 
 	systems := make([]system, c.systems)
 
-	err = judge.RunEach(ctx, c.binary, scenarios, func(i int, r *judge.Result) {
+	err = judge.RunEach(ctx, c.runner, scenarios, func(i int, r *judge.Result) {
 		seed := r.Scenario.Seed
 		systems[i] = summarize(generate.Name(seed), r)
 

@@ -31,8 +31,17 @@ const (
 
 // Run parses args into the Kong grammar, runs the selected command and returns the exit code. Flags
 // may precede the name of their command. The Run method of a command may take a context.Context, a
-// *kong.Context and standard output as an io.Writer.
+// *kong.Context and standard output as an io.Writer. SIGINT and SIGTERM cancel the context.
 func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.Option) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second Ctrl-C exits immediately
+
+	return RunContext(ctx, grammar, args, stdout, stderr, options...)
+}
+
+// RunContext is like Run, but passes runCtx to the command and handles no signals.
+func RunContext(runCtx context.Context, grammar any, args []string, stdout, stderr io.Writer, options ...kong.Option) int {
 	exitCode := -1
 	parser, err := kong.New(grammar, append(options,
 		kong.Name("triflow"), kong.DefaultEnvars("TRIFLOW"), kong.Embed(new(helpFlags)),
@@ -55,17 +64,14 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 		return ExitUsage
 	}
 
-	signalCtx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	context.AfterFunc(signalCtx, stop) // a second Ctrl-C exits immediately
-	ctx.BindTo(signalCtx, (*context.Context)(nil))
+	ctx.BindTo(runCtx, (*context.Context)(nil))
 
 	selected := ctx.Selected()
 	if selected == nil {
 		selected = parser.Model.Node
 	}
 	if command, ok := selected.Target.Addr().Interface().(idCompleter); ok {
-		err = command.CompleteID(signalCtx)
+		err = command.CompleteID(runCtx)
 	}
 	if err == nil {
 		err = ctx.Run(ctx)

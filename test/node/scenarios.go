@@ -34,6 +34,9 @@ type scenario struct {
 	undo string
 }
 
+// registryAddress is on the loopback interface of the node, where containerd accepts plain HTTP.
+const registryAddress = "127.0.0.1:5000"
+
 // credential is planted in the ConfigMaps and in some edits. It must appear in no output.
 const credential = "pl4nted-cred3ntial"
 
