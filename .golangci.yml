@@ -2,7 +2,8 @@
 # is checked by gofumpt, and import rules by the tests in internal/arch.
 version: "2"
 run:
-  timeout: 10m
+  timeout: 20m
+  build-tags: [virtualclock]
 linters:
   default: none
   enable:

@@ -16,13 +16,13 @@ LDFLAGS   := -s -w -X main.version=$(VERSION)
 PLUGINS   := $(addprefix $(BIN)/protoc-gen-,go go-grpc connect-go grpc-gateway openapiv2)
 GO_TOOLS  := $(PLUGINS) $(BIN)/actionlint $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
 
-# Each distinct build configuration recompiles all dependencies, which takes minutes. Builds, tools,
-# linters and tests therefore share this one. The only other is the race detector's (RACE=1).
-# Binaries and tests are linked without DWARF, so the compiler need not generate it.
-export GOWORK      := off
-export CGO_ENABLED := 0
-export GOFLAGS     := $(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false)
-export PATH        := $(CONDA)/bin:$(BIN):$(PATH)
+# Each distinct build configuration recompiles all dependencies, which takes minutes. Tests and linters
+# use Go's defaults, and so share their build cache with a plain "go test". Binaries and tools use
+# STATIC_GO, because with cgo, Pebble allocates memory that the memory limit does not count. They are
+# linked without DWARF, so the compiler need not generate it. Collecting the compiler's garbage only near
+# a memory limit saves a fifth of the CPU time. test/harness/program has the same flags.
+STATIC_GO   := GOGC=off GOMEMLIMIT=1GiB GOWORK=off CGO_ENABLED=0 GOFLAGS='$(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false)' go
+export PATH := $(CONDA)/bin:$(BIN):$(PATH)
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
@@ -58,10 +58,13 @@ testbed-record: testbed-packages ## Record testbed faults and their true causes 
 	go -C $(TESTBED) build -o $(BIN)/testbed-record ./cmd/record
 	@exec $(BIN)/testbed-record -session $(TESTBED)/sessions/$(or $(SESSION),basic).yaml -out "$(RECORD)"
 
-# Collecting the compiler's garbage only near a memory limit saves a fifth of the CPU time of a first build.
 .PHONY: build
 build: web ## Build .bin/triflow with the web UI embedded
-	GOGC=off GOMEMLIMIT=1GiB go build -tags web -ldflags '$(LDFLAGS)' -o $(BIN)/triflow ./cmd/triflow
+	$(STATIC_GO) build -tags web -ldflags '$(LDFLAGS)' -o $(BIN)/triflow ./cmd/triflow
+
+.PHONY: build-virtualclock
+build-virtualclock: ## Build .bin/triflow-virtualclock, whose timers take no time, for replays
+	$(STATIC_GO) build -tags virtualclock -ldflags '-s -w' -o $(BIN)/triflow-virtualclock ./cmd/triflow
 
 .PHONY: web
 web: $(WEB_DEPS) ## Build the web UI
@@ -71,7 +74,7 @@ web: $(WEB_DEPS) ## Build the web UI
 binaries = $(addprefix dist/triflow-$(VERSION)-,$(subst /,-,$(1)))
 
 dist/triflow-$(VERSION)-%: web
-	GOOS=$(firstword $(subst -, ,$*)) GOARCH=$(lastword $(subst -, ,$*)) go build -tags web -ldflags '$(LDFLAGS)' -o $@ ./cmd/triflow
+	GOOS=$(firstword $(subst -, ,$*)) GOARCH=$(lastword $(subst -, ,$*)) $(STATIC_GO) build -tags web -ldflags '$(LDFLAGS)' -o $@ ./cmd/triflow
 
 .PHONY: release
 release: $(call binaries,$(PLATFORMS)) ## Build binaries and checksums for all platforms into dist/
@@ -80,7 +83,7 @@ release: $(call binaries,$(PLATFORMS)) ## Build binaries and checksums for all p
 .PHONY: image
 image: $(call binaries,$(filter linux/%,$(PLATFORMS))) ## Build the multi-architecture image into dist/, without Docker (IMAGE=registry/name PUSH=1)
 	@rm -rf dist/image
-	go -C tools/image run . $(if $(PUSH),-push,-layout $(CURDIR)/dist/image -archive $(CURDIR)/dist/image.tar) \
+	$(STATIC_GO) -C tools/image run . $(if $(PUSH),-push,-layout $(CURDIR)/dist/image -archive $(CURDIR)/dist/image.tar) \
 		-source '$(SOURCE)' $(IMAGE):$(VERSION) $(abspath $^)
 
 # Helm requires a semantic version, which a commit without a tag does not have.
@@ -98,19 +101,22 @@ generate: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS) ## Regenerate protobuf code, OpenAP
 	$(BUF) generate
 	go run ./cmd/triflow docs docs/reference
 
+# golangci FLAGS lints the workspace and tools/image.
+golangci = $(BIN)/golangci-lint run $(1) ./... ./sdk/... ./test/... && cd tools/image && GOWORK=off $(BIN)/golangci-lint run $(1) ./...
+
 .PHONY: format
 format: $(BIN)/gofumpt $(BIN)/golangci-lint $(WEB_DEPS) ## Format Go and TypeScript code
-	@for m in $(MODULES); do (cd $$m && golangci-lint run --config $(CURDIR)/.golangci.yml --enable-only wsl_v5 --fix ./...) || exit 1; done
+	$(call golangci,--enable-only wsl_v5 --fix)
 	$(BIN)/gofumpt -w $(MODULES)
 	npm --prefix $(WEB) run format
 
 .PHONY: tidy
 tidy: ## Run go mod tidy in each module
-	@for m in $(MODULES); do go -C $$m mod tidy || exit 1; done
+	@for m in $(MODULES); do GOWORK=off go -C $$m mod tidy || exit 1; done
 
 .PHONY: clean
 clean: ## Remove build output but keep installed tools
-	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-eval $(BIN)/simulate $(BIN)/previous-proto $(BIN)/generated
+	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-virtualclock $(BIN)/simulate $(BIN)/previous-proto $(BIN)/generated
 
 ##### Tests
 
@@ -119,7 +125,10 @@ GO_TEST := TRIFLOW_TEST_BINARY=$(BIN)/triflow RACE=$(RACE) \
 	$(BIN)/gotestsum --format-hide-empty-pkg --raw-command -- tools/go-test.sh
 
 .PHONY: test
-test: test-web test-go ## Run unit and end-to-end tests (RACE=1 enables the race detector)
+test: test-web test-go ## Run the unit tests, and one incident, crash and failover end to end (RACE=1 enables the race detector)
+
+.PHONY: test-full
+test-full: test replay test-system test-race test-integration ## Run make test and all long suites
 
 .PHONY: test-web
 test-web: $(WEB_DEPS) ## Run only the web UI part of make test
@@ -134,9 +143,17 @@ test-go: build $(BIN)/gotestsum ## Run only the Go part of make test
 test-race: $(BIN)/gotestsum ## Run the short unit tests of concurrent packages under the race detector
 	RAPID_CHECKS=20 RAPID_SEED=1 $(GO_TEST) race
 
+.PHONY: replay
+replay: build-virtualclock ## Replay the reports, recordings and scenarios, and print what changed (CASES=regexp; UPDATE=1 accepts it)
+	go -C test run ./replay -cases '$(value CASES)' $(if $(UPDATE),-update)
+
+.PHONY: test-system
+test-system: conda-packages build $(BIN)/gotestsum ## Run the short tests of real processes, including isolation, masking and the safety of plans
+	$(GO_TEST) system
+
 .PHONY: test-integration
-test-integration: apt-packages conda-packages testbed-packages chserver otelcol build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, tutorial, crash, consensus, model and scenario tests
-	$(GO_TEST) integration
+test-integration: apt-packages conda-packages testbed-packages chserver otelcol build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, tutorial, crash, consensus and model tests (PACKAGES=./test/soak)
+	$(GO_TEST) integration $(PACKAGES)
 
 # The programs of a node that test-integration does not need.
 NODE          := $(BIN)/node
@@ -147,8 +164,8 @@ test-node: conda-packages ## Run Kubernetes faults on a real kubelet, with the c
 	@$(MAKE) --no-print-directory image IMAGE=triflow VERSION=node PLATFORMS=linux/amd64
 	test -x $(NODE)/bin/coredns || micromamba create -y -q -p $(NODE) -c conda-forge $(NODE_PACKAGES)
 	gcc -static -o $(NODE)/bin/pause test/node/testdata/pause.c
-	GOWORK=$(CURDIR)/go.work go -C test build -o $(NODE)/bin/app ./node/app
-	GOWORK=$(CURDIR)/go.work go -C test test -c -o $(NODE)/bin/node.test ./node
+	$(STATIC_GO) -C test build -o $(NODE)/bin/app ./node/app
+	go -C test test -c -o $(NODE)/bin/node.test ./node
 	PATH="$(NODE)/bin:$$PATH" test/node/run.sh dist/image.tar node.test -test.v -test.timeout=90m -test.parallel=100 \
 		-test.run='^Test(OnNode|SeparateServices)$$/^($(or $(SCENARIOS),.*))$$' -harmless=$(or $(HARMLESS),30m) $(if $(UPDATE),-update)
 
@@ -161,6 +178,7 @@ KILLS ?= 200
 SEEDS ?= 500
 .PHONY: soak
 soak: ## Run tests with random seeds, then long overload and crash tests (SOAK=10m KILLS=200 SEEDS=500)
+	go clean -testcache
 	RAPID_SEED=0 $(MAKE) test-go
 	TRIFLOW_TEST_WEEK=1 go test -count=1 -timeout 60m -run TestGeneratedWeek ./services/diagnosis
 	TRIFLOW_WAL_TEST_EVERY_BIT=1 TRIFLOW_WAL_TEST_KILLS=$(KILLS) go test -count=1 -timeout 60m ./pkg/storage/wal
@@ -193,7 +211,7 @@ bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sam
 
 .PHONY: bench-day
 bench-day: ## Replay a day of telemetry and update docs/benchmarks.md (SERVICES=40 takes an hour, 200 about three)
-	go build -tags replay -o $(BIN)/triflow-replay ./cmd/triflow
+	$(STATIC_GO) build -tags replay -o $(BIN)/triflow-replay ./cmd/triflow
 	go -C test run ./bench -only day -services $(or $(SERVICES),40) -triflow $(BIN)/triflow-replay -out ../docs/benchmarks.md
 
 .PHONY: format-fixture
@@ -207,16 +225,14 @@ bench-compare: build ## Compare CPU per span with another triflow binary (BASELI
 	go -C test run ./bench -baseline "$(abspath $(BASELINE))" -duration 5s -rate 100000
 
 .PHONY: eval
-eval: ## Score diagnosis on the reports and recordings in the repository (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md and the ranking's weights)
-	go build -o $(BIN)/triflow-eval ./cmd/triflow
-	GOWORK=$(CURDIR)/go.work go -C test run ./eval -binary $(BIN)/triflow-eval $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
+eval: build build-virtualclock ## Compare diagnosis with baselines on the recordings of the testbed (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md and the ranking's weights)
+	go -C test run ./eval -binary $(BIN)/triflow -virtual-binary $(BIN)/triflow-virtualclock $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
 
 # SEED without SYSTEMS selects one system.
 .PHONY: simulate
-simulate: ## Score diagnosis on simulated systems (SYSTEMS=200; SEED=n shows and shrinks one; FILES=scenarios; BINARY=path)
-	$(if $(BINARY),,go build -o $(BIN)/triflow-eval ./cmd/triflow)
-	GOWORK=$(CURDIR)/go.work go -C test build -o $(BIN)/simulate ./simulation/simulate
-	@$(BIN)/simulate -binary "$(abspath $(or $(BINARY),$(BIN)/triflow-eval))" -seed $(or $(SEED),1) \
+simulate: $(if $(BINARY),,build-virtualclock) ## Score diagnosis on simulated systems (SYSTEMS=200; SEED=n shows and shrinks one; FILES=scenarios; BINARY=path)
+	go -C test build -o $(BIN)/simulate ./simulation/simulate
+	@$(BIN)/simulate -binary "$(abspath $(or $(BINARY),$(BIN)/triflow-virtualclock))" -seed $(or $(SEED),1) \
 		-systems $(or $(SYSTEMS),$(if $(SEED)$(FILES),1,200)) $(FILES)
 
 ##### Static checks
@@ -227,7 +243,7 @@ lint: lint-go lint-proto lint-web lint-workflows check-generated check-tidy chec
 .PHONY: lint-go
 lint-go: $(BIN)/gofumpt $(BIN)/golangci-lint
 	@gofumpt -l $(MODULES) | (! grep .) || { echo 'files are not formatted: run make format'; exit 1; }
-	@for m in $(MODULES); do echo "lint $$m" && (cd $$m && golangci-lint run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
+	$(call golangci)
 
 .PHONY: lint-proto
 lint-proto: $(BUF_DEPS)
@@ -253,7 +269,7 @@ check-generated: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS)
 
 .PHONY: check-tidy
 check-tidy:
-	@for m in $(MODULES); do go -C $$m mod tidy -diff || { echo "$$m/go.mod is not tidy: run make tidy"; exit 1; }; done
+	@for m in $(MODULES); do GOWORK=off go -C $$m mod tidy -diff || { echo "$$m/go.mod is not tidy: run make tidy"; exit 1; }; done
 
 # The protobuf API must be backward compatible with the previous commit.
 .PHONY: check-breaking
@@ -266,7 +282,7 @@ check-breaking: $(BUF_DEPS)
 # Type-checks the platform-specific code from source, which is much faster than cross-compiling it.
 .PHONY: check-darwin
 check-darwin: $(BIN)/gotype
-	GOROOT=$$(go env GOROOT) GOOS=darwin GOARCH=arm64 gotype -c source pkg/storage/wal
+	GOROOT=$$(go env GOROOT) CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 gotype -c source pkg/storage/wal
 
 ##### Tools and test prerequisites
 
@@ -274,18 +290,18 @@ check-darwin: $(BIN)/gotype
 tools: $(GO_TOOLS) $(BIN)/golangci-lint $(BUF_DEPS) $(WEB_DEPS) ## Install the pinned development tools
 
 $(GO_TOOLS): tools/go.mod tools/go.sum
-	go -C tools build -o $@ $$(go -C tools list tool | grep '/$(@F)$$')
+	$(STATIC_GO) -C tools build -o $@ $$(GOWORK=off go -C tools list tool | grep '/$(@F)$$')
 	@touch $@
 
 $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
-	go -C tools/golangci build -o $@ tool
+	$(STATIC_GO) -C tools/golangci build -o $@ tool
 	@touch $@
 
 .PHONY: otelcol
 otelcol: $(BIN)/otelcol ## Build .bin/otelcol, a minimal OpenTelemetry Collector for the tutorials and tests
 
 $(BIN)/otelcol: $(wildcard tools/otelcol/*)
-	go -C tools/otelcol build -tags remove_all_sd -ldflags '-s -w' -o $@ .
+	$(STATIC_GO) -C tools/otelcol build -tags remove_all_sd -ldflags '-s -w' -o $@ .
 	@touch $@
 
 %/node_modules/.package-lock.json: %/package-lock.json
@@ -333,5 +349,5 @@ $(BIN)/chserver: test/harness/chserver/node_modules/.package-lock.json $(wildcar
 
 .PHONY: consul-source
 consul-source: ## Build a newer Consul from source, for use through TRIFLOW_CONSUL (optional)
-	go -C tools/consul build -o $(BIN)/consul-source tool
+	$(STATIC_GO) -C tools/consul build -o $(BIN)/consul-source tool
 	@echo 'To test against it, run: TRIFLOW_CONSUL=$(BIN)/consul-source make test-integration'

@@ -1,67 +1,112 @@
 #!/bin/sh
-# Usage: [RACE=1] tools/go-test.sh unit|integration|race
+# Usage: [RACE=1] tools/go-test.sh SUITE [PACKAGE...]
 #
-# Runs one suite in every Go module and prints "go test -json" events for gotestsum. The integration
-# suite is the tests named TestIntegration*; the unit suite is all others. The race suite is the short
-# unit tests of the packages that synchronize goroutines, under the race detector. Called by the Makefile.
+# Runs one suite and prints "go test -json" events for gotestsum. Called by the Makefile.
+#
+#   unit         all tests outside test/system except TestIntegration*, and the smoke tests
+#   system       the other tests of test/system except TestIntegration*, and the safety tests
+#   integration  the other tests named TestIntegration*, of all packages or of the given packages
+#   race         the short unit tests of the packages that start goroutines, under the race detector
+#
+# The tests are built like those of a plain "go test", so that both share the build cache.
 set -u
 cd "$(dirname "$0")/.." || exit
 
-suite=${1:-}
-case $suite in
-unit) flags='-skip ^TestIntegration -timeout 20m' ;;
-integration) flags='-run ^TestIntegration -timeout 25m' ;;
-race) flags='-skip ^TestIntegration -timeout 20m -short' RACE=1 ;;
-*) echo "usage: $0 unit|integration|race" >&2; exit 2 ;;
-esac
-if [ "${RACE:-}" = 1 ]; then
-	export CGO_ENABLED=1
-	flags="$flags -race"
-fi
-
-# run MODULE [FLAG...]
-run() (
-	module=$1
-	cd "$module" || exit
-	shift
-	packages=$(go list ./...) || exit
-	if [ "$suite" = integration ]; then
-		# Linking test binaries is slow, so leave out packages without integration tests.
-		all=$(go list -f '{{.ImportPath}} {{.Dir}}' ./...) || exit
-		packages=$(echo "$all" | while read -r package dir; do
-			grep -qs '^func TestIntegration' "$dir"/*_test.go && echo "$package"
-		done)
-	elif [ "$suite" = race ]; then
-		# The tests of the CLI and of the demo take minutes, and those of the services cover the same code.
-		all=$(go list -f '{{.ImportPath}} {{.Dir}} {{.Imports}}' ./...) || exit
-		packages=$(echo "$all" | grep -E '[[ ](golang.org/x/)?sync[]/ ]' | while read -r package dir _; do
-			grep -qsE '^[[:space:]]*go |\.Go\(' "$dir"/*.go && echo "$package"
-		done | grep -vE '/(services/sampling|cmd/triflow|demo/shop)$')
-	fi
-	if [ -n "${only:-}" ]; then
-		packages=$(echo "$packages" | $only "$timed")
-	fi
-	[ -n "$packages" ] || exit 0
-	# "make lint" runs vet. Results are not cached, because tests depend on external programs.
-	# GOGC saves CPU time in the compiler. In the workspace, the test module reuses the packages that
-	# were compiled for the binary. These settings must not reach the tests.
-	[ "$module" != test ] || export GOWORK="${PWD%/*}/go.work"
-	GOGC=off GOMEMLIMIT=1GiB go test -exec 'env -u GOGC -u GOMEMLIMIT GOWORK=off' -json -vet=off -count=1 $flags "$@" $packages
-)
-
+workspace='./... ./sdk/... ./test/...'
+# One incident, one crash and one failover, with real processes on the real clock.
+smoke='^Test(EndToEndFromSDKToIncident|CrashLosesNoAcknowledgedSpan|DecisionsSurviveLeaderCrash)$'
+# A change of diagnosis can break these integration tests, so they belong to the system suite.
+safety='^TestIntegration(NoOutputHasCredentials|RollbackThatWorsensIsUndone|KubernetesRollbackFromOTLP)$'
+race=
+[ "${RACE:-}" != 1 ] || race=-race
 status=0
-run sdk || status=1
-run tools/image || status=1
-# Many parallel tests mostly wait, so run more of them than a small machine has cores.
-run . -parallel 8 || status=1
-# The race detector is so slow that Raft leaders lose their leases if other packages run beside them.
-if [ "$suite" = race ]; then
-	go test -json -vet=off -count=1 $flags -parallel 4 ./services/sampling || status=1
-fi
-# The packages that measure latency or wait for elections run one at a time, and so do the scenarios, which use all cores.
-if [ "$suite" != race ]; then
-	timed='/test/(system|chaos|consensus|soak|harness/testbed|simulation$)'
-	(only='grep -vE' && run test -parallel 5) || status=1
-	(only='grep -E' && run test -p 1 -parallel 5) || status=1
-fi
+
+# "make lint" runs vet. Many parallel tests mostly wait, so more of them run than a small machine has cores.
+go_test() {
+	${nice:-} go test -json -vet=off -timeout 25m -parallel 8 $race "$@" || status=1
+}
+
+# compile fills the build cache with a fifth less CPU time than "go test", which must not pass these
+# settings to the tests. "go test" reports any errors.
+compile() {
+	GOGC=off GOMEMLIMIT=1GiB go build $race "$@" 2>/dev/null
+}
+
+# packages_with PATTERN FILES PACKAGE... prints the packages in which one of the files matches.
+packages_with() {
+	pattern=$1 files=$2
+	shift 2
+	all=$(go list -f '{{.ImportPath}} {{.Dir}}' "$@") || return
+
+	echo "$all" | while read -r package dir; do
+		if grep -qsE "$pattern" "$dir"/$files; then
+			echo "$package"
+		fi
+	done
+}
+
+unit() {
+	compile $workspace
+
+	# Go caches a result until the code or the files of the test change. It cannot see that a test
+	# runs the binary or the go command.
+	uncached=$(packages_with 'program\.(Build|RunTests)\(|exec\.Command(Context)?\(.*"go"' '*_test.go' $workspace) || exit
+	cached=$(go list $workspace | grep -vxF "$uncached")
+
+	# The smoke tests mostly wait, so the other tests run meanwhile at a lower priority.
+	events=$(mktemp)
+	trap 'rm -f "$events"' EXIT
+	(go_test -count=1 -run "$smoke" ./test/system; exit $status) >"$events" &
+
+	nice='nice -n 15'
+	go_test -skip '^TestIntegration' -p $(($(getconf _NPROCESSORS_ONLN) + 1)) $cached
+	go_test -skip '^TestIntegration' -count=1 $(echo "$uncached" | grep -v '/test/system$')
+	(cd tools/image && export GOWORK=off && go_test ./... && exit $status) || status=1
+
+	wait $! || status=1
+	cat "$events"
+}
+
+system() {
+	long=$(grep -ohE 'TestIntegration[[:alnum:]]+' test/system/*_test.go | grep -vE "$safety" | paste -sd '|' -)
+	go_test -count=1 -skip "$long|$smoke" ./test/system
+}
+
+integration() {
+	# Linking test binaries is slow, so leave out packages without integration tests.
+	packages=$(packages_with '^func TestIntegration' '*_test.go' ${*:-$workspace}) || exit
+	if [ -z "$packages" ]; then
+		echo "no integration tests in $*" >&2
+		exit 2
+	fi
+
+	# The packages that measure latency or wait for elections run one at a time.
+	timed='/test/(system|chaos|consensus|soak|harness/testbed)'
+
+	if concurrent=$(echo "$packages" | grep -vE "$timed"); then
+		go_test -count=1 -run '^TestIntegration' $concurrent
+	fi
+	if serial=$(echo "$packages" | grep -E "$timed"); then
+		go_test -count=1 -run '^TestIntegration' -skip "$safety" -p 1 -parallel 5 $serial
+	fi
+}
+
+race() {
+	race=-race
+
+	# The tests of the CLI and of the demo take minutes, and the tests of the services cover the same code.
+	packages=$(packages_with '^[[:space:]]*go |\.Go\(' '*.go' ./... ./sdk/...) || exit
+	packages=$(echo "$packages" | grep -vE '/(services/sampling|cmd/triflow|demo/shop)$')
+
+	compile $packages
+	go_test -skip '^TestIntegration' -short $packages
+
+	# The race detector is so slow that Raft leaders lose their leases if other packages run beside them.
+	go_test -skip '^TestIntegration' -short -parallel 4 ./services/sampling
+}
+
+case ${1:-} in
+unit | system | integration | race) "$@" ;;
+*) echo "usage: $0 unit|system|integration|race" >&2; exit 2 ;;
+esac
 exit $status

@@ -1,4 +1,4 @@
-# Checks pull requests and the main branch. The jobs together run the same targets as .ci/run.
+# Checks pull requests and the main branch. Each job is one suite of .ci/suites.
 name: Pull request
 
 on:
@@ -15,7 +15,7 @@ concurrency:
 
 jobs:
   check:
-    name: make ${{ matrix.target }}
+    name: ${{ matrix.suite }}
     runs-on: ubuntu-24.04
     # The tests install Debian's packages, and need root for network namespaces and loop devices.
     container:
@@ -25,17 +25,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [lint, test, test-integration, test-race, eval]
+        suite: [test, lint, replay, system, race, services, endtoend, consensus, faults, deploy]
     env:
-      RAPID_SEED: 1
-      TRIFLOW_TEST_SEEDS: 30
+      BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     defaults:
       run:
         shell: bash
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 2 # the protobuf API is compared with the previous commit
+          fetch-depth: 0 # the code is compared with BASE
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -47,12 +46,7 @@ jobs:
         with:
           node-version: 22
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.target == 'test-integration'
         with:
           init-shell: none
 
-      - if: matrix.target != 'eval'
-        run: make ${{ matrix.target }}
-      - name: Add the scores to the job summary
-        if: matrix.target == 'eval'
-        run: make --silent eval | tee "$GITHUB_STEP_SUMMARY"
+      - run: .ci/run ${{ matrix.suite }}

@@ -101,7 +101,12 @@ func (c *command) run(ctx context.Context, cases []replay.Case) error {
 
 	var brokenTests, changedResults int
 
-	for _, change := range replay.Compare(golden, updated) {
+	changes := replay.Compare(golden, updated)
+	for i, change := range changes {
+		if i == 0 || change.Case != changes[i-1].Case {
+			fmt.Fprintln(c.out, change.Case)
+		}
+
 		fmt.Fprint(c.out, change)
 
 		if change.BreaksTest() {

@@ -24,7 +24,7 @@ import (
 
 // Triflow is killed twice under load and restarted on the same data. Every acknowledged trace must
 // be complete or dropped by the policy, which keeps half of them.
-func TestIntegrationCrashLosesNoAcknowledgedSpan(t *testing.T) {
+func TestCrashLosesNoAcknowledgedSpan(t *testing.T) {
 	t.Parallel()
 	data := tempPath(t, "data")
 	acknowledged := map[string]int{} // spans by trace ID

@@ -25,7 +25,9 @@ type voter struct {
 }
 
 // Clients propose decisions through three voters over mTLS while the leader is killed.
-func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
+func TestDecisionsSurviveLeaderCrash(t *testing.T) {
+	t.Parallel()
+
 	data, ports := t.TempDir(), freePorts(t, 6)
 	var raft, rpc []string
 	for i := range 3 {

@@ -16,7 +16,7 @@ func Build(ctx context.Context, root, out string) error {
 		return os.Symlink(prebuilt, out)
 	}
 	// Use the Makefile's build configuration to share its cache.
-	args := []string{"build", "-trimpath", "-o", out}
+	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", out}
 	if HasWebUI(root) {
 		args = append(args, "-tags", "web")
 	}

@@ -69,7 +69,7 @@ func ParseResults(text string) (Results, error) {
 
 // Summary returns a Markdown table of the passed checks in each set of cases.
 func (r Results) Summary() string {
-	const total = "**All**"
+	const total = "total"
 
 	cases := map[string]int{}
 	checks := map[string][]Check{}
@@ -160,9 +160,9 @@ func (c Change) BreaksTest() bool {
 	return isFailedTest && c.AffectsResult()
 }
 
-// String returns the change as lines of a diff.
+// String returns the change as lines of a diff, without the name of the case.
 func (c Change) String() string {
-	text := c.Case + "\n"
+	var text string
 	if c.Old != nil {
 		text += "- " + c.Old.String() + "\n"
 	}

@@ -95,8 +95,8 @@ func (tb *Testbed) start(ctx context.Context, cfg Config) (err error) {
 }
 
 func (tb *Testbed) buildPayments(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", filepath.Join(tb.tempDir, Payments), "./payments")
-	cmd.Dir, cmd.Env = tb.sourceDir, append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0")
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", filepath.Join(tb.tempDir, Payments), "./payments")
+	cmd.Dir = tb.sourceDir
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build payments: %w\n%s", err, output)
 	}
