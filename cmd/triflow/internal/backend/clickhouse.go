@@ -13,8 +13,8 @@ import (
 	clickhousego "github.com/ClickHouse/clickhouse-go/v2"
 	"golang.org/x/time/rate"
 
-	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/pkg/translator/convert"
 )
 
 const (

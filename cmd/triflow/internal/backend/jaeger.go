@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/translator/convert"
 )
 
 const (

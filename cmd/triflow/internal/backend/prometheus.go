@@ -17,7 +17,7 @@ import (
 	promv1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
-	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
+	"github.com/triflow/triflow/pkg/translator/convert"
 )
 
 const (

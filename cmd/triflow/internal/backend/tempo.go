@@ -18,7 +18,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/cmd/triflow/internal/backend/convert"
+	"github.com/triflow/triflow/pkg/translator/convert"
 )
 
 const (
