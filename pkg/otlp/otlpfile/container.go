@@ -1,184 +1,240 @@
-// Package otlpfile reads telemetry from a file, one message at a time, detecting the format:
-//
-//	protobuf    one export request
-//	JSON        concatenated documents, such as one per line (Collector file exporter)
-//	framed      messages prefixed with a 4-byte big-endian length (Collector file exporter)
-//	zstd, gzip  any of the above, compressed per file or per message
 package otlpfile
 
 import (
-	"bufio"
 	"bytes"
-	"compress/gzip"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 const (
-	// MaxBytes limits the decompressed size of one message. The size of a file is not limited.
+	// MaxBytes limits the decompressed size of one record. The size of a file is not limited.
 	MaxBytes = 1 << 30
-	// maxLayers limits nested encodings. A compressed file of compressed frames has three.
-	maxLayers = 4
-	// maxWindow limits the zstd window size.
-	maxWindow = 32 << 20
+	// maxLayers limits how often a file may have been compressed.
+	maxLayers = 3
+	// headBytes is the size of the prefix that determines the format.
+	headBytes = 4 << 10
 	// requestTag is the first byte of a protobuf export request.
 	requestTag = 0x0a
 	// scopeTag precedes the items of a protobuf export request. It cannot occur in JSON.
 	scopeTag = 0x12
 
-	zstdMagic = "\x28\xb5\x2f\xfd"
-	gzipMagic = "\x1f\x8b"
+	whitespace = " \t\r\n"
+	brackets   = "{["
 )
 
 // ErrTooLarge reports data that exceeds MaxBytes.
 var ErrTooLarge = fmt.Errorf("decompressed size exceeds %d bytes", MaxBytes)
 
-// Visitor receives the messages of a file.
-type Visitor struct {
-	// JSON receives one well-formed document, which it must not retain.
-	JSON func([]byte) error
-	// Protobuf receives one message, which it may retain.
-	Protobuf func([]byte) error
-}
+var errUnknownFormat = errors.New("unknown format: expected JSON or protobuf, optionally compressed with gzip or zstd")
 
-// Walk passes the messages in r to v, in order. It stops at the first error and adds its position.
-func Walk(r io.Reader, v Visitor) error {
-	return walker{Visitor: v, maxBytes: MaxBytes}.read(r, maxLayers)
-}
-
-type walker struct {
-	Visitor
-	maxBytes int64 // per message
-}
-
-func (w walker) read(r io.Reader, layers int) error {
-	if layers == 0 {
-		return fmt.Errorf("more than %d nested encodings", maxLayers-1)
-	}
-
-	// A read error recurs after the buffered data, where its position is known.
-	in := bufio.NewReader(&stickyReader{r: r})
-	head, _ := in.Peek(in.Size())
-
-	switch {
-	case bytes.HasPrefix(head, []byte(zstdMagic)), bytes.HasPrefix(head, []byte(gzipMagic)):
-		out, err := newDecompressor(in, head)
-		if err != nil {
-			return fmt.Errorf("decompress: %w", err)
-		}
-		defer out.Close()
-
-		return w.read(&decompressedReader{r: out}, layers-1)
-	case isJSON(head):
-		return w.documents(in)
-	case head[0] == requestTag:
-		message, err := io.ReadAll(&limitedReader{r: in, remaining: w.maxBytes})
-		if err != nil {
-			return err
-		}
-		return w.Protobuf(message)
-	case head[0] >= ' ': // probably text: as a length prefix, it would mean at least 512 MiB
-		return errors.New("unknown format: expected JSON or protobuf, optionally compressed with gzip or zstd")
-	}
-	return w.frames(in, layers)
-}
-
-// isJSON reports whether a file that begins with head has zero or more JSON documents.
-func isJSON(head []byte) bool {
-	text := bytes.TrimLeft(head, " \t\r\n")
-	if len(text) == 0 {
+// HasKnownStart reports whether head, the first few KiB of a file, can be the start of a record.
+func HasKnownStart(head []byte) bool {
+	text := bytes.TrimLeft(head, whitespace)
+	if len(text) == 0 || isLengthStart(text[0]) {
 		return true
 	}
+	return isCompressed(head) || isJSON(head) || isProtobuf(head)
+}
 
+// isLengthStart reports whether b can begin a length prefix. Text would mean at least 512 MiB.
+func isLengthStart(b byte) bool { return b < ' ' }
+
+func isProtobuf(head []byte) bool {
+	return len(head) > 0 && head[0] == requestTag && bytes.IndexByte(head, scopeTag) >= 0
+}
+
+func isJSON(head []byte) bool {
 	// A protobuf request can look like JSON: its tag is a newline and its length may equal a bracket.
-	isProtobuf := head[0] == requestTag && bytes.IndexByte(head, scopeTag) >= 0
-	return !isProtobuf && (text[0] == '{' || text[0] == '[')
+	text := bytes.TrimLeft(head, whitespace)
+	return len(text) > 0 && bytes.ContainsAny(text[:1], brackets) && !isProtobuf(head)
 }
 
-func newDecompressor(r io.Reader, head []byte) (io.ReadCloser, error) {
-	if bytes.HasPrefix(head, []byte(gzipMagic)) {
-		return gzip.NewReader(r)
+// scanner splits a file, or a compressed stream in it, into records.
+type scanner struct {
+	*Reader
+	in      *source
+	decoder jsontext.Decoder
+	// layer is the number of compressed streams that enclose the input.
+	layer int
+	// origin follows each position, and names the stream that the position refers to.
+	origin string
+	// isFramed is set by the first valid frame. Only frames may follow it.
+	isFramed bool
+}
+
+// scan reads all records. It stores the damage and any fatal error in s.file.
+func (s *scanner) scan() {
+	// A file begins with a hole if it was truncated while its writer had it open, as by logrotate.
+	if string(s.in.peek(prefixBytes)) == zeroPrefix {
+		for s.in.atAny("\x00") && !s.in.atFrame() {
+			s.in.discard(1)
+		}
+	}
+	if isProtobuf(s.in.peek(headBytes)) {
+		s.request()
 	}
 
-	in, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
+	for s.file.err == nil && !s.in.atEnd() {
+		switch head := s.in.peek(magicBytes); {
+		case s.isFramed:
+			s.skipDamage(s.frame())
+		case s.in.atAny(whitespace):
+			s.in.discard(1)
+		case s.in.atAny(brackets):
+			s.skipDamage(s.document())
+		case isCompressed(head):
+			s.skipDamage(s.stream())
+		case isLengthStart(head[0]):
+			s.skipDamage(s.frame())
+		default:
+			s.skipDamage(errUnknownFormat)
+		}
+	}
+}
+
+func (s *scanner) bytePosition() string { return fmt.Sprintf("byte %d%s", s.in.offset, s.origin) }
+
+func (s *scanner) linePosition() string { return fmt.Sprintf("line %d%s", s.in.newlines+1, s.origin) }
+
+// position returns the line in text, and the offset in binary data.
+func (s *scanner) position() string {
+	isBinary := s.isFramed || bytes.ContainsAny(s.in.peek(headBytes), "\x00\x12")
+	if isBinary {
+		return s.bytePosition()
+	}
+	return s.linePosition()
+}
+
+// skipDamage advances to the next record and reports the skipped bytes, unless cause is nil.
+func (s *scanner) skipDamage(cause error) {
+	if cause == nil || s.file.err != nil {
+		return
+	}
+
+	position := s.position()
+	skipped := s.skipToRecord()
+
+	isEmptyFrame := errors.Is(cause, errZeroBytes) && skipped == prefixBytes
+	if !isEmptyFrame {
+		s.file.addDamage(position, fmt.Sprintf("%d bytes", skipped), cause)
+	}
+}
+
+// skipToRecord advances to the next possible start of a record, and returns the number of skipped bytes.
+func (s *scanner) skipToRecord() (skipped int64) {
+	for !s.in.atEnd() {
+		endsLine := s.in.atAny("\n\x00")
+		s.in.discard(1)
+		skipped++
+
+		if s.in.atFrame() {
+			break
+		}
+
+		startsDocument := endsLine && s.in.atAny(brackets)
+		if !s.isFramed && (startsDocument || isCompressed(s.in.peek(magicBytes))) {
+			break
+		}
+	}
+	return skipped
+}
+
+// document reads a JSON document. If the syntax is invalid, it consumes nothing and returns an error.
+func (s *scanner) document() error {
+	s.decoder.Reset(&lookahead{in: s.in, maxBytes: s.maxBytes}, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+	text, err := s.decoder.ReadValue()
+	if errors.Is(err, ErrTooLarge) {
+		s.file.err = fmt.Errorf("%s: %w", s.linePosition(), ErrTooLarge)
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return fmt.Errorf("%w at byte %d", syntax.Err, s.in.offset+syntax.ByteOffset)
+	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return in.IOReadCloser(), nil
+
+	if err := s.addJSON(text); err != nil {
+		s.file.addDamage(s.linePosition(), "an invalid record", err)
+	}
+
+	s.in.discard(len(text))
+	return nil
 }
 
-func (w walker) frames(in *bufio.Reader, layers int) error {
-	for n := 1; ; n++ {
-		if _, err := in.Peek(1); errors.Is(err, io.EOF) {
-			return nil
+// request reads a protobuf request without a length prefix. If it is damaged, each resource is a record.
+func (s *scanner) request() {
+	rest := s.in.peek(s.maxBytes + 1)
+	if len(rest) > s.maxBytes {
+		s.file.err = ErrTooLarge
+		return
+	}
+	if s.addProtobuf(rest) == nil {
+		s.in.discard(len(rest))
+		return
+	}
+
+	for len(rest) > 0 && s.file.err == nil {
+		_, _, size := protowire.ConsumeField(rest)
+		if size < 0 || rest[0] != requestTag {
+			// The file may consist of frames, the first of which has lost its prefix.
+			s.isFramed = true
+			if !s.in.atFrame() {
+				s.skipDamage(errors.New("truncated or invalid protobuf field"))
+			}
+			return
 		}
 
-		frame, err := w.readFrame(in)
-		if err == nil {
-			err = w.read(bytes.NewReader(frame), layers-1)
+		if err := s.addProtobuf(rest[:size]); err != nil {
+			s.file.addDamage(s.bytePosition(), fmt.Sprintf("%d bytes", size), err)
 		}
-		if err != nil {
-			return fmt.Errorf("message %d: %w", n, err)
-		}
+
+		s.in.discard(size)
+		rest = rest[size:]
 	}
 }
 
-func (w walker) readFrame(in io.Reader) ([]byte, error) {
-	const prefixBytes = 4
+// stream reads consecutive compressed streams. If it cannot begin, it returns an error.
+func (s *scanner) stream() error {
+	if s.layer == maxLayers {
+		s.file.err = fmt.Errorf("more than %d nested compressed streams", maxLayers)
+		return s.file.err
+	}
+	if exceedsWindow(s.in.peek(zstd.HeaderMaxSize)) {
+		s.file.err = fmt.Errorf("%s: %w", s.bytePosition(), errWindowTooLarge)
+		return s.file.err
+	}
 
-	prefix, err := io.ReadAll(io.LimitReader(in, prefixBytes))
+	origin := " after decompression"
+	if s.in.offset > 0 {
+		origin += " from " + s.bytePosition()
+	}
+
+	out, err := newDecompressor(s.in, s.in.peek(magicBytes))
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("decompress: %w", err)
 	}
-	if len(prefix) < prefixBytes {
-		return nil, fmt.Errorf("length prefix truncated to %d of %d bytes", len(prefix), prefixBytes)
+	defer out.Close()
+
+	content := scanner{Reader: s.Reader, in: &source{r: out}, layer: s.layer + 1, origin: origin}
+	content.scan()
+
+	err = content.in.readError()
+	if err == nil || s.file.err != nil {
+		return nil
+	}
+	if content.in.offset > 0 && !isOutputIntact(err) {
+		err = fmt.Errorf("%w; earlier records of the stream may have wrong values", err)
 	}
 
-	size := int64(binary.BigEndian.Uint32(prefix))
-	if size > w.maxBytes {
-		return nil, fmt.Errorf("length %d exceeds the limit of %d bytes", size, w.maxBytes)
+	s.file.addStreamDamage(s.bytePosition(), fmt.Errorf("decompress: %w", err))
+
+	for !s.in.atEnd() && !s.in.atFrame() && !isCompressed(s.in.peek(magicBytes)) {
+		s.in.discard(1)
 	}
-
-	// Grow the buffer as data arrives rather than trusting the declared size.
-	frame, err := io.ReadAll(io.LimitReader(in, size))
-	if err != nil {
-		return nil, err
-	}
-	if int64(len(frame)) < size {
-		return nil, fmt.Errorf("length %d exceeds the remaining %d bytes", size, len(frame))
-	}
-	return frame, nil
-}
-
-func (w walker) documents(r io.Reader) error {
-	limited := &limitedReader{r: r}
-	source := &stickyReader{r: limited}
-	in := jsontext.NewDecoder(source, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
-
-	for n := 1; ; n++ {
-		limited.remaining = w.maxBytes
-
-		text, err := in.ReadValue()
-		syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err)
-
-		switch {
-		case err == nil:
-			err = w.JSON(text)
-		case isSyntax:
-			err = fmt.Errorf("%w at byte %d", syntax.Err, syntax.ByteOffset)
-		case errors.Is(err, io.EOF):
-			return nil
-		case source.err != nil:
-			err = source.err // without the prefix of the decoder
-		}
-
-		if err != nil {
-			return fmt.Errorf("document %d: %w", n, err)
-		}
-	}
+	return nil
 }

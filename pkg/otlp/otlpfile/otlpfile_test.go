@@ -66,15 +66,15 @@ func TestFormatsGiveSameRequests(t *testing.T) {
 	}
 }
 
-func TestDamagedFileIsRejected(t *testing.T) {
+func TestReadRejectsAnyDamage(t *testing.T) {
 	for want, file := range map[string]string{
-		"document 4: unexpected EOF":                   jsonLines[:len(jsonLines)-9],
-		"document 5: not an OTLP export request":       jsonLines + `{"level":"info"}`,
-		"decompress: unexpected EOF":                   string(gzipped([]byte(jsonLines))[:60]),
-		"message 1: length 9 exceeds":                  "\x00\x00\x00\x09\x0a",
-		"message 2: length prefix truncated":           "\x00\x00\x00\x00\x00",
-		"document 5: decompress: gzip: invalid header": string(gzipped([]byte(jsonLines))) + "other content",
-		"unknown format":                               "# Notes\n",
+		"line 4: unexpected EOF":             jsonLines[:len(jsonLines)-9],
+		"line 5: not an OTLP export request": jsonLines + `{"level":"info"}`,
+		"decompress: unexpected EOF":         string(gzipped([]byte(jsonLines))[:60]),
+		"byte 0: length 9 exceeds":           "\x00\x00\x00\x09\x0a",
+		"byte 6: length prefix truncated":    "\x00\x00\x00\x02\x0a\x00\x00",
+		"decompress: gzip: invalid header":   string(gzipped([]byte(jsonLines))) + "other content",
+		"unknown format":                     "# Notes\n",
 	} {
 		_, err := readAll([]byte(file))
 		require.ErrorContains(t, err, want)
@@ -82,15 +82,18 @@ func TestDamagedFileIsRejected(t *testing.T) {
 }
 
 func TestSizeLimitAppliesToEachMessage(t *testing.T) {
-	accept := func([]byte) error { return nil }
-	w := walker{Visitor: Visitor{JSON: accept, Protobuf: accept}, maxBytes: 1000}
-	walk := func(file string) error { return w.read(bytes.NewReader(gzipped([]byte(file))), maxLayers) }
+	r := NewReader(func(Request) error { return nil })
+	r.maxBytes = 1000
+	walk := func(file string) error {
+		_, err := r.Read(bytes.NewReader(gzipped([]byte(file))))
+		return err
+	}
 
 	require.NoError(t, walk(strings.Repeat(jsonLines, 100)))
 	require.NoError(t, walk(strings.Repeat("\x00\x00\x00\x02\x0a\x00", 1000)))
 	require.ErrorIs(t, walk(jsonLines+`["`+strings.Repeat("a", 3000)+`"]`), ErrTooLarge)
-	require.ErrorIs(t, walk(strings.Repeat("\x0a\x00", 1000)), ErrTooLarge)
-	require.ErrorContains(t, walk("\x00\x00\x10\x00"), "message 1: length 4096 exceeds the limit")
+	require.ErrorIs(t, walk(strings.Repeat("\x0a\x02\x12\x00", 1000)), ErrTooLarge)
+	require.ErrorContains(t, walk("\x00\x00\x10\x00"), "length 4096 exceeds the limit")
 }
 
 func TestProtobufThatBeginsLikeJSON(t *testing.T) {

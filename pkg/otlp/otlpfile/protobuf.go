@@ -1,8 +1,11 @@
 package otlpfile
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
+	"unicode"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -33,11 +36,22 @@ func protobufSignal(request []byte) otlp.Signal {
 			return otlp.SignalTraces
 		}
 
-		for range fields(item, metricNameField, protowire.BytesType) {
+		// In a span without a start time, this field is the trace ID.
+		for name := range fields(item, metricNameField, protowire.BytesType) {
+			if isTraceID(name) {
+				return otlp.SignalTraces
+			}
+
 			signal = otlp.SignalMetrics
 		}
 	}
 	return signal
+}
+
+func isTraceID(b []byte) bool {
+	const traceIDBytes = 16
+
+	return len(b) == traceIDBytes && (!utf8.Valid(b) || bytes.ContainsFunc(b, unicode.IsControl))
 }
 
 // fields yields the values of a field, without length prefixes. It stops at malformed input.

@@ -69,6 +69,7 @@ func TestFormats(t *testing.T) {
 			var r Recording
 			require.NoError(t, r.Add([]byte(text)))
 			require.Empty(t, r.Rejected)
+			require.Empty(t, r.Warnings)
 			all := r.Traces()
 			require.Len(t, all, 1)
 			require.Len(t, all[0].Spans, 2)
@@ -133,22 +134,22 @@ func TestInvalidSpansAreReported(t *testing.T) {
 	}
 }
 
-func TestCorruptFileIsRejected(t *testing.T) {
+func TestFileWithoutValidRecordIsRejected(t *testing.T) {
 	deep := protobuf(t)
 	for range 4 {
-		deep = frames(deep)
+		deep = compressed(deep)
 	}
 
 	for text, want := range map[string]string{
-		"{":                               "document 1: unexpected EOF",
-		otlpJSON + `{"resourceSpans": 3}`: "document 2: ",
-		`{"data": 3}`:                     "document 1: jaeger: ",
-		`[3]`:                             "document 1: json: ",
-		"\x0a\xff":                        "varint",
-		frames(protobuf(t)) + "\x00":      "message 2: length prefix truncated to 1 of 4 bytes",
-		"\x00\x00\x00\x09abc":             "message 1: length 9 exceeds the remaining 3 bytes",
-		compressed(otlpJSON)[:40]:         "decompress: ",
-		deep:                              "more than 3 nested encodings",
+		"{":                       "line 1: unexpected EOF",
+		`{"resourceSpans": 3}`:    "line 1: ",
+		`{"data": 3}`:             "line 1: not an OTLP",
+		`[3]`:                     "line 1: element 1: not an OTLP",
+		protobuf(t)[:50]:          "byte 0: truncated or invalid protobuf",
+		"\x00":                    "byte 0: length prefix truncated to 1 of 4 bytes",
+		"\x00\x00\x00\x09abc":     "byte 0: length 9 exceeds the remaining 3 bytes",
+		compressed(otlpJSON)[:40]: "decompress: ",
+		deep:                      "more than 3 nested compressed streams",
 	} {
 		var r Recording
 		require.ErrorContains(t, r.Add([]byte(text)), want)

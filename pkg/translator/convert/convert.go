@@ -3,7 +3,7 @@
 //	Jaeger      {"data": [trace]} of the UI and /api/traces, or one trace
 //	Jaeger v3   {"result": {"resourceSpans": …}}
 //	Tempo       {"batches": …} of /api/traces, and {"trace": …} of /api/v2/traces
-//	Prometheus  {"data": {"resultType": "matrix", …}} with raw series
+//	Prometheus  {"data": {"resultType": "matrix", …}} with raw series, or only the list of series
 //	ClickHouse  rows of the Collector's clickhouseexporter, as JSONEachRow or JSON
 package convert
 
@@ -17,9 +17,10 @@ import (
 )
 
 // ErrUnknownFormat reports a JSON document that has none of the supported formats.
-var ErrUnknownFormat = errors.New("not an OTLP export request, or an export of Jaeger, Tempo, Prometheus or ClickHouse")
+var ErrUnknownFormat = errors.New("not an OTLP export request, or an export of Jaeger, Zipkin, Tempo, Prometheus or ClickHouse")
 
-// WriteJSON converts one well-formed JSON document, which it does not retain.
+// WriteJSON converts one well-formed JSON document, which it does not retain. If elements of a list
+// are invalid, it converts the other elements and returns an error.
 func (w *Writer) WriteJSON(text []byte) error {
 	const maxEnvelopes = 3
 
@@ -79,10 +80,28 @@ func (w *Writer) writeArray(text []byte, envelopes int) error {
 		return err
 	}
 
+	if len(elements) > 0 && isSeries(elements[0]) {
+		matrix, err := parseSeries(text)
+		if err != nil {
+			return err
+		}
+		return w.WriteMatrix(matrix)
+	}
+
+	var firstErr error
+	invalid := 0
+
 	for i, element := range elements {
 		if err := w.writeJSON(element, envelopes-1); err != nil {
-			return fmt.Errorf("element %d: %w", i+1, err)
+			invalid++
+			if firstErr == nil {
+				firstErr = fmt.Errorf("element %d: %w", i+1, err)
+			}
 		}
 	}
-	return nil
+
+	if invalid > 1 {
+		return fmt.Errorf("%d of %d elements are invalid, such as %w", invalid, len(elements), firstErr)
+	}
+	return firstErr
 }

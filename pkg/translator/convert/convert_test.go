@@ -133,7 +133,8 @@ func TestResourceFollowsTargetInfoThroughARollback(t *testing.T) {
 func TestUnusableDocuments(t *testing.T) {
 	for document, want := range map[string]string{
 		`{"data":{"a":1}}`: "not an OTLP export request, or an export of",
-		`[[[[[[]]]]]]`:     "not an OTLP export request",
+		`[{"metric":{"__name__":"up"},"value":[1,"1"]}]`: "export a range",
+		`[[[[[[]]]]]]`: "not an OTLP export request",
 		`{"data":{"resultType":"vector","result":[]}}`:              "must be matrix",
 		`{"data":{"resultType":"matrix","result":[{"metric":{}}]}}`: "export raw series",
 		`{"SpanName":"GET","Duration":1}`:                           "Timestamp or TimeUnix is required",

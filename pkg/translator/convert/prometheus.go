@@ -28,12 +28,25 @@ func parseMatrix(data []byte) (model.Matrix, error) {
 	if err := json.Unmarshal(data, &response); err != nil {
 		return nil, fmt.Errorf("Prometheus result: %w", err)
 	}
+	if response.ResultType == "streams" {
+		return nil, errors.New("log query results of Loki are not supported; export the logs as OTLP")
+	}
 	if response.ResultType != "matrix" {
 		return nil, fmt.Errorf("Prometheus result: resultType must be matrix, got %.20q; export a range such as up[1h]", response.ResultType)
 	}
+	return parseSeries(response.Result)
+}
 
+// isSeries reports whether text is an element of the field "data.result" of a Prometheus query response.
+func isSeries(text []byte) bool {
+	var series struct{ Metric map[string]string }
+	return json.Unmarshal(text, &series) == nil && series.Metric != nil
+}
+
+// parseSeries reads the field "data.result" of a Prometheus query response.
+func parseSeries(result []byte) (model.Matrix, error) {
 	var matrix model.Matrix
-	if err := json.Unmarshal(response.Result, &matrix); err != nil {
+	if err := json.Unmarshal(result, &matrix); err != nil {
 		return nil, fmt.Errorf("Prometheus result: %w", err)
 	}
 
@@ -41,6 +54,11 @@ func parseMatrix(data []byte) (model.Matrix, error) {
 		if s == nil || metricName(s) == "" {
 			return nil, errors.New("Prometheus result: a series has no __name__; export raw series, without functions such as rate or sum")
 		}
+	}
+
+	hasSamples := func(s *model.SampleStream) bool { return s.Values != nil || s.Histograms != nil }
+	if len(matrix) > 0 && !slices.ContainsFunc(matrix, hasSamples) {
+		return nil, errors.New("Prometheus result: no series has values; export a range such as up[1h]")
 	}
 	return matrix, nil
 }

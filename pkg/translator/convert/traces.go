@@ -44,9 +44,10 @@ func (w *Writer) WriteTraces(traces *tracev1.TracesData) error {
 }
 
 func (w *Writer) writeSpan(from origin, span *tracev1.Span) error {
-	// In Zipkin's model, a client and a server span share their ID.
-	key := xxhash.Sum64(fmt.Appendf(nil, "%s%s%d %d", span.TraceId, span.SpanId, span.Kind, span.StartTimeUnixNano))
+	// In Zipkin's model, a client and a server span share their ID. A later copy may complete a span.
+	key := xxhash.Sum64(fmt.Appendf(nil, "%s%s%d %d %d", span.TraceId, span.SpanId, span.Kind, span.StartTimeUnixNano, span.EndTimeUnixNano))
 	if _, isDuplicate := w.seenSpans[key]; isDuplicate {
+		w.items++
 		return nil
 	}
 	if len(w.seenSpans) == maxSeenSpans {

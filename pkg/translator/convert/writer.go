@@ -28,6 +28,7 @@ type Writer struct {
 	emit        func(otlp.Signal, []byte) error
 	batches     map[batchKey]map[origin][]byte
 	bufferBytes int
+	items       int
 	first, last time.Time
 	seenSpans   map[uint64]struct{}
 	targets     map[targetKey]*target
@@ -64,6 +65,9 @@ func NewWriter(emit func(otlp.Signal, []byte) error) *Writer {
 // Extent returns the times of the earliest and the latest item. Both are zero if there is none.
 func (w *Writer) Extent() (first, last time.Time) { return w.first, w.last }
 
+// Items returns the number of items so far, including duplicate spans.
+func (w *Writer) Items() int { return w.items }
+
 // The requests of all signals have the same field numbers. A header is a resource or a scope, and its
 // children are scopes or items.
 const resourcesField, headerField, childrenField = 1, 1, 2
@@ -74,6 +78,7 @@ func (w *Writer) write(signal otlp.Signal, from origin, at time.Time, item proto
 		return err
 	}
 
+	w.items++
 	if w.first.IsZero() || at.Before(w.first) {
 		w.first = at
 	}

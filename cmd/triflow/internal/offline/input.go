@@ -36,12 +36,11 @@ const (
 type Input struct {
 	BundlePath string
 	Bundle     []byte
-	// Warnings describes skipped files and items.
+	// Warnings describes skipped files, records and items.
 	Warnings []string
 
 	requests *sorter
-	// exports is shared by all files, because the exports of two services contain the same traces.
-	exports *convert.Writer
+	reader   *otlpfile.Reader
 	// invalid counts the rejected items of the current file or backend.
 	invalid        int
 	invalidExample string
@@ -56,7 +55,7 @@ type Input struct {
 
 func newInput() *Input {
 	in := &Input{requests: &sorter{maxBufferBytes: sortBufferBytes}, sampling: newSamplingCheck()}
-	in.exports = convert.NewWriter(in.addConverted)
+	in.reader = otlpfile.NewReader(in.addRequest)
 	return in
 }
 
@@ -77,7 +76,8 @@ func Fetch(ctx context.Context, endpoints []backend.Endpoint, r backend.Range, p
 }
 
 // Read reads files, and directories recursively. In a directory it skips files that are clearly not
-// telemetry. Any other unreadable or damaged file is an error. The caller must close the result.
+// telemetry. It skips damaged records with a warning. Any other file that is unreadable, or is damaged and
+// has no valid record, is an error. The caller must close the result.
 //
 // The requests are sorted by time in a temporary file, so neither their order nor that of the files matters.
 func Read(ctx context.Context, paths []string, progress *Progress) (*Input, error) {
@@ -234,21 +234,29 @@ func (in *Input) addFile(f inputFile, onRead func(n int) error) error {
 		return in.addBundle(f.path, content)
 	}
 
-	// A file with any request is telemetry, so an error in it is damage.
-	earlier := in.requests.count
+	// The reader would take the text of a README for damage, and its examples for records.
+	if f.inDirectory && !hasTelemetryExtension(f.path) && !otlpfile.HasKnownStart(head) {
+		in.warnOfOtherFile(f.path)
+		return nil
+	}
+
 	err = in.addRequests(f.path, content)
 
 	switch {
 	case err == nil:
 		return nil
-	case f.inDirectory && in.requests.count == earlier && isOtherFile(f.path, err):
-		in.Warnings = append(in.Warnings, fmt.Sprintf("skipped %s, which is not telemetry", f.path))
+	case f.inDirectory && errors.Is(err, otlpfile.ErrNoValidRecord) && isOtherFile(f.path, err):
+		in.warnOfOtherFile(f.path)
 		return nil
 	}
 	return fmt.Errorf("%s: %w", f.path, err)
 }
 
-// isOtherFile reports whether a file whose first message failed with err is clearly not telemetry.
+func (in *Input) warnOfOtherFile(path string) {
+	in.Warnings = append(in.Warnings, fmt.Sprintf("skipped %s, which is not telemetry", path))
+}
+
+// isOtherFile reports whether a file whose first record failed with err is clearly not telemetry.
 func isOtherFile(path string, err error) bool {
 	return !hasTelemetryExtension(path) || errors.Is(err, convert.ErrUnknownFormat) && isOneDocument(path)
 }
@@ -294,22 +302,13 @@ func (in *Input) addBundle(path string, content io.Reader) error {
 }
 
 func (in *Input) addRequests(path string, content io.Reader) error {
-	visitor := otlpfile.Requests(in.addRequest)
-	addOTLP := visitor.JSON
-	visitor.JSON = func(text []byte) error {
-		if err := addOTLP(text); !errors.Is(err, otlpfile.ErrNotOTLP) {
-			return err
-		}
-		return in.exports.WriteJSON(text)
-	}
-
-	// Flush even after an error, so that the caller sees whether the file has telemetry.
-	if err := errors.Join(otlpfile.Walk(content, visitor), in.exports.Flush()); err != nil {
-		return err
+	warnings, err := in.reader.Read(content)
+	for _, warning := range warnings {
+		in.Warnings = append(in.Warnings, path+": "+warning)
 	}
 
 	in.warnOfInvalidItems(path)
-	return nil
+	return err
 }
 
 func (in *Input) warnOfInvalidItems(source string) {
@@ -323,16 +322,16 @@ func (in *Input) warnOfInvalidItems(source string) {
 
 // addConverted validates and adds a protobuf request.
 func (in *Input) addConverted(signal otlp.Signal, body []byte) error {
-	in.isConverted = true
-
 	var r otlp.Request
 	if err := r.Scan(signal, body, nil); err != nil {
 		return err
 	}
-	return in.addRequest(otlpfile.Request{Signal: signal, Body: r.Sanitized(), Rejected: r.Rejections()})
+	return in.addRequest(otlpfile.Request{Signal: signal, Body: r.Sanitized(), Rejected: r.Rejections(), IsConverted: true})
 }
 
 func (in *Input) addRequest(r otlpfile.Request) error {
+	in.isConverted = in.isConverted || r.IsConverted
+
 	for _, rejection := range r.Rejected {
 		in.invalid += rejection.Items
 		if in.invalidExample == "" {

@@ -30,7 +30,7 @@ func readDir(t *testing.T, files map[string]string) (*Input, error) {
 
 func TestReadSortsRequestsAndSkipsOtherFiles(t *testing.T) {
 	in, err := readDir(t, map[string]string{
-		"a.jsonl": logsAt(3) + logsAt(1), "rotated/b": logsAt(2), "README.md": "# Case", "truth.json": `{"faults":[]}`,
+		"a.jsonl": logsAt(3) + logsAt(1), "rotated/b": logsAt(2), "README.md": "# Case\n" + logsAt(4), "truth.json": `{"faults":[]}`,
 	})
 	require.NoError(t, err)
 
@@ -43,16 +43,28 @@ func TestReadSortsRequestsAndSkipsOtherFiles(t *testing.T) {
 	require.Regexp(t, "skipped .*README.md.*skipped .*truth.json", strings.Join(in.Warnings, " "))
 }
 
+func TestReadWarnsOfDamagedRecords(t *testing.T) {
+	for want, files := range map[string]map[string]string{
+		"b.jsonl: line 2: skipped 30 bytes: unexpected EOF":       {"b.jsonl": logsAt(2) + logsAt(3)[:30]},
+		"b.1: line 2: skipped 30 bytes: unexpected EOF":           {"b.1": logsAt(2) + logsAt(3)[:30]},
+		"b.jsonl: line 2: skipped an invalid record: not an OTLP": {"b.jsonl": logsAt(2) + `{"a":1}`},
+		"b.jsonl: line 1: skipped an invalid record: not an OTLP": {"b.jsonl": `{"a":1}` + logsAt(2)},
+	} {
+		in, err := readDir(t, files)
+		require.NoError(t, err)
+		require.Len(t, merged(t, in.requests), 1)
+		require.Len(t, in.Warnings, 1)
+		require.Contains(t, in.Warnings[0], want)
+	}
+}
+
 func TestReadErrors(t *testing.T) {
 	for want, files := range map[string]map[string]string{
-		"b.jsonl: document 2: unexpected EOF":    {"a.jsonl": logsAt(1), "b.jsonl": logsAt(2) + logsAt(3)[:30]},
-		"b.jsonl: document 2: not an OTLP":       {"b.jsonl": logsAt(2) + `{"a":1}`},
-		"b.1: document 2: unexpected EOF":        {"b.1": logsAt(2) + logsAt(3)[:30]},
-		"b.jsonl: document 1: not an OTLP":       {"b.jsonl": `{"a":1}` + logsAt(2)},
-		"b.zst: unknown format":                  {"a.jsonl": logsAt(1), "b.zst": "overwritten"},
-		"no spans, log records or metric points": {"empty.json": ""},
-		"cannot be combined with OTLP files":     {"a.jsonl": logsAt(1), "b": "TRIFLOWB"},
-		"cannot be combined with another":        {"a": "TRIFLOWB", "b": "TRIFLOWB"},
+		"b.jsonl: no valid record: line 1: unexpected EOF": {"a.jsonl": logsAt(1), "b.jsonl": logsAt(3)[:30]},
+		"b.zst: no valid record: line 1: unknown format":   {"a.jsonl": logsAt(1), "b.zst": "overwritten"},
+		"no spans, log records or metric points":           {"empty.json": ""},
+		"cannot be combined with OTLP files":               {"a.jsonl": logsAt(1), "b": "TRIFLOWB"},
+		"cannot be combined with another":                  {"a": "TRIFLOWB", "b": "TRIFLOWB"},
 	} {
 		_, err := readDir(t, files)
 		require.ErrorContains(t, err, want)

@@ -9,6 +9,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/pkg/sampling/policy/importer"
@@ -123,8 +125,8 @@ type outcomeCount struct {
 }
 
 // Run prints trace counts by outcome, followed by the totals.
-func (c tryPoliciesCmd) Run(out io.Writer) error {
-	recorded, err := cli.ReadTraces(c.Files, os.ReadFile)
+func (c tryPoliciesCmd) Run(k *kong.Context, out io.Writer) error {
+	recorded, err := cli.ReadTraces(c.Files, os.ReadFile, k.Stderr)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
+	"github.com/alecthomas/kong"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
@@ -30,7 +31,7 @@ import (
 // Trace analyzes trace files, and traces that it fetches by ID.
 type Trace struct {
 	cli.ClientFlags
-	Files []string `arg:"" help:"Trace files in OTLP (including Collector file exporter output), Jaeger or Zipkin format, or IDs of traces to fetch from the server."`
+	Files []string `arg:"" help:"Trace files in OTLP (including Collector file exporter output), Jaeger, Zipkin, Tempo or ClickHouse format, or IDs of traces to fetch from the server."`
 
 	ID      string   `help:"Include only traces with this ID prefix."`
 	Traces  int      `default:"10" help:"Number of slowest traces to print. The summary always covers all traces."`
@@ -52,13 +53,13 @@ func (c *Trace) Validate() error {
 }
 
 // Run prints the slowest traces and a summary of all traces, and writes any requested flame graphs.
-func (c *Trace) Run(ctx context.Context, out io.Writer) error {
-	traces, rejected, err := c.read(ctx, c.Files)
+func (c *Trace) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
+	traces, rejected, err := c.read(ctx, c.Files, k.Stderr)
 	if err != nil {
 		return err
 	}
 
-	baseline, _, err := (&Trace{ClientFlags: c.ClientFlags}).read(ctx, c.Against)
+	baseline, _, err := (&Trace{ClientFlags: c.ClientFlags}).read(ctx, c.Against, k.Stderr)
 	if err != nil {
 		return err
 	}
@@ -98,8 +99,8 @@ func (c *Trace) Run(ctx context.Context, out io.Writer) error {
 }
 
 // read returns the traces in files that match --id, and the rejected spans.
-func (c *Trace) read(ctx context.Context, files []string) ([]*recording.Trace, []otlp.Rejection, error) {
-	all, err := cli.ReadTraces(files, func(name string) ([]byte, error) { return c.load(ctx, name) })
+func (c *Trace) read(ctx context.Context, files []string, stderr io.Writer) ([]*recording.Trace, []otlp.Rejection, error) {
+	all, err := cli.ReadTraces(files, func(name string) ([]byte, error) { return c.load(ctx, name) }, stderr)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -113,7 +113,7 @@ func TestTraceErrors(t *testing.T) {
 
 	for line, want := range map[string]string{
 		empty:                               "no trace in " + empty,
-		broken:                              "read traces from " + broken + ": document 1: unexpected EOF",
+		broken:                              "read traces from " + broken + ": no valid record: line 1: unexpected EOF",
 		"testdata/before.json --id 77":      "before.json\n",
 		"testdata/before.json --lines 0":    "--lines 0",
 		"testdata/before.json --svg /":      "write flame graph: ",
@@ -182,4 +182,28 @@ func TestTraceFetchesByID(t *testing.T) {
 	code, stdout, stderr := triflow("trace", id, "--server", url)
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "GET /stored")
+}
+
+func TestTraceReadsExports(t *testing.T) {
+	for _, test := range []struct {
+		file, stdout, stderr string
+		code                 int
+	}{
+		{file: "zipkin-search.json", stdout: "all traces: 2"},
+		{file: "zipkin-trace.json", stdout: "orders http get /orders/{id}, 12ms, spans: 1"},
+		{file: "tempo-trace.json", stdout: "orders GET /orders/{id}, 12ms, spans: 1"},
+		{file: "jaeger-failed-trace.json", stdout: "cart GET /cart, 40ms, spans: 7"},
+		{file: "leading-zero-bytes.jsonl", stdout: "all traces: 2"},
+		{file: "cut-last-line.jsonl", stdout: "all traces: 2", stderr: "cut-last-line.jsonl: line 3: skipped 150 bytes"},
+		{file: "prometheus-series-list.json", code: 1, stderr: "no spans"},
+		{file: "loki-streams.json", code: 1, stderr: "Loki"},
+	} {
+		t.Run(test.file, func(t *testing.T) {
+			code, stdout, stderr := triflow("trace", "../../testdata/exports/"+test.file)
+			require.Equal(t, test.code, code, stderr)
+			require.Contains(t, stdout, test.stdout)
+			require.Contains(t, stderr, test.stderr)
+			require.Equal(t, test.stderr == "", stderr == "", stderr)
+		})
+	}
 }
