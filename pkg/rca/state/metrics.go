@@ -321,6 +321,9 @@ func (t test) statement(i int) string {
 	if len(labels) > 0 {
 		name += "{" + strings.Join(labels, ", ") + "}"
 	}
+	if t.metric.Instance != "" {
+		name += " of " + t.metric.Instance
+	}
 
 	switch v := t.value(i); {
 	case t.ZeroWithin > 0:
