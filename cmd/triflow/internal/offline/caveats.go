@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -52,6 +53,10 @@ type Failure struct {
 	// Operation is a span name or a route, or names the caller.
 	Operation        string
 	Failed, Requests uint64
+	// OriginID is the service or dependency in which most of the failures began, if known.
+	OriginID string
+	// ErrorText is the most frequent error in a sample of the operation's spans, if known.
+	ErrorText string
 }
 
 // FindCaveats examines the stored telemetry of the services that match service, which may be empty.
@@ -94,12 +99,16 @@ func FindCaveats(ctx context.Context, client *http.Client, service string, incid
 		explained[f.ServiceID] = true
 	}
 
-	measured, err := metricFailures(ctx, diagnosisv1connect.NewEvidenceServiceClient(client, GatewayURL), start, end, include)
+	snapshot, err := readEvidence(ctx, diagnosisv1connect.NewEvidenceServiceClient(client, GatewayURL), start, end)
 	if err != nil {
 		return Caveats{}, err
 	}
 
-	c.Failures = append(c.Failures, measured...)
+	if snapshot != nil {
+		addErrorTexts(c.Failures, snapshot.Traces)
+		c.Failures = append(c.Failures, failingOperations(countRequests(snapshot), include)...)
+	}
+
 	slices.SortStableFunc(c.Failures, func(a, b Failure) int { return cmp.Compare(b.Failed, a.Failed) })
 	return c, nil
 }
@@ -180,7 +189,20 @@ func outrightFailures(ctx context.Context, client assemblyv1connect.AssemblyServ
 			return nil, fmt.Errorf("get service %s: %w", s.GetId(), err)
 		}
 
-		failures = append(failures, failuresOf(details.Msg)...)
+		found := failuresOf(details.Msg)
+		if len(found) == 0 {
+			continue
+		}
+
+		charges, err := client.ListCharges(ctx, connect.NewRequest(&assemblyv1.ListChargesRequest{Service: s.GetId(), StartTime: from, EndTime: until}))
+		if err != nil {
+			return nil, fmt.Errorf("list charges of %s: %w", s.GetId(), err)
+		}
+
+		for _, f := range found {
+			f.OriginID = originOf(f, charges.Msg.GetEntries())
+			failures = append(failures, f)
+		}
 	}
 	return failures, nil
 }
@@ -206,6 +228,60 @@ func failuresOf(s *assemblyv1.GetServiceResponse) []Failure {
 	return failures
 }
 
+// originOf returns the owner that is charged with more than half of the failures of f, or "".
+func originOf(f Failure, entries []*assemblyv1.EntryOperation) string {
+	failed := map[string]uint64{}
+
+	for _, entry := range entries {
+		if entry.GetSpanName() != f.Operation {
+			continue
+		}
+
+		for _, charge := range entry.GetCharges() {
+			owner := charge.GetOwnerId()
+			failed[owner] += charge.GetFailed()
+			if 2*failed[owner] > f.Failed {
+				return owner
+			}
+		}
+	}
+	return ""
+}
+
+func addErrorTexts(failures []Failure, traces []evidence.Trace) {
+	for i := range failures {
+		f := &failures[i]
+		counts := map[string]int{}
+
+		for _, trace := range traces {
+			for n := range trace.Spans {
+				span := &trace.Spans[n]
+				isOperation := span.Entity == f.ServiceID && span.Name == f.Operation
+				if !isOperation || !span.Failed || span.Error == "" {
+					continue
+				}
+
+				counts[span.Error]++
+				if counts[span.Error] > counts[f.ErrorText] {
+					f.ErrorText = span.Error
+				}
+			}
+		}
+	}
+}
+
+// details returns the origin and the error, or "" if both are unknown.
+func (f Failure) details() string {
+	var origin, errorText string
+	if f.OriginID != "" {
+		origin = "origin: " + cli.ServiceLabel(f.OriginID)
+	}
+	if f.ErrorText != "" {
+		errorText = "error: " + f.ErrorText
+	}
+	return cli.Join("; ", origin, errorText)
+}
+
 // Text returns the caveats for a terminal, or "" if there are none.
 func (c Caveats) Text() string {
 	var baseline string
@@ -217,9 +293,9 @@ func (c Caveats) Text() string {
 		return baseline
 	}
 
-	table := cli.Table{{"SERVICE", "OPERATION", "FAILED"}}
+	table := cli.Table{{"SERVICE", "OPERATION", "FAILED", "DETAILS"}}
 	for _, f := range c.listed() {
-		table.Row(cli.ServiceLabel(f.ServiceID), f.Operation, fmt.Sprintf("%d of %d", f.Failed, f.Requests))
+		table.Row(cli.ServiceLabel(f.ServiceID), f.Operation, fmt.Sprintf("%d of %d", f.Failed, f.Requests), cmp.Or(f.details(), "-"))
 	}
 
 	failures := cli.Section("These operations fail outright, but have no baseline to compare with:", table)
@@ -237,8 +313,9 @@ func (c Caveats) Warnings() []string {
 	}
 
 	for _, f := range c.listed() {
-		warnings = append(warnings, fmt.Sprintf("%s: %s: %d of %d failed, with no baseline to compare with",
-			cli.ServiceLabel(f.ServiceID), f.Operation, f.Failed, f.Requests))
+		warning := fmt.Sprintf("%s: %s: %d of %d failed, with no baseline to compare with",
+			cli.ServiceLabel(f.ServiceID), f.Operation, f.Failed, f.Requests)
+		warnings = append(warnings, cli.Join("; ", warning, f.details()))
 	}
 	return append(warnings, c.Gaps.Warnings()...)
 }

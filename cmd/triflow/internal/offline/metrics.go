@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// maxMetricRange limits the evidence that is exported to find failures in request metrics.
-	maxMetricRange = time.Hour
+	// maxEvidenceRange limits the evidence that is exported to find error messages, and failures in request metrics.
+	maxEvidenceRange = time.Hour
 	// allRequests is the operation of a metric that is not divided by route or method.
 	allRequests = "all requests"
 )
@@ -32,11 +32,11 @@ type metricOperation struct{ service, operation, metric string }
 
 type requestCounts struct{ failed, total float64 }
 
-// metricFailures returns the operations of the included services that fail outright according to their
-// request metrics. It examines the end of a long range, and returns nothing if that has too much data.
-func metricFailures(ctx context.Context, client diagnosisv1connect.EvidenceServiceClient, start, end time.Time, include func(id string) bool) ([]Failure, error) {
-	if end.Sub(start) > maxMetricRange {
-		start = end.Add(-maxMetricRange)
+// readEvidence returns the evidence of a range, or of the end of a long range. It returns nil if there is
+// none or too much.
+func readEvidence(ctx context.Context, client diagnosisv1connect.EvidenceServiceClient, start, end time.Time) (*evidence.Snapshot, error) {
+	if end.Sub(start) > maxEvidenceRange {
+		start = end.Add(-maxEvidenceRange)
 	}
 
 	resp, err := client.ExportEvidence(ctx, connect.NewRequest(&diagnosisv1.ExportEvidenceRequest{
@@ -54,7 +54,7 @@ func metricFailures(ctx context.Context, client diagnosisv1connect.EvidenceServi
 	if err != nil {
 		return nil, fmt.Errorf("read evidence: %w", err)
 	}
-	return failingOperations(countRequests(snapshot), include), nil
+	return snapshot, nil
 }
 
 // countRequests sums the well-known request metrics of a snapshot.
