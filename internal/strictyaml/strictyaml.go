@@ -2,9 +2,9 @@
 package strictyaml
 
 import (
+	"encoding"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -36,7 +36,7 @@ func Decode(node *yaml.Node, target any) error {
 			return Errorf(node, name, "unknown field, must be one of %s", strings.Join(names, ", "))
 		case !unset:
 			return Errorf(node, name, "must be set only once")
-		case field.Type() == reflect.TypeFor[*regexp.Regexp]() && pair[1].Kind != yaml.ScalarNode:
+		case field.Type().Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) && pair[1].Kind != yaml.ScalarNode:
 			return Errorf(node, name, "must be a string")
 		}
 		delete(fields, name)

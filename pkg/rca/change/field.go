@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -287,10 +288,13 @@ func (a *analysis) mayBeRefused(e *evidence.Edit, f kube.FieldChange) bool {
 }
 
 // podSettings has the fields of a pod whose wrong values lead to errors of their own.
-var podSettings = []struct{ field, errors *regexp.Regexp }{
-	{regexp.MustCompile(`\.(readOnlyRootFilesystem|readOnly)$`), regexp.MustCompile(`(?i)EROFS|read-only file system`)},
-	{regexp.MustCompile(`\.securityContext\.(runAs|fsGroup|capabilities|seccomp|privileged)`), regexp.MustCompile(`(?i)EACCES|EPERM|permission denied|not permitted`)},
-	{regexp.MustCompile(`\.(volumeMounts|volumes|workingDir)\b`), regexp.MustCompile(`(?i)ENOENT|no such file`)},
+var podSettings = []struct {
+	field  *regexp.Regexp
+	errors *wordmatch.Pattern
+}{
+	{regexp.MustCompile(`\.(readOnlyRootFilesystem|readOnly)$`), wordmatch.MustCompile(`(?i)\bEROFS\b|read-only file system`)},
+	{regexp.MustCompile(`\.securityContext\.(runAs|fsGroup|capabilities|seccomp|privileged)`), wordmatch.MustCompile(`(?i)\b(EACCES|EPERM)\b|permission denied|not permitted`)},
+	{regexp.MustCompile(`\.(volumeMounts|volumes|workingDir)\b`), wordmatch.MustCompile(`(?i)\bENOENT\b|no such file`)},
 }
 
 var resolverSetting = regexp.MustCompile(`\.spec\.(dnsPolicy|dnsConfig|hostAliases|hostNetwork)\b`)

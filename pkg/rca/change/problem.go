@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -104,7 +105,7 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 
 	switch isRelated := slices.Contains(p.Related, e.Object); p.Reason {
 	case kube.MissingConfig:
-		isRemoved := f.After == "" && strings.Contains(p.Message, strings.TrimPrefix(f.Path, "data."))
+		isRemoved := f.After == "" && wordmatch.ContainsName(p.Message, strings.TrimPrefix(f.Path, "data."))
 		return isRelated && (e.Operation == kube.Deleted || isRemoved)
 	case kube.ExceededQuota:
 		return isWorkload(e.Object) && (strings.Contains(f.Path, ".resources.") || f.Path == "spec.replicas" && effectOf(e, f) == none)
@@ -115,7 +116,7 @@ func concerns(p *evidence.Problem, e kube.Edit, f kube.FieldChange) bool {
 
 		// A release changes several labels, and a selector may include a marker.
 		label, isLabel := strings.CutPrefix(f.Path, kube.TemplatePath+"metadata.labels.")
-		return isLabel && f.Before != "" && strings.Contains(p.Message, label+"="+f.Before)
+		return isLabel && f.Before != "" && wordmatch.ContainsName(p.Message, label+"="+f.Before)
 	case kube.UnservedPort:
 		return e.ChangesTemplate() && strings.Contains(f.Path, ".ports[") && f.Before != ""
 	case kube.MissingBackend:

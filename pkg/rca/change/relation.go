@@ -101,7 +101,7 @@ func (a *analysis) mayWaitForLookups() bool {
 var (
 	resolvedAddress = regexp.MustCompile(`\b\d{1,3}(\.\d{1,3}){3}:\d`)
 	// quotedHost matches a host in an error, as one of two groups.
-	quotedHost = regexp.MustCompile(`(?:://|lookup |ENOTFOUND |EAI_AGAIN )(\w[\w.-]*\w)|(\w[\w.-]*):\d{2,5}\b`)
+	quotedHost = regexp.MustCompile(`(?:://|\b(?:lookup|ENOTFOUND|EAI_AGAIN) )(\w[\w.-]*\w)|(\w[\w.-]*):\d{2,5}\b`)
 )
 
 // address is a host, with the entity that has called it.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -274,11 +275,13 @@ func isAbandoned(text string) bool {
 	return symptom.IsUnprocessed(text) && !symptom.IsUndelivered(text)
 }
 
-var refusedStatus = regexp.MustCompile(`(?i)\b40[13]\b|unauthori[sz]ed|unauthenticated|forbidden`)
+var refusedStatus = wordmatch.MustCompile(`(?i)unauthori[sz]ed|unauthenticated|forbidden`)
 
 // isDenied reports whether credentials are refused in most failed calls of an entity, or in those to it.
 func (a *analysis) isDenied(id string) bool {
-	isRefusal := func(text string) bool { return symptom.IsDenied(text) || refusedStatus.MatchString(text) }
+	isRefusal := func(text string) bool {
+		return symptom.IsDenied(text) || refusedStatus.MatchString(text) || symptom.HasStatusCode(text, "401", "403")
+	}
 	if id == a.cause.Entity && isRefusal(a.cause.ErrorText) {
 		return true
 	}
@@ -304,7 +307,7 @@ func isQuoted(f kube.FieldChange, errorText string) bool {
 	const minNameBytes = 6
 
 	name := strings.TrimPrefix(strings.Trim(strings.TrimPrefix(shortPath(f.Path), "env"), "[]"), "data.")
-	if len(name) >= minNameBytes && strings.ContainsAny(name, "_.-") && strings.Contains(errorText, name) {
+	if len(name) >= minNameBytes && strings.ContainsAny(name, "_.-") && wordmatch.ContainsName(errorText, name) {
 		return true
 	}
 
@@ -320,7 +323,7 @@ func isQuoted(f kube.FieldChange, errorText string) bool {
 
 		// A plain word, such as "error", may also be a part of the message.
 		isPlain := !strings.ContainsAny(w, "0123456789_.-")
-		if !isPlain || strings.Contains(errorText, `"`+w+`"`) || strings.Contains(errorText, "'"+w+"'") || strings.Contains(errorText, "lookup "+w) {
+		if !isPlain || strings.Contains(errorText, `"`+w+`"`) || strings.Contains(errorText, "'"+w+"'") || wordmatch.ContainsName(errorText, "lookup "+w) {
 			return true
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/result"
@@ -180,7 +180,7 @@ func (g *Graph) ReportChanges(cause *Node) []result.Change {
 var settingName = regexp.MustCompile(`[A-Za-z]\w+([._-][A-Za-z]\w*)+|[A-Za-z][a-z]+[A-Z]\w+`)
 
 // configurationText matches errors about configuration.
-var configurationText = regexp.MustCompile(`(?i)config|\bflag\b|\bsettings?\b`)
+var configurationText = wordmatch.MustCompile(`(?i)(mis)?config|\bflag\b|\bsettings?\b`)
 
 // corroborates reports whether more than timing connects the symptoms of n with a configuration
 // change: they are confined to the changed instance, requests take another path without failing, or a
@@ -192,7 +192,7 @@ func (n *Node) corroborates(c evidence.Change) bool {
 
 	settings := settingName.FindAllString(c.Description, -1)
 	return slices.ContainsFunc(n.Present(), func(f *Finding) bool {
-		mentioned := func(name string) bool { return name != n.Name() && strings.Contains(f.ErrorText, name) }
+		mentioned := func(name string) bool { return name != n.Name() && wordmatch.ContainsName(f.ErrorText, name) }
 		return configurationText.MatchString(f.ErrorText) || slices.ContainsFunc(settings, mentioned)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/truncate"
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -26,9 +27,9 @@ const (
 
 var (
 	levelPattern        = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
-	failurePattern      = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
+	failurePattern      = wordmatch.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
 	errorHandlerPattern = regexp.MustCompile(`(?i)(error|exception)s?.?(handl|controller|mapper)|handle.?(error|exception)|fallback`)
-	cacheHitPattern     = regexp.MustCompile(`(?i)cache.?hit|from (the )?cache`)
+	cacheHitPattern     = wordmatch.MustCompile(`(?i)cache.?hit|from (the )?cache`)
 	cacheReadPattern    = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
 )
 

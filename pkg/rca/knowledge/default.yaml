@@ -74,10 +74,10 @@ symptoms:
   - name: disk_full
     description: errors about a full disk
     weight: 1
-    text: '(?i)no space left|ENOSPC|disk (is )?full'
+    text: '(?i)no space left|\bENOSPC\b|disk (is )?full\b'
   - name: pool_timeout
     description: connection pool errors
-    text: '(?i)pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)|connection is not available, request timed out|QueuePool limit'
+    text: '(?i)(conn(ection)?|thread|pgx)?pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)|connection is not available, request timed out|QueuePool limit'
   - name: lock_errors
     description: lock timeouts or deadlocks
     title: Queries to {entity} wait for locks
@@ -99,13 +99,13 @@ symptoms:
     text: '(?i)in a read.only transaction|running with the --(super-)?read-only|READONLY You can|readonly database|NotWritablePrimary|database is read.only'
   - name: dns_errors
     description: failed DNS lookups
-    text: '(?i)no such host|server misbehaving|DNSError|name_resolution_error|ENOTFOUND|EAI_AGAIN|UnknownHostException|NameResolutionError|gaierror|name or service not known|(failure in|DNS) (name )?resolution|could not (resolve|translate) host|name resolution failed|lookup \S+( on \S+)?: .*timeout'
+    text: '(?i)no such host|server misbehaving|DNSError|name_resolution_error|\bENOTFOUND\b|EAI_AGAIN|UnknownHostException|NameResolutionError|gaierror|name or service not known|(failure in|DNS) (name )?resolution|could not (resolve|translate) host|name resolution failed|lookup \S+( on \S+)?: .*timeout'
   - name: tls_errors
     description: failed TLS handshakes
-    text: '(?i)x509: |secure_connection_error|tls: |CERTIFICATE_VERIFY_FAILED|SSLHandshakeException|PKIX path|CERT_HAS_EXPIRED|certificate (has |is )?(expired|invalid)|self.signed certificate|unable to (verify the first|get local issuer) certificate|ERR_TLS_CERT|SSL connection could not be established|SSLCertVerificationError'
+    text: '(?i)x509: |secure_connection_error|(?-i:tls): |CERTIFICATE_VERIFY_FAILED|SSLHandshakeException|PKIX path|CERT_HAS_EXPIRED|certificate (has |is )?(expired|invalid)|self.signed certificate|unable to (verify the first|get local issuer) certificate|ERR_TLS_CERT|SSL connection could not be established|SSLCertVerificationError'
   - name: rate_limit_errors
     description: requests that are rejected by a rate limit
-    text: '(?i)^(HTTP )?429$|(status|code)\W{1,3}429\b|too ?many ?requests|rate.?limit(ed|error|exceeded| exceeded| reached)|ThrottlingException|ProvisionedThroughputExceeded|RequestLimitExceeded|quota exceeded'
+    text: '(?i)^(HTTP )?429$|(status(code)?|code)\W{1,3}429\b|too ?many ?requests|rate.?limit(ed|error|exceeded| exceeded| reached)|ThrottlingException|ProvisionedThroughputExceeded|RequestLimitExceeded|quota exceeded'
   - name: proxy_limit
     description: calls that a proxy rejects because of its limits
     title: A proxy rejects calls to {entity} because of a circuit breaker

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -85,7 +86,7 @@ type Symptom struct {
 	Metric *regexp.Regexp `yaml:"metric"`
 	// Text, if set, defines the symptom as a matching error, log record or event that is new or more
 	// frequent.
-	Text *regexp.Regexp `yaml:"text"`
+	Text *wordmatch.Pattern `yaml:"text"`
 
 	// Severity, if set, makes the symptom a bad state, which opens an incident without a baseline. It
 	// is "info", "warning" or "critical". An info state is a notice, and explains no other symptoms.

@@ -186,7 +186,7 @@ func (a *analysis) wentDownAtOnset(store string) (errorText string, isDown bool)
 	return "", false
 }
 
-var loopbackAddress = regexp.MustCompile(`localhost|127\.0\.0\.1|::1\b`)
+var loopbackAddress = regexp.MustCompile(`\blocalhost\b|\b127\.0\.0\.1|\B::1\b`)
 
 // hasOutageWitness reports whether the store to which the owner cannot connect has a bad state, or refuses another client
 // too. A change of the owner explains neither.

@@ -2,27 +2,44 @@ package symptom
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/triflow/triflow/internal/wordmatch"
 )
 
 // The classes of the error messages of calls.
 var (
-	refusedText      = regexp.MustCompile(`(?i)connection (to \S+ )?refused|ECONNREFUSED|no route to host|(could not|cannot|failed to|unable to) connect`)
-	unreachableText  = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shut(ting )?down|starting up`)
-	timeoutText      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
-	disconnectedText = regexp.MustCompile(`(?i)connect|closed|\bEOF\b|EPIPE|broken pipe|unavailable|terminat|no (servers|responders)|\b50[234]\b`)
-	undeliveredText  = regexp.MustCompile(`(?i)refused|unreach|no such host|ENOTFOUND|EAI_AGAIN|UnknownHost|Connect(Error|Exception)`)
-	serverErrorText  = regexp.MustCompile(`(?i)^500\b|(HTTP|status|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
-	deniedText       = regexp.MustCompile(`(?i)(access|command) denied|authentication failed|permission denied for|not permitted to log in|no pg_hba.conf entry|account is locked|login failed for|InvalidAccessKey|SignatureDoesNotMatch|NOAUTH|WRONGPASS`)
-	schemaText       = regexp.MustCompile(`(?i)unknown (column|table|(top level )?operator)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
-	resolverText     = regexp.MustCompile(`(?i)EAI_AGAIN|temporary failure in name resolution|server misbehaving|lookup \S+ on \S+: .*(timeout|refused)`)
+	refusedText      = wordmatch.MustCompile(`(?i)connection (to \S+ )?refused|ECONNREFUSED|no route to host|(could not|cannot|failed to|unable to) connect`)
+	unreachableText  = wordmatch.MustCompile(`(?i)refused|(conn(ection)?|(up)?stream|remote).?(was )?reset|reset ((the )?connection|by peer|before|reason)|unreach|no route|no such host|\bENOTFOUND\b|EAI_AGAIN|shut(ting )?down|starting up`)
+	timeoutText      = wordmatch.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
+	disconnectedText = wordmatch.MustCompile(`(?i)(dis|re)?connect|closed|\bEOF\b|\bEPIPE\b|broken pipe|unavailable|terminat|no (servers|responders)|bad gateway|gateway time-out`)
+	undeliveredText  = wordmatch.MustCompile(`(?i)refused|unreach|no such host|\bENOTFOUND\b|EAI_AGAIN|UnknownHost|Connect(Error|Exception)`)
+	serverErrorText  = wordmatch.MustCompile(`(?i)^500\b|(HTTP|status(code)?|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
+	deniedText       = wordmatch.MustCompile(`(?i)(access|command) denied|authentication failed|permission denied for|not permitted to log in|no pg_hba.conf entry|account is locked|login failed for|InvalidAccessKey|SignatureDoesNotMatch|\b(NOAUTH|WRONGPASS)\b`)
+	schemaText       = wordmatch.MustCompile(`(?i)unknown (column|table|(top level )?operator)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
+	resolverText     = wordmatch.MustCompile(`(?i)EAI_AGAIN|temporary failure in name resolution|server misbehaving|lookup \S+ on \S+: .*(timeout|refused)`)
 	resolverAddress  = regexp.MustCompile(` on (\S+:53)\b`)
 	addressText      = regexp.MustCompile(`(\b\d{1,3}(\.\d{1,3}){3}|\[[0-9a-fA-F:]+\]):\d{2,5}\b`)
-	decodingText     = regexp.MustCompile(`(?i)unmarshal|deseriali[sz]|JSON ?(Decode|Parse|Mapping)|not valid JSON|in JSON at|end of JSON|looking for beginning of|InvalidProtocolBuffer`)
-	httpStatusText   = regexp.MustCompile(`(?i)(^HTTP|status( code)?:?) 5\d\d$`)
+	decodingText     = wordmatch.MustCompile(`(?i)unmarshal|deseriali[sz]|JSON ?(Decode|Parse|Mapping)|not valid JSON|in JSON at|end of JSON|looking for beginning of|InvalidProtocolBuffer`)
+	httpStatusText   = wordmatch.MustCompile(`(?i)(^HTTP|status( code)?:?) 5\d\d$`)
 	lockText         = regexp.MustCompile(`(?i)\block`)
 	statusText       = regexp.MustCompile(`(?i)^(HTTP \d+|gRPC status \w+|no response|(internal|server|unknown|error|[: ])+|.*\[object Object\]|\d+)$`)
 )
+
+// statusCode matches a number that its context marks as a response status, also in the access logs of Gin and HAProxy.
+var statusCode = regexp.MustCompile(`(?:^|[(\[]|\| |(?:/-?\d+){4} |(?:(?i:\bHTTP(?:/[\d.]+)?|(?:\b|_)(?:status(?:code)?|code|error|failed|returned|received|got|answered|respon\w+|upstream))|` +
+	`Status|Code|Error|Exception)(?: with)?\W{1,3})([45]\d\d)(?:$|[^\w.-]|\.\B)`)
+
+// HasStatusCode reports whether an error states one of the HTTP status codes. An ID, a size or a part of a time does not count.
+func HasStatusCode(text string, codes ...string) bool {
+	for _, match := range statusCode.FindAllStringSubmatch(text, -1) {
+		if slices.Contains(codes, match[1]) {
+			return true
+		}
+	}
+	return false
+}
 
 // IsFailedConnection reports whether an error is that of a client whose server accepts no connection.
 func IsFailedConnection(text string) bool { return refusedText.MatchString(text) }
@@ -54,7 +71,7 @@ func IsTimeout(text string) bool { return timeoutText.MatchString(text) }
 
 // IsUnprocessed reports whether an error may be that of a call that its server did not process.
 func IsUnprocessed(text string) bool {
-	return IsUnreachable(text) || IsTimeout(text) || disconnectedText.MatchString(text)
+	return IsUnreachable(text) || IsTimeout(text) || disconnectedText.MatchString(text) || HasStatusCode(text, "502", "503", "504")
 }
 
 // IsServerError reports whether an error is the response of a server that processed the call, such as HTTP 500.
@@ -118,9 +135,10 @@ func WithReason(text string, others []string) string {
 	}
 
 	for _, other := range others {
-		_, rest, _ := strings.Cut(other, " "+code)
+		before, rest, _ := strings.Cut(other, " "+code)
+		quotesStatus := strings.HasSuffix(before, ":") || HasStatusCode(before+" "+code, code)
 
-		if reason := strings.TrimLeft(rest, ": "); reason != rest && Specificity(reason) == ReasonText {
+		if reason := strings.TrimLeft(rest, ": "); quotesStatus && reason != rest && Specificity(reason) == ReasonText {
 			return text + ": " + reason
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	_ "embed"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/triflow/triflow/internal/wordmatch"
 )
 
 // tables holds the contents of known.yaml, which describes the fields.
@@ -72,13 +74,22 @@ func hasPrefixFold(text []byte, prefix string) bool {
 	return len(text) >= len(prefix) && toLower(text[0]) == prefix[0] && bytes.EqualFold(text[:len(prefix)], []byte(prefix))
 }
 
+// containsAny ignores a phrase that begins inside a word.
 func containsAny(text []byte, phrases ...string) bool {
 	const typicalBytes = 256 // of a user agent or an error message
 	lower := appendLower(make([]byte, 0, typicalBytes), text)
 
 	for _, phrase := range phrases {
-		if bytes.Contains(lower, []byte(phrase)) {
-			return true
+		for start := 0; ; start++ {
+			i := bytes.Index(lower[start:], []byte(phrase))
+			if i < 0 {
+				break
+			}
+
+			start += i
+			if !wordmatch.IsInsideWord(text, start) {
+				return true
+			}
 		}
 	}
 	return false

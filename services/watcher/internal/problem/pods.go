@@ -7,13 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/services/watcher/internal/cluster"
 	"github.com/triflow/triflow/services/watcher/internal/object"
 )
 
 var (
-	unknownImage  = regexp.MustCompile(`(?i)not ?found|manifest unknown|does not exist|denied|unauthorized|forbidden|no such host|no match for platform`)
+	unknownImage  = wordmatch.MustCompile(`(?i)not ?found|manifest unknown|does not exist|denied|unauthorized|forbidden|no such host|no match for platform`)
 	missingObject = regexp.MustCompile(`(configmap|secret) "([^"]+)" not found`)
 	missingKey    = regexp.MustCompile(`couldn't find key (\S+) in (ConfigMap|Secret) [^/]+/(\S+)`)
 	missingItem   = regexp.MustCompile(`volume "([^"]+)" : .*references non-existent (?:config|secret) key: (\S+)`)
