@@ -1,6 +1,6 @@
 // The time range that all pages share. The router keeps it in the URL.
 
-import { absolute, type Bounds, rangeError, type TimeRange } from "./model/range";
+import { absolute, type Bounds, rangeError, requestedRange, type TimeRange } from "./model/range";
 import { setQuery, useRoute } from "./router";
 
 /** The time range of a page. */
@@ -16,7 +16,7 @@ export interface PageRange extends TimeRange {
 /** Returns the range in the URL, or fallback if there is no valid one. */
 export function useTimeRange(fallback: TimeRange): PageRange {
   const { query } = useRoute();
-  const requested = { from: query.get("from") ?? fallback.from, to: query.get("to") ?? "now" };
+  const requested = requestedRange(query, fallback);
   const error = rangeError(requested, Date.now());
   const range = error ? fallback : requested;
   return { ...range, key: `${range.from} ${range.to}`, selected: query.has("from") || query.has("to"), error };

@@ -1,5 +1,16 @@
 import { expect, test } from "vitest";
-import { allTime, last, parseTime, rangeError, rangeLabel, searchTimes, shift, stepOf, zoomOut } from "./range";
+import {
+  allTime,
+  last,
+  parseTime,
+  rangeError,
+  rangeLabel,
+  requestedRange,
+  searchTimes,
+  shift,
+  stepOf,
+  zoomOut,
+} from "./range";
 
 const now = Date.parse("2026-01-02T10:00:00Z");
 
@@ -19,6 +30,15 @@ test("rejects invalid ranges", () => {
   expect(rangeError(last("1h"), now)).toBe("");
   expect(rangeError({ from: "now-1h", to: "soon" }, now)).toContain('"soon" is not a time');
   expect(rangeError({ from: "now-1h", to: "now-2h" }, now)).toContain("before the end");
+});
+
+test("a default range in the past keeps its end", () => {
+  const past = { from: "2025-01-01T10:00:00Z", to: "2025-01-01T10:15:00Z" };
+  const requested = (query: string) => requestedRange(new URLSearchParams(query), past);
+
+  expect(requested("view=signals")).toEqual(past);
+  expect(requested("from=now-1h")).toEqual(last("1h"));
+  expect(requested("from=now-2h&to=now-1h")).toEqual({ from: "now-2h", to: "now-1h" });
 });
 
 test("labels ranges", () => {

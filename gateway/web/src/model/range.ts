@@ -55,6 +55,12 @@ export function resolve({ from, to }: TimeRange, now: number): Bounds {
   return { from: parseTime(from, now), to: parseTime(to, now, true) };
 }
 
+/** Returns the range that a URL selects, or else fallback. A range with only a start ends now. */
+export function requestedRange(query: URLSearchParams, fallback: TimeRange): TimeRange {
+  const defaultEnd = query.has("from") ? "now" : fallback.to;
+  return { from: query.get("from") ?? fallback.from, to: query.get("to") ?? defaultEnd };
+}
+
 /** Returns the reason why a range is invalid, or "". */
 export function rangeError(range: TimeRange, now: number): string {
   const { from, to } = resolve(range, now);
