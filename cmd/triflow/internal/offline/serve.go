@@ -14,14 +14,8 @@ import (
 	"github.com/triflow/triflow/pkg/security/origin"
 )
 
-// serveUI exposes the gateway on a free loopback port until ctx is canceled. client must belong to the
-// Network of the gateway. onListen receives the URL, and must not wait for a response from it.
-func serveUI(ctx context.Context, client *http.Client, limitations Limitations, onListen func(url string)) error {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return fmt.Errorf("serve the web UI: %w", err)
-	}
-
+// newProxy returns a handler that forwards requests to the gateway. client must belong to the Network of the gateway.
+func newProxy(client *http.Client, limitations Limitations) http.Handler {
 	mux := http.NewServeMux()
 	limitations.amend(mux, client)
 	mux.Handle("/", &httputil.ReverseProxy{
@@ -34,15 +28,29 @@ func serveUI(ctx context.Context, client *http.Client, limitations Limitations, 
 		ErrorLog:  log.New(io.Discard, "", 0), // browsers cancel requests routinely
 	})
 
+	return mux
+}
+
+// serveUI serves handler on a free loopback port until ctx is canceled. onListen receives the URL, and must not
+// wait for a response from it.
+func serveUI(ctx context.Context, handler http.Handler, onListen func(url string) error) error {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return fmt.Errorf("serve the web UI: %w", err)
+	}
+
+	if err := onListen("http://" + listener.Addr().String()); err != nil {
+		return errors.Join(err, listener.Close())
+	}
+
 	// The gateway protects only TCP listeners against DNS rebinding.
 	var guard *origin.Guard
 
-	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: guard.Handler(mux)}
+	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: guard.Handler(handler)}
 
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
 
-	onListen("http://" + listener.Addr().String())
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve the web UI: %w", err)
 	}

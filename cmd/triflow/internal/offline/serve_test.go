@@ -3,6 +3,7 @@ package offline
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -29,7 +30,12 @@ func TestServeUIReachesTheGatewayOnlyForLocalHostNames(t *testing.T) {
 
 	urls := make(chan string, 1)
 	result := make(chan error, 1)
-	go func() { result <- serveUI(ctx, network.Client(), Limitations{}, func(url string) { urls <- url }) }()
+	go func() {
+		result <- serveUI(ctx, newProxy(network.Client(), Limitations{}), func(url string) error {
+			urls <- url
+			return nil
+		})
+	}()
 
 	url := <-urls
 	for host, want := range map[string]int{"localhost": http.StatusNoContent, "other.example": http.StatusForbidden} {
@@ -51,7 +57,7 @@ func respond[In, Out any](mux *http.ServeMux, procedure string, out *Out) {
 	mux.Handle(procedure, connect.NewUnaryHandlerSimple(procedure, func(context.Context, *In) (*Out, error) { return out, nil }))
 }
 
-func TestServeUIShowsTheLimitationsOfTheInput(t *testing.T) {
+func TestProxyShowsTheLimitationsOfTheInput(t *testing.T) {
 	gaps := []*assemblyv1.InstrumentationGap{{Rule: "metrics"}, {Rule: "logs"}}
 
 	mux := http.NewServeMux()
@@ -69,11 +75,12 @@ func TestServeUIShowsTheLimitationsOfTheInput(t *testing.T) {
 	go gateway.Serve(listener)
 	defer gateway.Close()
 
-	urls := make(chan string, 1)
 	limitations := Limitations{Warnings: []string{"the sample is biased"}, UnreadSignals: []string{"metrics"}}
-	go serveUI(t.Context(), network.Client(), limitations, func(url string) { urls <- url })
 
-	url := <-urls
+	proxy := httptest.NewServer(newProxy(network.Client(), limitations))
+	defer proxy.Close()
+
+	url := proxy.URL
 
 	incident, err := diagnosisv1connect.NewDiagnosisServiceClient(http.DefaultClient, url).
 		GetIncident(t.Context(), connect.NewRequest(new(diagnosisv1.GetIncidentRequest)))
