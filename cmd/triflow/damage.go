@@ -99,6 +99,10 @@ func (p *process) checkStores(service string) error {
 			}
 		}
 	}
+
+	// A process in a crash loop does not reach the periodic call.
+	p.trimQuarantine(p.quarantineLimitBytes())
+
 	return nil
 }
 
@@ -183,7 +187,10 @@ func (p *process) recordControlStores() {
 
 // damagedControlState returns the quarantined copies of control state, and the stores that were missing.
 func (p *process) damagedControlState() []string {
-	names := slices.Clone(p.missing)
+	return slices.Concat(p.missing, p.quarantinedControlStores())
+}
+
+func (p *process) quarantinedControlStores() (names []string) {
 	for _, name := range controlStores() {
 		service, store := filepath.Split(name)
 		names = append(names, p.glob(service+quarantineDir+"/"+store+"-*")...)
@@ -200,10 +207,10 @@ func (p *process) damageMarkers() (names []string) {
 }
 
 func (p *process) countDamagedStores() int {
-	return len(p.glob("*/"+quarantineDir+"/*")) + len(p.glob("*/*/*.wal.damaged")) + len(p.damageMarkers())
+	return len(p.quarantineEntries()) + len(p.damageMarkers())
 }
 
-// monitorDamage counts damaged stores, and logs the damage that is found in open ones.
+// monitorDamage counts damaged stores, limits the quarantine, and logs the damage that is found in open ones.
 func (p *process) monitorDamage() error {
 	var logged []string
 	report := func() {
@@ -221,13 +228,32 @@ func (p *process) monitorDamage() error {
 	p.add(stageAdmin, "damage", func(ctx context.Context) error {
 		for range ctxtime.Ticks(ctx, damagePollInterval) {
 			report()
+			p.trimQuarantine(p.quarantineLimitBytes())
 		}
 		return nil
 	}, nil)
+
+	return p.observeDamage()
+}
+
+// observeDamage registers the metrics of damaged stores and of the quarantine.
+func (p *process) observeDamage() error {
 	set := instrument.NewSet(p.meter("storage"), "triflow.storage.")
-	damaged := set.Gauge("damaged", "{store}", "Quarantined stores and WAL segments, and open stores in which damage was found.")
+	damaged := set.Gauge("damaged", "{store}", "Quarantined stores, WAL segments and Raft logs, and open stores in which damage was found.")
+	size := set.Gauge("quarantine.size", "By", "Size of the quarantined stores, WAL segments and Raft logs.")
+	limit := set.Gauge("quarantine.limit", "By", "Size above which quarantined data is discarded.")
+	discarded := set.ObservableCounter("quarantine.discarded", "{entry}", "Entries that were emptied or removed because the quarantine was full.")
+
 	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
+		var sizeBytes int64
+		for _, e := range p.quarantineEntries() {
+			sizeBytes += e.sizeBytes()
+		}
+
 		o.ObserveInt64(damaged, int64(p.countDamagedStores()))
+		o.ObserveInt64(size, sizeBytes)
+		o.ObserveInt64(limit, p.quarantineLimitBytes())
+		o.ObserveInt64(discarded, p.quarantineDiscards.Load())
 		return nil
 	})
 	return err

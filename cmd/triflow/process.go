@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -85,6 +86,8 @@ type process struct {
 	hasConsumer  bool // set before run if the process consumes a signal
 	components   []component
 	closers      []func() error
+
+	quarantineDiscards atomic.Int64 // entries that trimQuarantine has emptied or removed
 }
 
 // newStatelessProcess is like newProcess without the data directory, the databases and internal RPC.

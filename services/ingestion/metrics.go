@@ -17,12 +17,12 @@ import (
 
 // instruments holds the observable metrics. They read the same counters as the API.
 type instruments struct {
-	inFlight, backlog, walSize, quarantined, reloadFailed, instances metric.Int64ObservableGauge
-	accepted, done, rejected, requests                               metric.Int64ObservableCounter
-	corrupt, lost, torn, syncFailures                                metric.Int64ObservableCounter
-	pushed, retried, pushRejected, undecodable                       metric.Int64ObservableCounter
-	faults, faultItems, sequenced, reloads                           metric.Int64ObservableCounter
-	quality, timeliness, limit                                       metric.Float64ObservableGauge
+	inFlight, backlog, walSize, reloadFailed, instances metric.Int64ObservableGauge
+	accepted, done, rejected, requests                  metric.Int64ObservableCounter
+	corrupt, lost, torn, syncFailures                   metric.Int64ObservableCounter
+	pushed, retried, pushRejected, undecodable          metric.Int64ObservableCounter
+	faults, faultItems, sequenced, reloads              metric.Int64ObservableCounter
+	quality, timeliness, limit                          metric.Float64ObservableGauge
 }
 
 func registerMetrics(m metric.Meter, s *Service) error {
@@ -32,7 +32,6 @@ func registerMetrics(m metric.Meter, s *Service) error {
 		backlog:      inst.Gauge("backlog", "{item}", "Items not yet dispatched to the consuming service."),
 		walSize:      inst.Gauge("wal.size", "By", "WAL size on disk. Requests are rejected when it reaches wal-bytes."),
 		instances:    inst.Gauge("consumer.instances", "{process}", "Remote instances of the consuming service, by signal and state (healthy, unhealthy)."),
-		quarantined:  inst.Gauge("wal.quarantine.size", "By", "Size of quarantined corrupt WAL files. They must be deleted manually."),
 		accepted:     inst.ObservableCounter("accepted", "{item}", "Items written to the WAL since it was created."),
 		done:         inst.ObservableCounter("done", "{item}", "Items acknowledged by the consuming service since the WAL was created."),
 		rejected:     inst.ObservableCounter("rejected", "{item}", "Rejected items, by reason. An unparsed request counts as one item."),
@@ -84,7 +83,6 @@ func (i *instruments) observeStream(o metric.Observer, s *Service, st *router.St
 	l, disk, dispatch := st.Ledger(), s.queues[st.Signal].WAL().Stats(), st.DispatchStats()
 	o.ObserveInt64(i.backlog, int64(l.GetBacklog()), attrs)
 	o.ObserveInt64(i.walSize, int64(l.GetWalBytes()), attrs)
-	o.ObserveInt64(i.quarantined, disk.QuarantineBytes, attrs)
 	o.ObserveInt64(i.accepted, int64(l.GetAccepted()), attrs)
 	o.ObserveInt64(i.done, int64(l.GetDone()), attrs)
 

@@ -113,7 +113,6 @@ func TestMetricsMatchLedger(t *testing.T) {
 	require.EqualValues(t, 3, traceMetric(t, reader, "accepted"))
 	require.EqualValues(t, l.GetWalBytes(), traceMetric(t, reader, "wal.size"))
 	require.Zero(t, traceMetric(t, reader, "wal.corrupt"))
-	require.Zero(t, traceMetric(t, reader, "wal.quarantine.size"))
 
 	for _, c := range []struct {
 		transport, code string

@@ -7,7 +7,7 @@
 //   - Positions and totals never decrease, even across restarts of a fully released log. Positions
 //     may have gaps, because recovery skips any position that might already have been assigned.
 //   - A corrupt record is skipped, counted and logged without affecting other records. On release,
-//     its segment is quarantined until an operator deletes it.
+//     its segment is quarantined. The caller must limit the quarantined files.
 //   - A torn tail is the normal result of a crash and is counted separately. It is treated as
 //     corruption only if a checkpoint shows that it held a durable record or the file was truncated.
 //   - With SyncInterval and SyncNone, a power loss discards unsynced records. Their positions are

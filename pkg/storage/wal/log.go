@@ -33,12 +33,11 @@ type Stats struct {
 	Syncs        uint64 // data syncs; Records/Syncs is the mean commit group size
 	SyncFailures uint64 // failed writes and syncs; each abandons a segment
 
-	Corruptions     uint64 // unreadable regions; may include an unacknowledged group after power loss
-	LostRecords     uint64 // records in those regions, inferred from adjacent records
-	LostWeight      uint64 // weight of the lost records
-	TornTails       uint64 // segments ending in a partial write, normally unacknowledged
-	Quarantined     uint64 // segments quarantined
-	QuarantineBytes int64  // size of all quarantined files, including older ones; not part of Bytes
+	Corruptions uint64 // unreadable regions; may include an unacknowledged group after power loss
+	LostRecords uint64 // records in those regions, inferred from adjacent records
+	LostWeight  uint64 // weight of the lost records
+	TornTails   uint64 // segments ending in a partial write, normally unacknowledged
+	Quarantined uint64 // segments quarantined
 }
 
 // Log is a write-ahead log stored in a directory. It is safe for concurrent use.

@@ -50,9 +50,6 @@ type Options struct {
 	// MaxBytes limits the size of segments and spares. The default is 4 GiB; the minimum is two
 	// segments.
 	MaxBytes int64
-	// quarantineWarnBytes is the total size of quarantined segments above which an error is logged
-	// for each additional one. They are never deleted. The default is 1 GiB.
-	quarantineWarnBytes int64
 	// MaxRecordBytes limits the size of a record. It defaults to the capacity of a segment.
 	MaxRecordBytes int
 	// Sync defaults to SyncAlways.
@@ -71,9 +68,6 @@ func (o *Options) normalize() error {
 	}
 	if o.MaxBytes == 0 {
 		o.MaxBytes = max(4<<30, 2*o.SegmentBytes)
-	}
-	if o.quarantineWarnBytes == 0 {
-		o.quarantineWarnBytes = 1 << 30
 	}
 
 	capacity := o.SegmentBytes - headerBytes - recordHeaderBytes - terminatorBytes - alignment

@@ -3,7 +3,6 @@ package wal
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"strings"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 )
+
+func isQuarantined(name string) bool { return strings.HasSuffix(name, segmentSuffix+quarantineSuffix) }
 
 // quarantined returns the contents of the quarantined segments by file name.
 func (d *memDisk) quarantined() map[string][]byte {
@@ -126,28 +127,4 @@ func TestCorruptLastRecordIsQuarantined(t *testing.T) {
 		require.Equal(t, corrupted, data)
 	}
 	require.Len(t, d.quarantined(), 1)
-}
-
-func TestQuarantineOverThresholdIsLoggedAndKept(t *testing.T) {
-	d := newMemDisk()
-	var logs bytes.Buffer
-	o := Options{quarantineWarnBytes: 10_000, Log: slog.New(slog.NewTextHandler(&logs, nil))}
-	for i := range 3 {
-		l := openMemory(t, d, o)
-		for range 12 { // four per segment
-			mustAppend(t, l, 1, strings.Repeat("x", 960))
-		}
-		d.flip(l.segments[0].name, headerBytes+recordHeaderBytes, 1)
-		mustReadAll(t, l, 1)
-		require.NoError(t, l.Release(l.Stats().Position))
-		require.Equal(t, int64((i+1)*4096), l.Stats().QuarantineBytes)
-		require.Equal(t, i == 2, strings.Contains(logs.String(), "exceed the warning threshold"))
-		require.NoError(t, l.Close())
-	}
-	logs.Reset()
-
-	l := openMemory(t, d, o)
-	require.Contains(t, logs.String(), "bytes=12288 threshold=10000")
-	require.Len(t, d.quarantined(), 3)
-	require.Equal(t, int64(12288), l.Stats().QuarantineBytes)
 }

@@ -30,7 +30,7 @@ func (l *Log) recoverFromDisk() (next uint64, err error) {
 	if err := l.cleanDir(names); err != nil {
 		return 0, err
 	}
-	l.checkQuarantineSize()
+
 	summary := l.summarizeCheckpoints(slots)
 	next = summary.assigned + 1
 	for i := range l.segments {
@@ -124,7 +124,7 @@ func (l *Log) openSegments(names []string) ([]*segmentHeader, error) {
 	return headers, nil
 }
 
-// cleanDir removes temporary files, collects spares and counts quarantined files.
+// cleanDir removes temporary files and collects spares.
 func (l *Log) cleanDir(names []string) error {
 	for _, name := range names {
 		var err error
@@ -133,8 +133,6 @@ func (l *Log) cleanDir(names []string) error {
 			err = l.disk.Remove(name)
 		case strings.HasSuffix(name, spareSuffix):
 			err = l.openSpare(name)
-		case isQuarantined(name):
-			l.countQuarantined(name)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
