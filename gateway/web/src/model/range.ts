@@ -70,6 +70,12 @@ export function rangeError(range: TimeRange, now: number): string {
   return from < to ? "" : "The start must be before the end.";
 }
 
+/** Reports whether a range is absolute, contains a time, and is short enough to show the minutes around it. */
+export function isFixedAround(range: TimeRange, time: number): boolean {
+  const { from, to } = resolve(range, Number.NaN); // a relative time has no value
+  return from <= time && time <= to && to - from <= 6 * unitMillis.h;
+}
+
 /** Returns the absolute range of whole seconds that contains the bounds. */
 export function absolute({ from, to }: Bounds): TimeRange {
   const text = (seconds: number) => new Date(seconds * 1000).toISOString().replace(".000", "");

@@ -1,6 +1,7 @@
 import { ServiceName } from "../../components/service";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { causeId, harmedQuery, logQuery, senderId } from "../../model/investigation";
+import { allTime, isFixedAround, requestedRange } from "../../model/range";
 import { serviceHref } from "../../model/service";
 import { millis } from "../../model/time";
 import { href, withQuery } from "../../router";
@@ -22,6 +23,18 @@ export function hrefDuring(incident: Incident, path: string, query: Record<strin
 /** Returns the path of the page of an incident. */
 export function incidentHref(id: string): string {
   return `/incidents/${encodeURIComponent(id)}`;
+}
+
+/**
+ * Returns the URL of a view of the page of an incident. A historical incident keeps a time range around it, such as
+ * the range of a recording, because the default ranges of the other pages would be empty.
+ */
+export function incidentViewHref(incident: Incident, view: string): string {
+  const path = incidentHref(incident.id);
+  const selected = requestedRange(new URLSearchParams(location.search), allTime);
+  if (!incident.live && isFixedAround(selected, millis(incident.startTime))) return href(path, { view });
+
+  return view ? `${path}?view=${view}` : path;
 }
 
 /** The names of the views of NextStep. */
@@ -52,7 +65,7 @@ export function viewHref(incident: Incident, view: string): string {
     case "map":
       return hrefDuring(incident, "/map");
     case "signals":
-      return incident.id ? `${incidentHref(incident.id)}?view=signals` : withQuery({ view: "signals" });
+      return incident.id ? incidentViewHref(incident, "signals") : withQuery({ view: "signals" });
     default:
       return hrefDuring(
         incident,

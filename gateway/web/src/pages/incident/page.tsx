@@ -18,7 +18,7 @@ import { PlanTable } from "../remediation/list";
 import { Plan } from "../remediation/plan";
 import { ExportButton } from "./export";
 import { History } from "./history";
-import { incidentHref, viewHref } from "./links";
+import { incidentViewHref, viewHref } from "./links";
 import { Reasoning } from "./reasoning";
 import { Review } from "./review";
 import { Signals } from "./signals";
@@ -38,7 +38,7 @@ export function IncidentPage({ id }: { id: string }) {
 
   const actions = result.data && (
     <div class="incident-actions">
-      <a class="button" href={isSignals ? incidentHref(id) : viewHref(result.data, "signals")}>
+      <a class="button" href={incidentViewHref(result.data, isSignals ? "" : "signals")}>
         {isSignals ? "Diagnosis" : "All signals"}
       </a>
       {!readOnly && <StateButtons incident={result.data} />}
