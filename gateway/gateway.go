@@ -200,7 +200,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 		mountSessions(mux, deps.Access, deps.Log)
 	}
 	mountUI(mux, deps.UI)
-	handler := access.authenticate(mux)
+	handler := reserveResponses(deps.Memory, access.authenticate(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
 
@@ -213,11 +213,8 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 			return
 		}
 
-		ctx, sent := deps.Memory.WithResponse(r.Context())
-		defer sent()
-
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r.URL.Path))
-		handler.ServeHTTP(w, withHeader(r.WithContext(ctx), w.Header()))
+		handler.ServeHTTP(w, withHeader(r, w.Header()))
 	}), nil
 }
 

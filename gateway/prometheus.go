@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -97,19 +96,10 @@ func (h promHandler) serve(w http.ResponseWriter, r *http.Request, memory *membu
 func limitWrites(ctx context.Context, w http.ResponseWriter, memory *membudget.Budget) (stop func()) {
 	ctx, cancelTimeout := context.WithTimeout(ctx, compatTimeout)
 	ctx, cancelInterrupt := memory.WithInterrupt(ctx)
-
-	aborted := make(chan struct{})
-	keep := context.AfterFunc(ctx, func() {
-		defer close(aborted)
-
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0)) // net/http supports it
-	})
+	stopAbort := abortWritesWhenDone(ctx, w)
 
 	return func() {
-		if !keep() {
-			<-aborted // w must not be used after the handler has returned
-		}
-
+		stopAbort()
 		cancelInterrupt()
 		cancelTimeout()
 	}

@@ -77,7 +77,7 @@ func nameDownload(_ context.Context, w http.ResponseWriter, m proto.Message) err
 func (m *marshaler) Marshal(v any) ([]byte, error) {
 	switch t := v.(type) {
 	case *assemblyv1.GetTraceResponse:
-		v = hexIDs(t)
+		setHexIDs(t) // only this request has t, and a copy would double its memory
 	case bundleResponse:
 		return t.GetBundle(), nil
 	case *assemblyv1.GetFlameGraphResponse:
@@ -99,10 +99,9 @@ func (m *marshaler) ContentType(v any) string {
 	return m.JSONPb.ContentType(v)
 }
 
-// hexIDs returns a copy of t whose IDs appear as hex when base64-encoded. This works because a
+// setHexIDs changes the IDs of t to appear as hex when base64-encoded. This works because a
 // string of 16 or 32 hex digits is also valid base64.
-func hexIDs(t *assemblyv1.GetTraceResponse) *assemblyv1.GetTraceResponse {
-	t = proto.CloneOf(t)
+func setHexIDs(t *assemblyv1.GetTraceResponse) {
 	for span := range lookup.Spans(t) {
 		span.TraceId = asHex(span.TraceId)
 		span.SpanId = asHex(span.SpanId)
@@ -111,7 +110,6 @@ func hexIDs(t *assemblyv1.GetTraceResponse) *assemblyv1.GetTraceResponse {
 			link.TraceId, link.SpanId = asHex(link.TraceId), asHex(link.SpanId)
 		}
 	}
-	return t
 }
 
 // asHex returns the bytes whose base64 encoding is the hex form of id, or id if there are none.

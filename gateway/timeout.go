@@ -6,24 +6,45 @@ import (
 
 	"google.golang.org/grpc"
 
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// analysisTimeout limits the methods that read all telemetry of a time range, and backups.
-const analysisTimeout = 2 * time.Minute
+const (
+	// analysisTimeout limits the methods that read all telemetry of a time range, and backups.
+	analysisTimeout = 2 * time.Minute
+	// traceReadTimeout limits the methods that read whole traces, which may have to wait for memory.
+	traceReadTimeout = time.Minute
+)
 
-// analysisTimeoutConn applies analysisTimeout instead of the shorter default timeout.
+// analysisTimeoutConn applies methodTimeout instead of the shorter default timeout.
 type analysisTimeoutConn struct{ grpc.ClientConnInterface }
 
 // Invoke implements grpc.ClientConnInterface.
 func (c analysisTimeoutConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	switch method {
-	case diagnosisv1.DiagnosisService_Diagnose_FullMethodName, diagnosisv1.EvidenceService_ExportEvidence_FullMethodName,
-		remediationv1.BackupService_CreateBackup_FullMethodName, remediationv1.BackupService_RestoreBackup_FullMethodName:
+	if timeout := methodTimeout(method); timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, analysisTimeout)
+		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
 	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+}
+
+// methodTimeout returns the time limit of a method, or 0 for the default.
+func methodTimeout(method string) time.Duration {
+	switch method {
+	case diagnosisv1.DiagnosisService_Diagnose_FullMethodName, diagnosisv1.EvidenceService_ExportEvidence_FullMethodName,
+		remediationv1.BackupService_CreateBackup_FullMethodName, remediationv1.BackupService_RestoreBackup_FullMethodName:
+		return analysisTimeout
+	case assemblyv1.AssemblyService_GetTrace_FullMethodName, assemblyv1.AssemblyService_GetCriticalPath_FullMethodName,
+		assemblyv1.AssemblyService_GetExecutionOrder_FullMethodName, assemblyv1.AssemblyService_GetControlFlow_FullMethodName,
+		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName, assemblyv1.AssemblyService_CompareTwoTraces_FullMethodName,
+		assemblyv1.AssemblyService_CompareTraces_FullMethodName, assemblyv1.AssemblyService_GetBottlenecks_FullMethodName,
+		assemblyv1.AssemblyService_ListStatements_FullMethodName, assemblyv1.AssemblyService_CheckInstrumentation_FullMethodName,
+		logsv1.LogsService_GetTraceLogs_FullMethodName:
+		return traceReadTimeout
+	}
+	return 0
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly"
 	"github.com/triflow/triflow/services/assembly"
@@ -116,7 +117,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
 	// These messages are large or frequent, and are built for each call.
 	local := rpc.NewLocal(p.interceptors, rpcTimeout,
-		&evidencev1.ReadSeriesResponse{}, &evidencev1.SampleTracesResponse{}, &anomalyv1.ReportProgressRequest{})
+		&evidencev1.ReadSeriesResponse{}, &evidencev1.SampleTracesResponse{}, &anomalyv1.ReportProgressRequest{}, &assemblyv1.GetTraceResponse{})
 	conn := local.Conn()
 	p.conn = func(string) grpc.ClientConnInterface { return conn }
 

@@ -79,7 +79,7 @@ func (p *process) connect(n discoveryFlags) (*api.Client, error) {
 		resolvers = append(resolvers, discovery.NewConsulBuilder(agent, p.log))
 	}
 
-	options := append(p.dialOptions(), grpc.WithResolvers(resolvers...))
+	options := append(p.dialOptions(), grpc.WithResolvers(resolvers...), grpc.WithChainUnaryInterceptor(limitTraceReplies(p.memory)))
 	conns := make(map[string]grpc.ClientConnInterface)
 	for _, service := range serviceNames() {
 		conn, err := rpc.Dial(n.target(service), rpcTimeout, options...)

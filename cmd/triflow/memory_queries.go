@@ -39,7 +39,6 @@ func recordQueryMethods() []string {
 		assemblyv1.AssemblyService_CheckInstrumentation_FullMethodName,
 		assemblyv1.AssemblyService_CompareTraces_FullMethodName,
 		assemblyv1.AssemblyService_GetBottlenecks_FullMethodName,
-		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,
 		assemblyv1.AssemblyService_ListStatements_FullMethodName,
 		assemblyv1.AssemblyService_SearchTraces_FullMethodName,
 		assemblyv1.StoreService_AggregateTraces_FullMethodName,
@@ -52,6 +51,18 @@ func recordQueryMethods() []string {
 	}
 }
 
+// traceAnalysisMethods lists the methods whose response can have an element for each span of a trace. They have no
+// side effects.
+func traceAnalysisMethods() []string {
+	return []string{
+		assemblyv1.AssemblyService_CompareTwoTraces_FullMethodName,
+		assemblyv1.AssemblyService_GetControlFlow_FullMethodName,
+		assemblyv1.AssemblyService_GetCriticalPath_FullMethodName,
+		assemblyv1.AssemblyService_GetExecutionOrder_FullMethodName,
+		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,
+	}
+}
+
 // queryMethods lists the methods whose memory grows with the stored telemetry. None of them writes. The methods
 // that operators need under memory pressure, such as those for incidents, plans and ledgers, are not among them.
 func queryMethods() []string {
@@ -59,6 +70,7 @@ func queryMethods() []string {
 		anomalyv1.SeriesService_ReadIncrements_FullMethodName,
 
 		assemblyv1.AssemblyService_GetControlFlow_FullMethodName,
+		assemblyv1.AssemblyService_GetFlameGraph_FullMethodName,
 		assemblyv1.AssemblyService_GetGraph_FullMethodName,
 		assemblyv1.AssemblyService_GetService_FullMethodName,
 		assemblyv1.AssemblyService_ListCharges_FullMethodName,
@@ -84,18 +96,21 @@ func runsQueries(service string) bool {
 // including those that are running when it begins. The queries of users also reserve their memory.
 func limitQueries(memory *membudget.Budget) grpc.UnaryServerInterceptor {
 	methods, metricMethods, recordMethods := queryMethods(), metricQueryMethods(), recordQueryMethods()
+	analysisMethods := traceAnalysisMethods()
 	errUnavailable := status.Error(codes.Unavailable, membudget.ErrCritical.Error()+"; narrow the query, retry later or restart with a higher limit")
 
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-		if !slices.Contains(methods, info.FullMethod) {
-			return next(ctx, req)
-		}
-
 		switch {
-		case slices.Contains(metricMethods, info.FullMethod):
+		case slices.Contains(metricMethods, info.FullMethod), info.FullMethod == assemblyv1.AssemblyService_GetTrace_FullMethodName:
 			next = withReservation(memory, next) // these handlers reserve their responses
 		case slices.Contains(recordMethods, info.FullMethod):
 			next = withReservation(memory, holdingResponse(next))
+		case slices.Contains(analysisMethods, info.FullMethod):
+			next = withReservation(memory, reservingAnalysis(next))
+		}
+
+		if !slices.Contains(methods, info.FullMethod) {
+			return next(ctx, req)
 		}
 
 		ctx, cancel := memory.WithInterrupt(ctx)
@@ -146,6 +161,22 @@ func holdingResponse(next grpc.UnaryHandler) grpc.UnaryHandler {
 
 		message, _ := resp.(proto.Message)
 		return resp, membudget.HoldResponse(ctx, copies*int64(proto.Size(message)))
+	}
+}
+
+// reservingAnalysis is like holdingResponse for a response of many small messages, which need far more memory than
+// their encoding.
+func reservingAnalysis(next grpc.UnaryHandler) grpc.UnaryHandler {
+	return func(ctx context.Context, req any) (any, error) {
+		resp, err := next(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+
+		message := resp.(proto.Message)
+		wire, _ := proto.Marshal(message) // the transport reports an invalid message
+
+		return resp, membudget.ReserveResponse(ctx, membudget.MessageBytes(message.ProtoReflect().Descriptor(), wire))
 	}
 }
 

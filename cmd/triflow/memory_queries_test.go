@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
@@ -81,6 +82,23 @@ func TestOnlyQueriesOfUsersAreLimitedByTheirShare(t *testing.T) {
 	require.NoError(t, err)
 }
 
+func TestEveryMethodWithATraceIDReservesMemory(t *testing.T) {
+	intercept := limitQueries(membudget.New(400 << 20))
+	holdTooMuch := func(ctx context.Context, _ any) (any, error) { return nil, membudget.Hold(ctx, 76<<20) }
+
+	service := assemblyv1.File_triflow_assembly_v1_assembly_proto.Services().ByName("AssemblyService")
+	for i := range service.Methods().Len() {
+		method := service.Methods().Get(i)
+		if method.Input().Fields().ByName("trace_id") == nil {
+			continue
+		}
+
+		info := &grpc.UnaryServerInfo{FullMethod: "/" + string(service.FullName()) + "/" + string(method.Name())}
+		_, err := intercept(t.Context(), nil, info, holdTooMuch)
+		require.Equal(t, codes.ResourceExhausted, status.Code(err), method.Name())
+	}
+}
+
 // nestingLogs answers a search with page_size bytes. A search with a query first repeats itself without the first
 // character.
 type nestingLogs struct {
@@ -113,7 +131,7 @@ func TestLogSearchesReserveMemory(t *testing.T) {
 	_, err = client.SearchLogs(t.Context(), &logsv1.SearchLogsRequest{Query: strings.Repeat("x", 20)})
 	require.NoError(t, err, "nested calls share one slot")
 
-	ctx, sent := memory.WithResponse(t.Context())
+	ctx, sent := memory.WithResponse(t.Context(), func() {})
 
 	_, err = client.SearchLogs(ctx, &logsv1.SearchLogsRequest{PageSize: 1 << 20})
 	require.NoError(t, err)

@@ -44,6 +44,8 @@ type queryPool struct {
 	tenants map[string]queryUsage
 	// availableBytes is the memory that all queries together can use before the pressure is Critical.
 	availableBytes int64
+	// waiting lists the queries that cannot start, in the order of their turns. Each is a blocked request.
+	waiting []*reservation
 	// changed is closed and replaced when a waiting query may be able to start.
 	changed chan struct{}
 }
@@ -59,7 +61,10 @@ type reservation struct {
 	isLarge      bool // the query needs a slot for large queries
 	hasLargeSlot bool
 
-	responseBytes int64 // the sum of the calls to HoldResponse
+	heldResponseBytes  int64 // the sum of the calls to HoldResponse
+	phaseResponseBytes int64 // the largest call to ReserveResponse
+
+	neededBytes   int64 // the memory with which the attempt should start
 	reservedBytes int64 // taken from the pool; it never shrinks
 	heldBytes     int64 // the sum of the calls to Hold
 	wantedBytes   int64 // the amount that was refused, or 0
@@ -72,7 +77,7 @@ type reservationKey struct{}
 // context also provides the tenant. A nil b sets no limit.
 //
 // A query never waits while it holds memory. If others hold what it needs, its context is canceled, and query is
-// called again when the memory is free. query must therefore have no side effects. Waiting queries delay no others.
+// called again when the memory is free. query must therefore have no side effects. Tenants take turns for that memory.
 // A call within another query uses the slot and the reservation of that query.
 //
 // RunQuery returns an error that wraps ErrQueryTooLarge or ErrQueriesBusy, the error of ctx, or else that of query.
@@ -98,8 +103,8 @@ func (b *Budget) RunQuery(ctx context.Context, query func(context.Context) error
 	var isLarge bool
 
 	for {
-		r := &reservation{budget: b, tenant: tenant.FromContext(ctx), isLarge: isLarge || neededBytes > smallQueryBytes}
-		if err := r.start(waitCtx, neededBytes); err != nil {
+		r := &reservation{budget: b, tenant: tenant.FromContext(ctx), neededBytes: neededBytes, isLarge: isLarge || neededBytes > smallQueryBytes}
+		if err := r.start(waitCtx); err != nil {
 			return err
 		}
 
@@ -148,10 +153,17 @@ func reserve(ctx context.Context, heldBytes, phaseBytes int64) error {
 	return nil
 }
 
-// start waits until the query can run with the given memory, or with the most that a query may have.
-func (r *reservation) start(ctx context.Context, bytes int64) error {
+// start waits until the query can run with startBytes.
+func (r *reservation) start(ctx context.Context) error {
+	if started, _ := r.tryStart(); started {
+		return nil
+	}
+
+	dequeue := r.budget.queries.enqueue(r)
+	defer dequeue()
+
 	for {
-		started, changed := r.tryStart(bytes)
+		started, changed := r.tryStart()
 		if started {
 			return nil
 		}
@@ -169,13 +181,16 @@ func (r *reservation) start(ctx context.Context, bytes int64) error {
 	}
 }
 
-func (r *reservation) tryStart(bytes int64) (started bool, changed <-chan struct{}) {
+// startBytes returns the needed memory, or the most that a query may have. The caller must hold the mutex of the pool.
+func (r *reservation) startBytes() int64 { return min(r.neededBytes, r.limitBytes(queryPercent)) }
+
+func (r *reservation) tryStart() (started bool, changed <-chan struct{}) {
 	p := &r.budget.queries
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	bytes = min(bytes, r.limitBytes(queryPercent))
+	bytes := r.startBytes()
 	hasSlot := p.total.queries < maxQueries && p.tenants[r.tenant].queries < maxTenantQueries
 
 	if !hasSlot || !r.fits(bytes) {
@@ -201,6 +216,7 @@ func (r *reservation) takeLargeSlot() bool {
 	if isFree && !r.hasLargeSlot {
 		r.hasLargeSlot = true
 		p.add(r.tenant, queryUsage{largeQueries: 1})
+		p.endTurn(r.tenant)
 	}
 	return r.hasLargeSlot
 }
@@ -242,7 +258,7 @@ func (r *reservation) release(ctx context.Context) (refusal error) {
 	defer p.mu.Unlock()
 
 	if response, ok := ctx.Value(responseKey{}).(*response); ok && r.err == nil {
-		response.keep(r.tenant, r.responseBytes)
+		response.keep(r.tenant, min(r.heldResponseBytes+r.phaseResponseBytes, r.reservedBytes))
 	}
 
 	if r.hasLargeSlot {
@@ -276,7 +292,7 @@ func (r *reservation) grow(heldBytes, phaseBytes int64) error {
 		return nil
 	case wanted > r.limitBytes(queryPercent):
 		r.err = fmt.Errorf("%w: it may need %s of memory or more, exceeding the limit of %s for one query; "+
-			"select fewer series or results, shorten the range, increase the step or raise --memory-limit",
+			"raise --memory-limit or, if possible, select fewer series or results, shorten the range or increase the step",
 			ErrQueryTooLarge, formatMiB(wanted), formatMiB(r.limitBytes(queryPercent)))
 	case !r.fits(added), wanted > smallQueryBytes && !r.takeLargeSlot():
 		r.wantedBytes = wanted
@@ -288,10 +304,13 @@ func (r *reservation) grow(heldBytes, phaseBytes int64) error {
 	return r.err
 }
 
-// fits reports whether the pool and the tenant's part of it have room. The caller must hold the mutex of the pool.
+// fits reports whether the pool and the tenant's part of it have room, and no other tenant has its turn first. The
+// caller must hold the mutex of the pool.
 func (r *reservation) fits(bytes int64) bool {
 	p := &r.budget.queries
-	return p.total.bytes+bytes <= r.limitBytes(100) && p.tenants[r.tenant].bytes+bytes <= r.limitBytes(tenantPercent)
+	hasRoom := p.total.bytes+bytes <= r.limitBytes(100) && p.tenants[r.tenant].bytes+bytes <= r.limitBytes(tenantPercent)
+
+	return hasRoom && !r.mustYield(bytes)
 }
 
 // limitBytes returns a percentage of the memory that queries can use now. The caller must hold the mutex of the pool.

@@ -2,6 +2,7 @@ package membudget
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -118,7 +119,11 @@ func TestLargeQueriesLeaveSlotsForSmallOnes(t *testing.T) {
 func TestResponseStaysReserved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(queryTestLimit)
-		ctx, sent := b.WithResponse(t.Context())
+
+		writeCtx, abort := context.WithCancel(t.Context())
+		defer abort()
+
+		ctx, sent := b.WithResponse(t.Context(), abort)
 
 		query := func(ctx context.Context) error {
 			require.NoError(t, Hold(ctx, 10*mib))
@@ -131,11 +136,37 @@ func TestResponseStaysReserved(t *testing.T) {
 		}
 
 		<-time.After(2 * maxResponseTime)
-		require.Zero(t, b.QueryBytes(), "the client does not read")
+		require.EqualValues(t, 60*mib, b.QueryBytes(), "an unread response still uses memory")
+		require.NoError(t, writeCtx.Err(), "no query needs the memory")
 
-		require.NoError(t, b.RunQuery(ctx, query))
+		waiting := startQuery(t, b, "b", 60*mib)
+
+		<-writeCtx.Done()
 		sent()
+		require.NoError(t, waiting.finish())
 		require.Empty(t, b.queries.tenants)
+	})
+}
+
+func TestTenantsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(queryTestLimit)
+		first := startQuery(t, b, "a", 40*mib)
+		second := startQuery(t, b, "a", 40*mib)
+
+		var backlog []*testQuery
+		for range 20 {
+			backlog = append(backlog, startQuery(t, b, "a", 20*mib))
+		}
+
+		other := startQuery(t, b, "b", 70*mib)
+		require.NoError(t, first.finish())
+		require.NoError(t, second.finish())
+
+		running := slices.DeleteFunc(backlog, func(q *testQuery) bool { return !q.isRunning })
+		require.Len(t, running, 1, "the backlog was first, and gets one turn")
+		require.NoError(t, running[0].finish())
+		require.True(t, other.isRunning)
 	})
 }
 

@@ -60,7 +60,7 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 	known := make(map[operation]bool)
 	named := make(map[string]bool)
 	query := lookup.Query{
-		Prefilter: &assemblyv1.SearchTracesRequest{Service: req.GetService()}, Limit: sampleSize,
+		Prefilter: &assemblyv1.SearchTracesRequest{Service: req.GetService()}, Limit: sampleSize, SkipTooLarge: true,
 		Find: lookup.Each(func(s *lookup.Span) bool { return s.Note.GetService() == req.GetService() }),
 	}
 	for hit, err := range lookup.Search(ctx, a.Assembly, query) {

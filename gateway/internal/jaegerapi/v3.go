@@ -162,12 +162,11 @@ func (a *API) v3Traces(w http.ResponseWriter, r *http.Request) {
 type v3Writer struct {
 	w       http.ResponseWriter
 	started bool
-	text    []byte
 }
 
 func (w *v3Writer) trace(t *assemblyv1.GetTraceResponse) {
 	b, _ := proto.Marshal(&tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}) // cannot fail for a decoded message
-	w.text, _ = otlp.AppendJSON(w.text[:0], otlp.SignalTraces, b)
+	text, _ := otlp.AppendJSON(nil, otlp.SignalTraces, b)
 	before := ","
 	if !w.started {
 		w.w.Header().Set("Content-Type", "application/json")
@@ -175,7 +174,7 @@ func (w *v3Writer) trace(t *assemblyv1.GetTraceResponse) {
 	}
 
 	_, _ = io.WriteString(w.w, before)
-	_, _ = w.w.Write(bytes.TrimSuffix(bytes.TrimPrefix(w.text, []byte(`{"resourceSpans":[`)), []byte("]}")))
+	_, _ = w.w.Write(bytes.TrimSuffix(bytes.TrimPrefix(text, []byte(`{"resourceSpans":[`)), []byte("]}")))
 }
 
 func (w *v3Writer) end() { _, _ = io.WriteString(w.w, "]}}") }

@@ -49,6 +49,8 @@ type Query struct {
 	Find func(trace []Span) []Set
 	// Limit is the maximum number of results. It must be positive.
 	Limit int
+	// SkipTooLarge omits the traces that exceed the memory of a query, instead of failing. It suits a sample.
+	SkipTooLarge bool
 }
 
 // Hit is a matching trace.
@@ -89,6 +91,9 @@ func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error
 			read++
 			trace, err := client.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: row.GetTraceId()})
 			if status.Code(err) == codes.NotFound { // dropped or deleted since the search
+				continue
+			}
+			if q.SkipTooLarge && status.Code(err) == codes.ResourceExhausted {
 				continue
 			}
 			if err != nil {

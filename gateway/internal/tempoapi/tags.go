@@ -116,7 +116,9 @@ func (a *API) newest(r *http.Request, q *params.Values) iter.Seq2[*lookup.Span, 
 		}
 
 		query := optionalQuery(q)
-		for hit, err := range lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: sampleSize}) {
+		sample := lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: sampleSize, SkipTooLarge: true}
+
+		for hit, err := range lookup.Search(r.Context(), a.Assembly, sample) {
 			if _, ok := errors.AsType[*lookup.TooManyError](err); ok {
 				return
 			}

@@ -265,7 +265,11 @@ func (st *Store) findByScan(s *segment, t id.Trace) (Entry, bool) {
 
 // Read returns a chunk's data. It returns ErrDropped if the segment was dropped and a
 // *CorruptionError if the block is corrupt.
-func (st *Store) Read(p Location) ([]byte, error) {
+func (st *Store) Read(p Location) ([]byte, error) { return st.ReadReserving(p, nil) }
+
+// ReadReserving is like Read, but first calls reserve with the estimated memory of the read, and returns its error.
+// reserve may be nil, and must not block.
+func (st *Store) ReadReserving(p Location, reserve func(bytes int64) error) ([]byte, error) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 
@@ -276,6 +280,13 @@ func (st *Store) Read(p Location) ([]byte, error) {
 	}
 	if int(p.Index) >= len(b.entries) {
 		return nil, &CorruptionError{p.Segment, p.Offset, fmt.Sprintf("block has %d chunks, index %d is out of range", len(b.entries), p.Index)}
+	}
+
+	if reserve != nil {
+		// The chunk is decompressed and then copied. A large chunk has its own block, so the mean size is exact.
+		if err := reserve(2 * int64(b.header.RawSize) / int64(len(b.entries))); err != nil {
+			return nil, err
+		}
 	}
 
 	data, err := st.recent.read(b, p.Index, &st.buffers)

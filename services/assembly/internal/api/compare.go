@@ -183,7 +183,7 @@ func (srv *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.Compare
 		return nil, err
 	}
 
-	other, err := srv.readTrace(ctx, req.GetOtherTraceId())
+	other, err := srv.readSecondTrace(ctx, one, req.GetOtherTraceId())
 	if err != nil {
 		return nil, err
 	}

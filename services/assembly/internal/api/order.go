@@ -69,7 +69,7 @@ func (srv *Server) crossTraceRelation(ctx context.Context, r *query.Trace, req *
 		return 0, rpc.InvalidArgument("other_trace_id", err.Error())
 	}
 
-	other, err := srv.readTrace(ctx, req.GetOtherTraceId())
+	other, err := srv.readSecondTrace(ctx, r, req.GetOtherTraceId())
 	if err != nil {
 		return 0, err
 	}

@@ -44,7 +44,7 @@ func (srv *peerServer) ReadLiveTraces(ctx context.Context, req *assemblyv1.ReadL
 
 	resp := &assemblyv1.ReadLiveTracesResponse{Node: srv.node}
 	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
-		part := query.EncodePart(srv.local.Live.Snapshots(tenant.FromContext(ctx), traces[len(resp.Parts)])[0])
+		part := query.EncodePart(srv.local.Live.Snapshot(tenant.FromContext(ctx), traces[len(resp.Parts)]))
 		for _, spans := range part.GetSpans() {
 			bytes += len(spans)
 		}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -85,6 +86,10 @@ func (srv *Server) GetTrace(ctx context.Context, req *assemblyv1.GetTraceRequest
 		return &assemblyv1.GetTraceResponse{Summary: r.Summary.Proto}, nil
 	}
 
+	if err := membudget.ReserveResponse(ctx, responseBytes(r)); err != nil {
+		return nil, toStatus(err)
+	}
+
 	spans, err := resourceSpans(r)
 	if err != nil {
 		return nil, toStatus(err)
@@ -119,6 +124,14 @@ func (srv *Server) readTrace(ctx context.Context, hex string) (*query.Trace, err
 		return nil, toStatus(err)
 	}
 	return r, nil
+}
+
+// readSecondTrace is like readTrace for a query that keeps first in memory.
+func (srv *Server) readSecondTrace(ctx context.Context, first *query.Trace, hex string) (*query.Trace, error) {
+	if err := membudget.Hold(ctx, query.AnalysisBytes(first.Spans)); err != nil {
+		return nil, toStatus(err)
+	}
+	return srv.readTrace(ctx, hex)
 }
 
 // lookupDecision returns the sampling decision on a trace, or nil if none is retained.

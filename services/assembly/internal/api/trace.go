@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/skew"
@@ -21,6 +22,20 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 )
+
+// bytesPerNote estimates the memory of a SpanNote or a Finding, including its JSON.
+const bytesPerNote = 1024
+
+// responseBytes estimates the peak memory for building the GetTraceResponse of a trace and encoding it in any API.
+func responseBytes(r *query.Trace) int64 {
+	descriptor := new(tracev1.TracesData).ProtoReflect().Descriptor()
+
+	total := bytesPerNote * int64(len(r.View.Entries)+len(r.View.Tree.Findings))
+	for _, s := range r.Spans {
+		total += membudget.MessageBytes(descriptor, s.Request)
+	}
+	return total
+}
 
 // resourceSpans decodes the spans of a trace.
 func resourceSpans(r *query.Trace) ([]*tracev1.ResourceSpans, error) {

@@ -14,22 +14,21 @@ type Snapshot struct {
 	State control.State
 }
 
-// Snapshots copies the given traces; unknown ones have no spans. It reads the shards before the
-// waiting list, so that a closing trace is not missed.
-func (buf *Buffer) Snapshots(tenant string, traces ...id.Trace) []Snapshot {
-	all, at := make([]Snapshot, len(traces)), make(map[id.Trace]int, len(traces))
-	for i, t := range traces {
-		all[i].Spans, at[t] = buf.copyOpen(tenant, t), i
-	}
+// Snapshot copies a trace; an unknown one has no spans. It reads the shard before the waiting list,
+// so that a closing trace is not missed.
+func (buf *Buffer) Snapshot(tenant string, t id.Trace) Snapshot {
+	snapshot := Snapshot{Spans: buf.copyOpen(tenant, t)}
+
 	buf.waitingMu.Lock()
 	defer buf.waitingMu.Unlock()
 
 	for _, w := range buf.waiting {
-		if i, wanted := at[w.ID]; wanted && w.Tenant == tenant {
-			all[i].Spans, all[i].State = append(all[i].Spans, w.Encode()), max(all[i].State, w.State)
+		if w.ID == t && w.Tenant == tenant {
+			snapshot.Spans = append(snapshot.Spans, w.Encode())
+			snapshot.State = max(snapshot.State, w.State)
 		}
 	}
-	return all
+	return snapshot
 }
 
 // copyBatch is the number of spans copied per acquisition of the shard lock.

@@ -123,27 +123,25 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 			break
 		}
 
-		traces, err := qr.readUnstored(ctx, batch)
-		if err != nil {
-			return nil, false, err
-		}
-
-		for _, t := range traces {
+		err := qr.visitUnstored(ctx, batch, func(t *Trace) {
 			if !confirm || t.matches(&q) {
 				t.Summary.SetClocks(qr.local.Clocks.Peek(q.Tenant), nil, t.View, qr.local.Now())
 				live = append(live, t.Summary)
 			}
+		})
+		if err != nil {
+			return nil, false, err
 		}
 	}
 	return live[:min(len(live), q.Limit+1)], more, nil
 }
 
-// liveCopyBatch is the number of live traces that a search copies at once.
+// liveCopyBatch is the number of live traces that a search requests from a peer at once.
 const liveCopyBatch = 20
 
-// readUnstored reads live traces in order. It skips those that are partly stored, because the store
+// visitUnstored reads live traces in order. It skips those that are partly stored, because the store
 // search finds them.
-func (qr *Querier) readUnstored(ctx context.Context, found []model.Match) ([]*Trace, error) {
+func (qr *Querier) visitUnstored(ctx context.Context, found []model.Match, visit func(*Trace)) error {
 	keys := make([]model.TraceKey, len(found))
 	for i, at := range found {
 		keys[i] = model.TraceKey{Tenant: tenant.FromContext(ctx), ID: at.Trace}
@@ -151,7 +149,7 @@ func (qr *Querier) readUnstored(ctx context.Context, found []model.Match) ([]*Tr
 
 	stored, err := qr.local.Store.Prefetch(ctx, keys)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	var unstored []model.Match
@@ -161,21 +159,14 @@ func (qr *Querier) readUnstored(ctx context.Context, found []model.Match) ([]*Tr
 			unstored = append(unstored, found[i])
 			ids = append(ids, key.ID)
 		} else if err != nil {
-			return nil, err
+			return err
 		}
 	}
 
-	traces, err := qr.readLive(ctx, ids)
-	live := traces[:0]
-	for i, t := range traces {
-		if t == nil { // flushed concurrently
-			continue
-		}
-
+	return qr.visitLive(ctx, ids, func(i int, t *Trace) {
 		t.Summary.FoundAt = unstored[i].Position
-		live = append(live, t)
-	}
-	return live, err
+		visit(t)
+	})
 }
 
 // matches evaluates q against a merged trace.

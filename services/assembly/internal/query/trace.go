@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/membudget"
@@ -43,21 +45,32 @@ func (qr *Querier) Trace(ctx context.Context, t id.Trace) (*Trace, error) {
 		return r, err
 	}
 
-	live, err := qr.readLive(ctx, []id.Trace{t})
-	if err != nil {
+	var live *Trace
+	if err := qr.visitLive(ctx, []id.Trace{t}, func(_ int, found *Trace) { live = found }); err != nil {
 		return nil, err
 	}
 	// The trace may have been flushed since the first read.
-	if r, err := readStored(ctx, qr.local.Store, key, &entities); live[0] == nil || !errors.Is(err, tracestore.ErrNotFound) {
+	if r, err := readStored(ctx, qr.local.Store, key, &entities); live == nil || !errors.Is(err, tracestore.ErrNotFound) {
 		return r, err
 	}
-	live[0].Summary.SetClocks(qr.local.Clocks.Peek(key.Tenant), nil, live[0].View, qr.local.Now())
-	return live[0], nil
+	live.Summary.SetClocks(qr.local.Clocks.Peek(key.Tenant), nil, live.View, qr.local.Now())
+	return live, nil
 }
 
 // StoredSummary returns the summary of a stored trace, or tracestore.ErrNotFound.
 func (qr *Querier) StoredSummary(ctx context.Context, t id.Trace) (*model.TraceSummary, error) {
 	return qr.local.Store.Summary(ctx, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t})
+}
+
+// AnalysisBytes estimates the memory for the spans of a trace, their view and one analysis, such as the critical path.
+func AnalysisBytes(spans []model.Spans) (total int64) {
+	// Reading or deduplicating the spans copies them once. bytesPerSpan is a guess.
+	const copies, bytesPerSpan = 2, 512
+
+	for i := range spans {
+		total += int64(copies*len(spans[i].Request) + bytesPerSpan*spans[i].Count())
+	}
+	return total
 }
 
 func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey, entities *entity.Cache) (*Trace, error) {
@@ -69,13 +82,8 @@ func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey, e
 		return nil, fmt.Errorf("read trace %s: %w", t.ID, errCorrupt)
 	}
 
-	// The view of a span is about as large as its encoding. A query reads one trace at a time.
-	var usedBytes int64
-	for _, s := range spans {
-		usedBytes += 2 * int64(len(s.Request))
-	}
-
-	if err := membudget.Reserve(ctx, usedBytes); err != nil {
+	// A query reads one trace at a time.
+	if err := membudget.Reserve(ctx, AnalysisBytes(spans)); err != nil {
 		return nil, err
 	}
 
@@ -85,25 +93,29 @@ func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey, e
 
 var errCorrupt = errors.New("stored spans are corrupt")
 
-// readLive merges the unflushed spans of traces, which an outage or a membership change can split
-// among replicas. The element for a trace without such spans is nil.
-func (qr *Querier) readLive(ctx context.Context, traces []id.Trace) ([]*Trace, error) {
+// visitLive merges the unflushed spans of traces, which an outage or a membership change can split
+// among replicas. It calls visit for each trace that has such spans, and copies one trace at a time.
+func (qr *Querier) visitLive(ctx context.Context, traces []id.Trace, visit func(i int, t *Trace)) error {
 	if len(traces) == 0 {
-		return nil, nil
-	}
-	var merged []livetraces.Snapshot
-	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
-		merged = qr.local.Live.Snapshots(tenant.FromContext(ctx), traces...)
 		return nil
-	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTraces, error) {
-		return fetchLive(ctx, c, traces)
-	})
-	if err != nil {
-		return nil, err
 	}
 
-	results := make([]*Trace, len(traces))
-	for i, live := range merged {
+	fetch := func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTraces, error) {
+		return fetchLive(ctx, c, traces)
+	}
+
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error { return nil }, fetch)
+	if err != nil {
+		return err
+	}
+
+	var remoteBytes int64
+	for _, o := range remote {
+		remoteBytes += o.sizeBytes
+	}
+
+	for i, t := range traces {
+		live := qr.local.Live.Snapshot(tenant.FromContext(ctx), t)
 		for _, o := range remote {
 			live.Spans, live.State = append(live.Spans, o.parts[i].Spans...), max(live.State, o.parts[i].State)
 		}
@@ -114,20 +126,25 @@ func (qr *Querier) readLive(ctx context.Context, traces []id.Trace) ([]*Trace, e
 			slices.SortFunc(live.Spans, func(a, b model.Spans) int { return bytes.Compare(a.Request, b.Request) })
 		}
 
-		spans, view, err := model.Deduplicate(live.Spans)
-		if err != nil {
-			return nil, err
+		if err := membudget.Reserve(ctx, remoteBytes+AnalysisBytes(live.Spans)); err != nil {
+			return err
 		}
 
-		results[i] = &Trace{Summary: model.Summarize(traces[i], view, assemblyv1.TracePhase_TRACE_PHASE_OPEN, nil), Spans: spans, View: view, State: live.State}
+		spans, view, err := model.Deduplicate(live.Spans)
+		if err != nil {
+			return err
+		}
+
+		visit(i, &Trace{Summary: model.Summarize(t, view, assemblyv1.TracePhase_TRACE_PHASE_OPEN, nil), Spans: spans, View: view, State: live.State})
 	}
-	return results, nil
+	return nil
 }
 
 // peerTraces holds one peer's parts of the requested traces.
 type peerTraces struct {
-	node  string
-	parts []livetraces.Snapshot
+	node      string
+	parts     []livetraces.Snapshot
+	sizeBytes int64
 }
 
 // GetNode implements fanout.Response.
@@ -159,6 +176,7 @@ func fetchLive(ctx context.Context, c assemblyv1.PeerServiceClient, traces []id.
 		}
 
 		p.node = resp.GetNode()
+		p.sizeBytes += int64(proto.Size(resp))
 	}
 	return p, nil
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/otlp"
 	ch "github.com/triflow/triflow/pkg/storage/clickhouse"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -129,7 +130,7 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 
 	var tenant, traceID string
 	var write uint64
-	var received int64
+	var received, usedBytes int64
 	var row []byte
 	var view otlp.Traces
 	err := s.db.Each(ctx, query, []any{&tenant, &traceID, &write, &received, &row}, func() error {
@@ -153,7 +154,9 @@ func (s *Store) readSpans(ctx context.Context, traces map[model.TraceKey]*trace)
 			f.arrivals = append(f.arrivals, model.Arrival{Time: received})
 		}
 		f.arrivals[len(f.arrivals)-1].Spans++
-		return nil
+
+		usedBytes += int64(view.Spans[0].Raw.Len)
+		return membudget.Reserve(ctx, usedBytes)
 	})
 
 	for key, all := range fragments {

@@ -129,7 +129,7 @@ func (a *aggregator) countRecord(key, value []byte) error {
 	case !match:
 		return nil
 	case checkSpans || lacksOutline:
-		spans, _, err := a.store.readChunks(a.summary.locations)
+		spans, _, err := a.store.readChunks(a.summary.locations, nil)
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/codec"
@@ -107,7 +108,7 @@ func (s *Store) Summary(_ context.Context, t model.TraceKey) (*model.TraceSummar
 }
 
 // Trace implements tracestore.Store.
-func (s *Store) Trace(_ context.Context, t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
+func (s *Store) Trace(ctx context.Context, t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, nil, err
@@ -119,7 +120,12 @@ func (s *Store) Trace(_ context.Context, t model.TraceKey) (*model.TraceSummary,
 		return nil, nil, err
 	}
 
-	spans, corrupt, err := s.readChunks(found.locations)
+	var usedBytes int64
+
+	spans, corrupt, err := s.readChunks(found.locations, func(bytes int64) error {
+		usedBytes += bytes
+		return membudget.Reserve(ctx, usedBytes)
+	})
 	if corrupt {
 		found.summary.MarkCorrupt()
 	}
@@ -162,11 +168,11 @@ func readRecord(r pebble.Reader, start int64, digest id.Trace) (found *traceReco
 }
 
 // readChunks returns the deduplicated spans at the given locations. It skips chunks that are
-// corrupt or being deleted, which the block store reports.
-func (s *Store) readChunks(locations []blockstore.Location) (all []model.Spans, corrupt bool, err error) {
+// corrupt or being deleted, which the block store reports. See blockstore.Store.ReadReserving for reserve.
+func (s *Store) readChunks(locations []blockstore.Location, reserve func(bytes int64) error) (all []model.Spans, corrupt bool, err error) {
 	replaced := false
 	for _, p := range locations {
-		data, err := s.spans.Read(p)
+		data, err := s.spans.ReadReserving(p, reserve)
 		if blockstore.IsLost(err) {
 			corrupt = true
 			continue

@@ -230,7 +230,7 @@ func (sr *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
 		return nil, err
 	}
 
-	all, _, err := sr.store.readChunks(sr.summary.locations[:len(sr.summary.locations)-1])
+	all, _, err := sr.store.readChunks(sr.summary.locations[:len(sr.summary.locations)-1], nil)
 	if all = append(all, newest); err == nil && kind == model.ChunkReplace {
 		all, _, err = model.Deduplicate(all)
 	}

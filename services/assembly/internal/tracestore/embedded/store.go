@@ -188,7 +188,7 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 		}
 		var earlier []model.Spans
 		if !fragments[i].ReplacesAll && before[i] != nil {
-			if earlier, _, err = s.readChunks(before[i].locations); err != nil {
+			if earlier, _, err = s.readChunks(before[i].locations, nil); err != nil {
 				return nil, err
 			}
 		}
