@@ -180,10 +180,11 @@ var spellings = [...][]string{
 	GraphQLOperationType: {"graphql.operation.type"},
 	GraphQLOperationName: {"graphql.operation.name"},
 
-	// RPC. A gRPC status is a name or a number. The spelling response_code is from grpc-opentracing.
+	// RPC. A gRPC status is a name or a number. The spelling response_code is from grpc-opentracing,
+	// and grpc.status_code from Micrometer and Envoy.
 	RPCSystem:     {"rpc.system.name", "rpc.system"},
 	RPCMethod:     {"rpc.method"},
-	RPCStatusCode: {"rpc.status_code", "rpc.response.status_code", "rpc.grpc.status_code", "rpc.connect_rpc.error_code", "response_code"},
+	RPCStatusCode: {"rpc.status_code", "rpc.response.status_code", "rpc.grpc.status_code", "rpc.connect_rpc.error_code", "grpc.status_code", "response_code"},
 
 	// Databases.
 	DBSystem:          {"db.system.name", "db.system"},

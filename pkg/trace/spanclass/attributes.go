@@ -17,6 +17,22 @@ type attributes struct {
 	port, socketPort, httpStatus, grpcStatus, errorCode int
 
 	rpc, temporary, stream bool
+
+	// Micrometer describes an HTTP request with the keys status, outcome and uri.
+	micrometerStatus   int
+	hasOutcome, hasURI bool
+}
+
+// read records the attributes of s.
+func (a *attributes) read(t *otlp.Traces, s *otlp.Span) {
+	for key, value := range t.SpanAttrs(s) {
+		a.add(key, value)
+	}
+
+	// Without the other keys, a status may be anything.
+	if a.httpStatus == 0 && a.hasOutcome && a.hasURI {
+		a.httpStatus = a.micrometerStatus
+	}
 }
 
 // add records one attribute. The newest spelling of a key takes precedence over the others.
@@ -53,11 +69,23 @@ func (a *attributes) add(key []byte, v otlp.Value) {
 	case semconv.ProtocolName, semconv.GraphQLOperationType:
 		a.stream = a.stream || isStreamValue(v)
 	default:
-		if isStreamHeader(key) && isStreamValue(v) {
-			a.stream = true
-		} else if string(key) == "bullmq.job.id" {
-			set(&a.messageID, v)
-		}
+		a.addOther(key, v)
+	}
+}
+
+// addOther records an attribute that package semconv does not know.
+func (a *attributes) addOther(key []byte, v otlp.Value) {
+	switch string(key) {
+	case "bullmq.job.id":
+		set(&a.messageID, v)
+	case "status":
+		a.micrometerStatus = number(v)
+	case "outcome":
+		a.hasOutcome = true
+	case "uri":
+		a.hasURI = true
+	default:
+		a.stream = a.stream || isStreamHeader(key) && isStreamValue(v)
 	}
 }
 
@@ -108,14 +136,14 @@ func (a *attributes) textField(attribute semconv.Attribute) *[]byte {
 	return nil
 }
 
-// addRPCStatus records a gRPC status, which is a name or a number. Under a key that the conventions
-// do not define, a number may be the status of any protocol.
+// addRPCStatus records a gRPC status, which is a name or a number. Under a key that names no
+// protocol, a number may be the status of any protocol.
 func (a *attributes) addRPCStatus(key []byte, v otlp.Value) {
-	isConventional := hasPrefix(key, "rpc.")
-	a.rpc = a.rpc || isConventional
+	isRPC := hasPrefix(key, "rpc.") || hasPrefix(key, "grpc.")
+	a.rpc = a.rpc || isRPC
 
 	name, _ := v.StringBytes()
-	if code := number(v); isConventional && code > 0 && code < len(known.GRPCCodes) {
+	if code := number(v); isRPC && code > 0 && code < len(known.GRPCCodes) {
 		a.grpcStatus = code
 	} else if a.grpcStatus == 0 && len(name) > 0 {
 		a.grpcStatus = grpcCode(name)

@@ -6,17 +6,29 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/otlp/semconv"
 )
 
-// MayLackResponse is a fast prefilter for the outcome NoResponse. False positives of the key filter
-// make it miss about 1% of operations, so code that counts errors must call Classify.
-func MayLackResponse(keys *otlp.KeyFilter) bool {
-	if *keys == (otlp.KeyFilter{}) { // not built
-		return true
+// serverOutcome returns the outcome of a server span. A response that reports a server error outweighs
+// the span status, because libraries such as Micrometer set OK whenever no exception escapes.
+func (a *attributes) serverOutcome(t *otlp.Traces, s *otlp.Span, status Outcome) Outcome {
+	switch outcome := a.outcome(t, s, status); {
+	case outcome == CallerError, outcome == Error:
+		return outcome
+	case a.panicked(t, s):
+		return Error
 	}
 
-	return keys.MayContainAny(semconv.HTTPMethod.Keys()) && !keys.MayContainAny(semconv.HTTPStatusCode.Keys())
+	return status
+}
+
+// clientOutcome returns the outcome of a client span. Only a server error outweighs the status OK.
+func (a *attributes) clientOutcome(t *otlp.Traces, s *otlp.Span, status Outcome) Outcome {
+	outcome := a.outcome(t, s, status)
+	if s.Status == otlp.StatusOK && outcome != Error {
+		return OK
+	}
+
+	return outcome
 }
 
 // outcome refines the outcome that the status of a client or server span implies.

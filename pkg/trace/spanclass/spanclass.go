@@ -71,6 +71,8 @@ type Class struct {
 	LacksProtocol bool
 	// IsBatch marks an internal span that does the work of the spans to which it links.
 	IsBatch bool
+	// HTTPStatus is the status code of the response, or 0.
+	HTTPStatus uint16
 	// Message is a hash of the ID of the message or job that a consumer span processes, or of the statement that a
 	// call sends to a database. It is 0 if the span has neither.
 	Message uint32
@@ -114,9 +116,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	}
 
 	var a attributes
-	for key, value := range t.SpanAttrs(s) {
-		a.add(key, value)
-	}
+	a.read(t, s)
 
 	if s.Kind != otlp.KindServer {
 		a.describePeer(&c.Peer)
@@ -143,12 +143,17 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 		c.Role = messagingRole(c.Operation, s.Kind)
 	}
 
-	if s.Kind == otlp.KindClient && s.Status != otlp.StatusOK && c.Role != Connect {
-		c.Outcome = a.outcome(t, s, c.Outcome)
-	} else if s.Kind == otlp.KindServer && a.outcome(t, s, c.Outcome) == CallerError {
-		c.Outcome = CallerError
-	} else if s.Kind == otlp.KindServer && a.panicked(t, s) {
-		c.Outcome = Error
+	c.HTTPStatus = uint16(a.httpStatus)
+
+	switch {
+	case s.Kind == otlp.KindServer:
+		c.Outcome = a.serverOutcome(t, s, c.Outcome)
+	case s.Kind == otlp.KindClient && c.Role != Connect:
+		c.Outcome = a.clientOutcome(t, s, c.Outcome)
+	}
+
+	if c.Failed() {
+		c.Handling = MaybeHandled // even with the status OK
 	}
 
 	switch {

@@ -160,7 +160,27 @@ func TestOutcome(t *testing.T) {
 	} {
 		view, span := scan(t, "GET", otlp.KindClient, c.status, c.attrs)
 		require.Equal(t, c.want, Classify(view, span).Outcome, "%+v", c)
-		require.True(t, c.want != NoResponse || MayLackResponse(&span.Keys), "%+v", c)
+	}
+}
+
+func TestServerErrorOutweighsSpanStatus(t *testing.T) {
+	for attrs, wantFailed := range map[string]bool{
+		"http.response.status_code=500":                 true,
+		"http.response.status_code=404":                 false,
+		"rpc.grpc.status_code=13":                       true,
+		"rpc.grpc.status_code=5":                        false,
+		"grpc.status_code=UNAVAILABLE":                  true,
+		"http.status_code='200' grpc.status_code='14'":  true,
+		"uri=/orders status='500' outcome=SERVER_ERROR": true,
+		"uri=/orders status='201' outcome=SUCCESS":      false,
+		"status='500'":                                  false,
+	} {
+		for _, kind := range []uint8{serverKind, clientKind} {
+			for _, status := range []uint8{unset, statusOK} {
+				class := Classify(scan(t, "orders", kind, status, attrs))
+				require.Equal(t, wantFailed, class.Failed(), "%s, kind %d, status %d", attrs, kind, status)
+			}
+		}
 	}
 }
 

@@ -35,19 +35,17 @@ type Traits struct {
 }
 
 // NewTraits returns the traits of a span. If class is nil, it omits the endpoint and reads the
-// attributes only if the span may have failed.
+// attributes only of client and server spans.
 func NewTraits(view *otlp.Traces, s *otlp.Span, class *spanclass.Class) Traits {
 	t := Traits{Keys: s.Keys, Connect: spanclass.IsConnect(s.Kind, view.BytesOf(s.Name)), Failed: s.Status == otlp.StatusError}
 	if class != nil && class.Role == spanclass.Call && class.Peer.Kind == spanclass.Endpoint {
 		t.Endpoint = class.Peer
 	}
 
-	failedCall := s.Kind == otlp.KindClient && t.Failed
-	unfailedServer := s.Kind == otlp.KindServer && !t.Failed
-	expectsResponse := s.Kind == otlp.KindClient || unfailedServer
-	unanswered := expectsResponse && spanclass.MayLackResponse(&s.Keys)
+	dependsOnResponse := s.Kind == otlp.KindClient || s.Kind == otlp.KindServer && !t.Failed
+
 	switch {
-	case !failedCall && !unanswered:
+	case !dependsOnResponse:
 	case class != nil:
 		t.Failed = class.Failed()
 	default:

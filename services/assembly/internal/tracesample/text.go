@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/triflow/triflow/internal/truncate"
@@ -116,12 +117,19 @@ func errorText(tv *model.TraceView, i int32, outcome spanclass.Outcome) string {
 
 // responseCode returns the HTTP or gRPC status of span i, or "".
 func responseCode(tv *model.TraceView, i int32) string {
-	if code := tv.AttrText(i, semconv.HTTPStatusCode.Keys()...); code != "" {
-		return "HTTP " + code
+	httpCode := tv.AttrText(i, semconv.HTTPStatusCode.Keys()...)
+	if code := tv.Class(i).HTTPStatus; code != 0 {
+		httpCode = strconv.Itoa(int(code))
 	}
-	if code := tv.AttrText(i, semconv.RPCStatusCode.Keys()...); code != "" {
-		return "gRPC status " + code
+
+	// gRPC sends its errors with HTTP 200.
+	switch grpcCode := tv.AttrText(i, semconv.RPCStatusCode.Keys()...); {
+	case grpcCode != "" && (httpCode == "" || httpCode == "200"):
+		return "gRPC status " + grpcCode
+	case httpCode != "":
+		return "HTTP " + httpCode
 	}
+
 	return ""
 }
 
