@@ -243,6 +243,11 @@ func chargeCases() []chargeCase {
 		seconds:  []string{"proxy tax.example dependency 0.01"},
 		outcomes: []string{"proxy failed tax.example dependency 1"},
 	}, {
+		name: "proxy has no route",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("proxy",
+			tagged(httpCall(NewSpan(1, 1, 0, "GET", KindClient, 0, 10), "store.example", "404"), "response_flags", "NR"))},
+		outcomes: []string{"proxy rejected proxy self 1"},
+	}, {
 		name: "expected miss remains a rejection",
 		spans: []*tracev1.ResourceSpans{ServiceSpans("cart",
 			httpServer(NewSpan(1, 1, 0, "GET", KindServer, 0, 10), "404"),

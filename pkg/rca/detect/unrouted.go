@@ -43,13 +43,13 @@ func (st *step) routesOf(s Subject) (found routes) {
 	return found
 }
 
-// operationsOf returns those in which a service serves requests of the ledger, in no particular order.
+// operationsOf returns the server and client operations of a service in the ledger, in no particular order.
 func (st *step) operationsOf(service string) []profile.Operation {
 	if st.byServer == nil {
 		st.byServer = map[string][]profile.Operation{}
 
 		for op := range st.Profiles {
-			if isServed(op) {
+			if isServed(op) || op.Kind == otlp.KindClient && op.Metric == "" {
 				st.byServer[op.Service] = append(st.byServer[op.Service], op)
 			}
 		}
@@ -170,19 +170,20 @@ func (st *step) rejectsOnlyAddedRequests(s Subject, t *Test) bool {
 		return false
 	}
 
-	return st.stoppedRequests(t.Operation.Service, t.Range.Start) < max(manyHarmed, t.Total.Harmed/2)
+	return st.stoppedRequests(t.Operation, t.Range.Start) < max(manyHarmed, t.Total.Harmed/2)
 }
 
 // stoppedRequests returns the number of traces that a service lacks in the operations that stopped at a time. Rare
-// operations pause by chance, so they count only if no operation continues.
-func (st *step) stoppedRequests(service string, at evidence.Time) float64 {
+// operations pause by chance, so they count only if no operation continues. An Istio gateway has only client
+// spans, so client operations count if the rejected operation is one.
+func (st *step) stoppedRequests(rejected profile.Operation, at evidence.Time) float64 {
 	var frequent, rare float64
 
 	isServing := false
 
-	for _, op := range st.operationsOf(service) {
+	for _, op := range st.operationsOf(rejected.Service) {
 		p := st.Profiles[op]
-		if p.Usual.Timed < minFailures {
+		if p.Usual.Timed < minFailures || !isServed(op) && op.Kind != rejected.Kind {
 			continue
 		}
 

@@ -19,6 +19,7 @@ func (a *analysis) addExample(o *symptom.Observation) {
 
 	r := a.example()
 	if r == nil {
+		o.ErrorText = a.errorOfEntry()
 		return
 	}
 
@@ -28,6 +29,27 @@ func (a *analysis) addExample(o *symptom.Observation) {
 	if !r.Trace.Dropped {
 		o.TraceIDs = []string{r.Trace.ID}
 	}
+}
+
+// errorOfEntry returns an error of the main entry if its own service has rejected it, or "". A gateway that has only
+// client spans receives no calls that could be an example.
+func (a *analysis) errorOfEntry() string {
+	if a.main.Kind != harm.Rejected {
+		return ""
+	}
+
+	for _, t := range a.Snapshot.Traces {
+		for i := range t.Spans {
+			s := &t.Spans[i]
+
+			isEntry := s.Entity == a.charge.Owner && s.Name == a.main.Entry.Operation
+			if isEntry && isRejected(s) && a.main.Window.Fault.Contains(t.Start) {
+				return s.Error
+			}
+		}
+	}
+
+	return ""
 }
 
 // example returns a harmed call to the owner, or nil.

@@ -18,6 +18,8 @@ type attributes struct {
 
 	rpc, temporary, stream bool
 
+	proxyEffect proxyEffect
+
 	// Micrometer describes an HTTP request with the keys status, outcome and uri.
 	micrometerStatus   int
 	hasOutcome, hasURI bool
@@ -78,6 +80,9 @@ func (a *attributes) addOther(key []byte, v otlp.Value) {
 	switch string(key) {
 	case "bullmq.job.id":
 		set(&a.messageID, v)
+	case ResponseFlagsKey:
+		flags, _ := v.StringBytes()
+		a.proxyEffect = findResponseFlag(flags).Effect
 	case "status":
 		a.micrometerStatus = number(v)
 	case "outcome":

@@ -37,6 +37,10 @@ const (
 	// follows a failed call. It is then like MaybeHandled, and DeliberateInField is like InField.
 	Deliberate
 	DeliberateInField
+	// Disconnected means that a proxy canceled the request because its own client had left.
+	Disconnected
+	// Unrouted means that a proxy had no route for a call. The proxy is responsible, because it called nothing.
+	Unrouted
 )
 
 func (h Handling) isDeliberate() bool { return h == Deliberate || h == DeliberateInField }

@@ -31,6 +31,7 @@ type tables struct {
 	CancelPhrases, TimeoutPhrases                     []string
 	GRPCCodes                                         []string
 	GRPCErrors, GRPCCallerErrors                      []int
+	ResponseFlags                                     []responseFlag
 	SystemNames                                       map[string]string
 	DefaultPorts                                      map[string]uint16
 }

@@ -1,4 +1,4 @@
-# The names and phrases that classification recognizes. All except exportServices and span names are in lower case.
+# The names and phrases that classification recognizes. All except exportServices, responseFlags and span names are in lower case.
 # A text block is a set of names that are separated by whitespace. Phrases are in lists.
 
 # The first product of User-Agent headers.
@@ -126,6 +126,39 @@ grpcCallerErrors:
   - 10 # ABORTED
   - 11 # OUT_OF_RANGE
   - 16 # UNAUTHENTICATED
+
+# The response flags of Envoy; see %RESPONSE_FLAGS% in its access log documentation. The first matching row applies.
+#   failed        The request failed, whatever its status code is, unless it is an established stream.
+#   rejected      The caller made a mistake.
+#   unrouted      The call of a traced service failed. A request that starts a trace is rejected, because scanners send
+#                 such requests too. Rejections page if they replace valid requests.
+#   disconnected  The caller stopped waiting.
+# Without an effect, the status code decides.
+responseFlags:
+  - {flag: UO, effect: failed, reason: upstream overflow}
+  - {flag: UH, effect: failed, reason: no healthy upstream}
+  - {flag: UF, effect: failed, reason: failed to connect to the upstream}
+  - {flag: UC, effect: failed, reason: the upstream closed the connection}
+  - {flag: UR, effect: failed, reason: the upstream reset the stream}
+  - {flag: UT, effect: failed, reason: upstream timeout}
+  - {flag: UPE, effect: failed, reason: invalid response of the upstream}
+  - {flag: LR, effect: failed, reason: the proxy reset the stream}
+  - {flag: NC, effect: failed, reason: unknown upstream cluster}
+  - {flag: DF, effect: failed, reason: DNS resolution failed}
+  - {flag: NFCF, effect: failed, reason: missing filter configuration}
+  - {flag: RLSE, effect: failed, reason: the rate limit service failed}
+  - {flag: OM, effect: failed, reason: the proxy is overloaded}
+  - {flag: DO, effect: failed, reason: dropped to reduce load}
+  - {flag: FI, effect: failed, reason: injected fault}
+  - {flag: NR, effect: unrouted, reason: no route}
+  - {flag: DPE, effect: rejected, reason: malformed request}
+  - {flag: IH, effect: rejected, reason: invalid request header}
+  - {flag: DC, effect: disconnected, reason: the client disconnected}
+  - {flag: DR, effect: disconnected, reason: the client reset the stream}
+  - {flag: URX, reason: retry limit reached}
+  - {flag: RL, reason: rate limited}
+  - {flag: UAEX, reason: denied by the authorization service}
+  - {flag: SI, reason: stream idle timeout}
 
 # Former and informal values of db.system.name and messaging.system, and those of version 1.33 of the
 # conventions.

@@ -276,7 +276,7 @@ func isSuperseded(t *tree.Tree, nodes []Node, i int32, candidates []int32) bool 
 func isAbandoned(t *tree.Tree, nodes []Node, i int32) bool {
 	n, request := &nodes[i], &nodes[nodes[i].request]
 	switch kind := t.Spans[i].Kind; {
-	case kind == tree.Server:
+	case kind == tree.Server, n.Handling == Disconnected:
 		return t.Parent[i] == tree.None || !nodes[t.Parent[i]].Failed()
 	case n.Purpose.waits(): // cancellation is the normal end of a stream
 		return n == request || !request.Failed()

@@ -33,7 +33,13 @@ func (a *attributes) clientOutcome(t *otlp.Traces, s *otlp.Span, status Outcome)
 
 // outcome refines the outcome that the status of a client or server span implies.
 func (a *attributes) outcome(t *otlp.Traces, s *otlp.Span, status Outcome) Outcome {
+	isEstablishedStream := a.httpStatus == 101 || a.stream && a.httpStatus == 200
+
 	switch {
+	case a.proxyEffect == proxyFailed && !isEstablishedStream, a.proxyEffect == proxyUnrouted && !s.Parent.IsZero():
+		return Error
+	case a.proxyEffect == proxyRejected, a.proxyEffect == proxyUnrouted && a.httpStatus < 500:
+		return CallerError
 	case a.dbSystem != nil && status == Error && violatesConstraint(a.dbStatus, t.StatusMessageBytes(s)):
 		return CallerError
 	case a.grpcStatus != 0:
@@ -86,8 +92,10 @@ func (a *attributes) panicked(t *otlp.Traces, s *otlp.Span) bool {
 // isCanceled reports whether the span ended because its result was no longer needed.
 func (a *attributes) isCanceled(t *otlp.Traces, s *otlp.Span, outcome Outcome) bool {
 	switch {
-	case a.grpcStatus > grpcCanceled, a.httpStatus >= 400 && a.httpStatus != 499:
+	case a.grpcStatus > grpcCanceled, a.httpStatus >= 400 && a.httpStatus != 499, a.proxyEffect == proxyFailed:
 		return false
+	case a.proxyEffect == proxyDisconnected:
+		return true
 	case s.Status != otlp.StatusError: // the conventions leave the status of a canceled HTTP call unset
 		return a.grpcStatus == grpcCanceled || a.httpStatus == 499 || outcome == NoResponse
 	}

@@ -158,6 +158,8 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 
 	switch {
 	case s.Kind != otlp.KindClient:
+	case a.proxyEffect == proxyUnrouted:
+		c.Handling = Unrouted
 	case c.Outcome == Error && a.httpStatus == 0 && errorHandling(t, s).mayBeExpected():
 		c.Handling = Expected
 	case c.Outcome == CallerError && a.isDenied():
@@ -172,9 +174,18 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 
 	expired := c.Purpose == Stream && a.grpcStatus == grpcDeadlineExceeded && duration >= minStreamLifetime
 	c.Canceled = expired || a.isCanceled(t, s, c.Outcome)
-	if s.Kind == otlp.KindServer && c.Canceled && duration >= maxWait && a.lacksHTTPResponse() {
+
+	// The client span of a proxy also stands for the request that it forwards.
+	isDisconnected := a.proxyEffect == proxyDisconnected
+
+	switch {
+	case !c.Canceled, s.Kind != otlp.KindServer && !isDisconnected:
+	case duration >= maxWait && a.lacksHTTPResponse():
 		c.Handling = Overdue
+	case isDisconnected:
+		c.Handling = Disconnected
 	}
+
 	return c
 }
 

@@ -340,7 +340,8 @@ func (g *graphBuilder) originOf(i int32) subject {
 	s := g.subjectOf(i)
 	isForwarded := g.ledger.spans[i].Role != charge.Wait && s.part == partTransit
 	isRejection := g.ledger.spans[i].Outcome == charge.Rejected && g.ledger.spans[i].Role != charge.Wait
-	if isRejection || isForwarded && !g.nodes[i].Canceled {
+	isUnrouted := g.nodes[i].Handling == spanclass.Unrouted
+	if isRejection || isUnrouted || isForwarded && !g.nodes[i].Canceled {
 		return subject{owner: &g.spans[i].op.service, part: partSelf}
 	}
 	return s

@@ -146,6 +146,8 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 		text := responseCode(tv, i)
 		if text == "" { // as for a constraint violation
 			text = cmp.Or(errorText(tv, i, class.Outcome), "invalid request")
+		} else {
+			text += proxyReason(tv, i)
 		}
 
 		out.Error = truncate.Valid(text, maxTextBytes)

@@ -15,19 +15,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
-// responseFlags explains why an Envoy proxy answered a request itself. The source is the description of
-// %RESPONSE_FLAGS% in the access log documentation of Envoy.
-var responseFlags = map[string]string{
-	"UO":  "upstream overflow",
-	"UH":  "no healthy upstream",
-	"UF":  "failed to connect to the upstream",
-	"UC":  "the upstream closed the connection",
-	"UT":  "upstream timeout",
-	"URX": "retry limit reached",
-	"NR":  "no route",
-	"RL":  "rate limited",
-}
-
 // jobClassKeys are the attributes in which job queues name the class of a job. The semantic conventions have none.
 var jobClassKeys = []string{"bullmq.job.name", "celery.task_name", "messaging.sidekiq.job_class"}
 
@@ -135,10 +122,8 @@ func responseCode(tv *model.TraceView, i int32) string {
 
 // proxyReason returns the end of an error text that says why a proxy made the response of span i, or "".
 func proxyReason(tv *model.TraceView, i int32) string {
-	for flag := range strings.SplitSeq(tv.AttrText(i, "response_flags"), ",") {
-		if reason := responseFlags[flag]; reason != "" {
-			return " from the proxy: " + reason + " (" + flag + ")"
-		}
+	if reason := spanclass.ProxyReason(tv.AttrText(i, spanclass.ResponseFlagsKey)); reason != "" {
+		return " from the proxy: " + reason
 	}
 	return ""
 }
