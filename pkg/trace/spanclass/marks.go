@@ -68,6 +68,8 @@ type Node struct {
 	isLastStep bool
 	// waitsForCall is set for a request that spent most of its time in an ordinary call.
 	waitsForCall bool
+	// forwardsPoll is set for a span that does little else than wait for the server of a long poll.
+	forwardsPoll bool
 	// inExecution is set for a span with a GraphQL operation, and those of the same request below it.
 	inExecution bool
 	// lastCall is the call or message of a request that starts last, or tree.None.
@@ -188,6 +190,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node, history History) {
 		recordWait(t, nodes, i)
 		propagateError(t, nodes, i)
 		findLongPoll(t, nodes, i, history)
+		findServedPoll(t, nodes, i, history)
 		markLongRunning(t, nodes, i)
 	}
 }

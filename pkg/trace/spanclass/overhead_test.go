@@ -29,6 +29,7 @@ func TestExportsHandshakesAndLongPollsAreMarked(t *testing.T) {
 	store := testSpan{1, "UPDATE", clientKind, 30_001, 30_009, unset, "db.system=postgresql"}
 
 	polls := fixedHistory{timeout: PollTimeout{Timeout: 30e9, Reissues: minReissues}}
+	served := fixedHistory{timeout: PollTimeout{Timeout: 30e9, WaitedBefore: true}}
 	periodic := fixedHistory{timeout: PollTimeout{Timeout: 30e9}}
 
 	for name, c := range map[string]struct {
@@ -68,6 +69,11 @@ func TestExportsHandshakesAndLongPollsAreMarked(t *testing.T) {
 		"timeout":                        {[]testSpan{poll(0, statusError), serve(1)}, polls, []Marks{0, 0}},
 		"a user waits":                   {[]testSpan{serve(0), poll(1, unset)}, polls, []Marks{0, 0}},
 		"slow dependency":                {[]testSpan{poll(0, unset), serve(1), poll(2, unset)}, polls, []Marks{0, 0, 0}},
+
+		"caller without spans":     {[]testSpan{serve(0)}, served, []Marks{LongRunning}},
+		"long poll behind a proxy": {[]testSpan{serve(0), poll(1, unset), serve(2)}, served, []Marks{LongRunning, LongRunning, LongRunning}},
+		"fast request became slow": {[]testSpan{serve(0)}, polls, []Marks{0}},
+		"server waits for a query": {[]testSpan{serve(0), slow("UPDATE", "db.system=postgresql")}, served, []Marks{0, 0}},
 	} {
 		var got []Marks
 		for _, n := range markSpans(t, c.spans, c.history) {
@@ -151,5 +157,34 @@ func TestSlowdownHasNoPollTimeout(t *testing.T) {
 		}
 
 		require.Zero(t, p.Timeout, interval)
+	}
+}
+
+func TestServedLongPollHasWaitedBeforeItsTimeout(t *testing.T) {
+	const timeout = uint64(90 * time.Second)
+
+	for name, c := range map[string]struct {
+		waiting, pause time.Duration
+		want           bool
+	}{
+		"messages stop":               {waiting: 10 * time.Minute, pause: 90 * time.Second, want: true},
+		"fast operation times out":    {},
+		"slowdown reaches a timeout":  {waiting: 2 * time.Minute},
+		"slowdown of an earlier hour": {waiting: 10 * time.Minute, pause: time.Hour},
+	} {
+		random := rand.New(rand.NewPCG(1, 2))
+
+		var p PollTimeout
+
+		for age := time.Duration(0); age < c.waiting; age += time.Second {
+			p.Observe(MinPollTimeout+random.Uint64N(timeout/2), uint64(time.Hour+age))
+		}
+
+		for age := time.Duration(0); age < 20*time.Minute; age += time.Second {
+			p.Observe(timeout, uint64(time.Hour+c.waiting+c.pause+age))
+		}
+
+		require.Equal(t, timeout, p.Timeout, name)
+		require.Equal(t, c.want, p.WaitedBefore, name)
 	}
 }

@@ -30,6 +30,14 @@ const (
 	// A call is reissued at once if the pause is at most one part in reissuePrecision of the mean interval
 	// between calls. That is also the probability of a coincidence. minReissues is the required lead.
 	reissuePrecision, minReissues = 100, 2
+
+	// minServedTimeout is the shortest timeout that a server span shows by itself. Common long polls
+	// wait for 20 s (SQS) to 90 s (SignalR), and most timeouts of dependencies are shorter.
+	minServedTimeout = uint64(19 * time.Second)
+	// Waiting is usual for an operation after minEarlyReturns calls over at least minWaitingTime.
+	// Both values are guesses.
+	minEarlyReturns = 20
+	minWaitingTime  = uint64(5 * time.Minute)
 )
 
 // PollTimeout learns the timeout of a long poll from the successful calls of one operation. An idle
@@ -48,7 +56,33 @@ type PollTimeout struct {
 	// Reissues is the lead of the timeouts that the next call followed at once over the others.
 	Reissues int `json:",omitzero"`
 	// Pending is the end of a call whose successor is unknown. Concurrent counts the calls since then.
-	Pending, Concurrent uint64 `json:",omitzero"`
+	Pending, Concurrent uint64       `json:",omitzero"`
+	Early               earlyReturns `json:",omitzero"`
+	// WaitedBefore is true if calls had waited for varying times before they first reached Timeout.
+	// A fast operation that begins to time out has no such history.
+	WaitedBefore bool `json:",omitzero"`
+}
+
+// earlyReturns is the latest run of calls that waited, but returned well before the ceiling. Since and
+// Last are the ends of its first and last call.
+type earlyReturns struct {
+	Since, Last uint64
+	Count       int
+}
+
+func (e *earlyReturns) observe(duration, end, longest uint64) {
+	if end > e.Last+duration+minWaitingTime {
+		*e = earlyReturns{Since: end, Last: end}
+	}
+
+	if duration < longest-longest/4 {
+		e.Last = max(e.Last, end)
+		e.Count++
+	}
+}
+
+func (e *earlyReturns) areUsual() bool {
+	return e.Count >= minEarlyReturns && e.Last >= e.Since+minWaitingTime
 }
 
 // ceiling is the longest recent duration. Votes is the lead of the calls that reached it over those that
@@ -77,6 +111,8 @@ func (c *ceiling) observe(duration, end uint64) bool {
 
 // Observe adds a successful call that took at least MinPollTimeout.
 func (p *PollTimeout) Observe(duration, end uint64) {
+	wasCovered := p.Covers(duration, end)
+
 	switch {
 	case equalDurations(duration, p.Candidate):
 		p.Votes = min(p.Votes+1, maxVotes)
@@ -99,6 +135,12 @@ func (p *PollTimeout) Observe(duration, end uint64) {
 	if p.Ceiling.observe(duration, end) {
 		p.Timeout = p.Ceiling.Duration
 		p.Confirmed = max(p.Confirmed, end)
+	}
+
+	p.Early.observe(duration, end, p.Ceiling.Duration)
+
+	if !wasCovered && p.Covers(duration, end) {
+		p.WaitedBefore = p.Early.areUsual() && p.Covers(p.Ceiling.Duration, end)
 	}
 
 	p.observeReissue(duration, end)
@@ -131,7 +173,7 @@ func (p *PollTimeout) observeReissue(duration, end uint64) {
 // IsReissued reports whether a call that times out is usually repeated at once.
 func (p *PollTimeout) IsReissued() bool { return p.Reissues >= minReissues }
 
-// MayBeLongPoll reports whether a client span with the given purpose and peer can be an unknown long
+// MayBeLongPoll reports whether a span with the given purpose and peer can be an unknown long
 // poll. The commands with which a database blocks are all known.
 func MayBeLongPoll(purpose Purpose, peer PeerKind) bool {
 	return (purpose == Work || purpose == EmptyRead) && peer != Database
@@ -175,6 +217,44 @@ func findLongPoll(t *tree.Tree, nodes []Node, i int32, history History) {
 	if server != tree.None {
 		nodes[server].Marks |= LongRunning
 	}
+}
+
+// findServedPoll gives span i the purpose Stream if it serves a successful long poll, or only forwards
+// one. It needs no span of the caller, which may be a browser. The children of i must have been visited.
+func findServedPoll(t *tree.Tree, nodes []Node, i int32, history History) {
+	n := &nodes[i]
+	if n.Outcome != OK || t.Duration(i) < minPollWait {
+		return
+	}
+
+	if !n.forwardsPoll && !servesLongPoll(t, nodes, i, history) {
+		return
+	}
+
+	if n.Purpose == Work {
+		n.Purpose = Stream
+	}
+
+	if parent := t.Parent[i]; parent != tree.None && t.Duration(parent) <= t.Duration(i)+minPollWait {
+		nodes[parent].forwardsPoll = true
+	}
+}
+
+// servesLongPoll reports whether span i is a request that waited for data, and not for a dependency.
+func servesLongPoll(t *tree.Tree, nodes []Node, i int32, history History) bool {
+	n := &nodes[i]
+	if t.Spans[i].Kind != tree.Server || n.Purpose != Work {
+		return false
+	}
+
+	waitsForBackend := n.backend >= 0 && 2*t.Duration(n.backend) > t.Duration(i)
+	if n.waitsForCall || waitsForBackend {
+		return false
+	}
+
+	p := history.PollTimeout(i)
+
+	return p.WaitedBefore && p.Timeout >= minServedTimeout && p.Covers(t.Duration(i), t.Spans[i].End)
 }
 
 // behavesAsLongPoll reports whether the successful call i waited for data.

@@ -5,16 +5,23 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
 func receiverFact(service uint64) uint64 { return hash(service, "telemetry", "receiver") }
 
-func pollFact(service uint64, name, peer string) uint64 { return hash(service, name, peer, "poll") }
+func pollFact(service uint64, name string, kind tree.Kind, peer string) uint64 {
+	if kind == tree.Server {
+		return hash(service, name, "", "served poll")
+	}
+
+	return hash(service, name, peer, "poll")
+}
 
 // observe learns from a span that has just arrived.
 func (t *factTable) observe(s *span) {
 	op := s.op
-	isSuccessfulCall := op.Kind == otlp.KindClient && op.Outcome == spanclass.OK
+	isSuccessfulCall := (op.Kind == otlp.KindClient || op.Kind == otlp.KindServer) && op.Outcome == spanclass.OK
 	mayBeLongPoll := isSuccessfulCall && spanclass.MayBeLongPoll(op.Purpose, op.PeerKind)
 
 	switch {
@@ -26,7 +33,7 @@ func (t *factTable) observe(s *span) {
 }
 
 func (t *factTable) observeSlowCall(s *span) {
-	key := pollFact(s.op.ServiceKey, s.op.Name, s.op.Peer)
+	key := pollFact(s.op.ServiceKey, s.op.Name, tree.Kind(s.op.Kind), s.op.Peer)
 	next := Fact{Tenant: s.op.TenantKey}
 	if f := t.all[key]; f != nil {
 		next = *f
@@ -54,7 +61,7 @@ func (g *graphBuilder) ReceivesTelemetry(i int32) bool {
 // PollTimeout implements spanclass.History.
 func (g *graphBuilder) PollTimeout(i int32) spanclass.PollTimeout {
 	s := &g.spans[i]
-	key := pollFact(s.op.ServiceKey, s.op.Name, s.op.Peer)
+	key := pollFact(s.op.ServiceKey, s.op.Name, tree.Kind(s.op.Kind), s.op.Peer)
 	if g.lookup(key) == nil {
 		return spanclass.PollTimeout{}
 	}
@@ -71,10 +78,10 @@ func (c *Counter) ReceivesTelemetry(tenant, service string) bool {
 	return c.facts.all[key] != nil
 }
 
-// PollTimeout returns the timeout of the calls from a service to a peer that have the given span name.
-// It is safe for concurrent use.
-func (c *Counter) PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout {
-	key := pollFact(hash(tenantKey(c.salt, tenant), service), label(name), string(peer.AppendName(nil)))
+// PollTimeout returns the timeout of the calls from a service to a peer that have the given span name,
+// or of the requests to the service if kind is tree.Server. It is safe for concurrent use.
+func (c *Counter) PollTimeout(tenant, service, name string, kind tree.Kind, peer *spanclass.Peer) spanclass.PollTimeout {
+	key := pollFact(hash(tenantKey(c.salt, tenant), service), label(name), kind, string(peer.AppendName(nil)))
 
 	c.facts.mu.RLock()
 	defer c.facts.mu.RUnlock()

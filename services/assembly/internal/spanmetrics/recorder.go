@@ -255,8 +255,8 @@ func (rec *Recorder) ReceivesTelemetry(tenant, service string) bool {
 }
 
 // PollTimeout is as in spancount.Counter.
-func (rec *Recorder) PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout {
-	return rec.counter.PollTimeout(tenant, service, name, peer)
+func (rec *Recorder) PollTimeout(tenant, service, name string, kind tree.Kind, peer *spanclass.Peer) spanclass.PollTimeout {
+	return rec.counter.PollTimeout(tenant, service, name, kind, peer)
 }
 
 // IsAsynchronous is as in spancount.Counter.

@@ -21,7 +21,7 @@ const maxTextBytes = 256
 // Facts provides the facts that span metrics have learned, so that a trace has the same marks in both.
 type Facts interface {
 	ReceivesTelemetry(tenant, service string) bool
-	PollTimeout(tenant, service, name string, peer *spanclass.Peer) spanclass.PollTimeout
+	PollTimeout(tenant, service, name string, kind tree.Kind, peer *spanclass.Peer) spanclass.PollTimeout
 	IsAsynchronous(tenant, service, name string, kind tree.Kind, at uint64) bool
 	Awaits(tenant, service, request, call string, at uint64) bool
 }
@@ -39,7 +39,7 @@ func (h *history) ReceivesTelemetry(i int32) bool {
 
 func (h *history) PollTimeout(i int32) spanclass.PollTimeout {
 	tv := h.view
-	return h.facts.PollTimeout(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), &h.classes[i].Peer)
+	return h.facts.PollTimeout(tv.Tenant(), tv.ServiceID(i), tv.Operation(i), tv.Tree.Spans[i].Kind, &h.classes[i].Peer)
 }
 
 func (h *history) IsAsynchronous(i int32) bool {

@@ -19,7 +19,7 @@ type noFacts struct{}
 
 func (noFacts) ReceivesTelemetry(_, _ string) bool { return false }
 
-func (noFacts) PollTimeout(_, _, _ string, _ *spanclass.Peer) spanclass.PollTimeout {
+func (noFacts) PollTimeout(_, _, _ string, _ tree.Kind, _ *spanclass.Peer) spanclass.PollTimeout {
 	return spanclass.PollTimeout{}
 }
 
