@@ -63,6 +63,21 @@ func TestUnsampledMetricsDecideTheShareOfFailures(t *testing.T) {
 	assert.Equal(t, incident.Info, incidentIn(t, rca.Analyze(s, rca.Model{}), "pay").Severity)
 }
 
+func TestFailingRequestMetricPagesOnceWhateverSpansShow(t *testing.T) {
+	for cause, s := range map[string]*evidence.Snapshot{"web": loadHealthy(t), "pay": load(t, "pay-fails")} {
+		for status, rates := range map[string][2]float64{"200": {3, 1}, "500": {0, 2}} {
+			addStep(s, evidence.Series{
+				Entity: "web", Source: evidence.Metrics, Name: "caddy_http_request_duration_seconds_count", Rate: true,
+				Attributes: map[string]string{"code": status},
+			}, rates[0], rates[1])
+		}
+
+		incidents := rca.Analyze(s, rca.Model{})
+		require.Len(t, incidents, 1, cause)
+		assert.Equal(t, incident.Critical, incidentIn(t, incidents, cause).Severity)
+	}
+}
+
 func TestMetricDoesNotCountTheRequestsBeforeAFault(t *testing.T) {
 	const (
 		windowsPerExport = 12

@@ -80,6 +80,8 @@ type Alert struct {
 
 	// Chronic is true if the operations have failed for as long as they are known.
 	Chronic bool
+	// Traced is true if a request metric has raised the alert for failures that the spans of its owner do not show.
+	Traced bool
 	// IsRegression is true for a slowdown that began with an edit of its owner.
 	IsRegression bool
 	// Adopted is true if the alert ended because its level became the usual one.
@@ -362,6 +364,7 @@ func (st *step) alertFor(s Subject, t *Test, severity harm.Severity) *Alert {
 		Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t),
 	}
 	a.Range.Start = st.onset(s, t)
+	a.Traced = slices.ContainsFunc(st.byMetric[s.Metric], (*observation).isTraced)
 	a.IsRegression = s.Kind == harm.Slow && st.isRegression(s, t, a.Range.Start)
 
 	st.Alerts = append(st.Alerts, a)

@@ -1,4 +1,4 @@
-// Package detect finds harm in the request ledger, and in the request metrics of the entities without charges. It is a
+// Package detect finds harm in the request ledger, and in request metrics where spans do not show it. It is a
 // fold: State.Step sees each window once, in order, and never a later one. A replay therefore gives the alerts that
 // live data would have given.
 //
@@ -97,6 +97,8 @@ type Entry struct {
 	Owners [][]*evidence.Charge
 	// Step is the length of the window of a metric. It is 0 for the ledger.
 	Step time.Duration
+	// Coverage is set for the window of a metric.
+	Coverage meter.Coverage
 }
 
 // NewState returns the state before the first window.

@@ -3,6 +3,7 @@ package detect_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -135,12 +136,29 @@ func TestAlertsOfMetricsDoNotDependOnTheCutsBetweenSnapshots(t *testing.T) {
 	})
 }
 
-func TestMetricsOfAnEntityWithChargesAreIgnored(t *testing.T) {
-	s, _ := meteredSystem{step: 15 * time.Second, charged: evidence.Range{End: monday.Add(meteredLength)}}.fold()
-	require.Len(t, s.Alerts, 2, "one for each metric of web")
+func TestMetricOfTracedServiceAlertsUnlessSpansShowItsFailures(t *testing.T) {
+	all := evidence.Range{End: monday.Add(meteredLength)}
 
-	for op := range s.Profiles {
-		require.Equal(t, op.Service == "web", op.Metric != "")
+	// The metric of api has about 16 failures in the time of one window.
+	for name, c := range map[string]struct {
+		failedSpansPerWindow float64
+		wantAlert            bool
+	}{
+		"healthy spans":        {wantAlert: true},
+		"a few other failures": {failedSpansPerWindow: 1, wantAlert: true},
+		"retried failures":     {failedSpansPerWindow: 16},
+	} {
+		snapshot := meteredSystem{step: 15 * time.Second, charged: all}.snapshot(all)
+		times := snapshot.Entries[0].Times
+
+		snapshot.Series = append(snapshot.Series, evidence.Series{
+			Entity: "api", Source: evidence.Spans, Signal: evidence.Errors, Times: times,
+			Counts: slices.Repeat([]float64{32}, len(times)), Values: slices.Repeat([]float64{c.failedSpansPerWindow / 32}, len(times)),
+		})
+
+		s := detect.NewState()
+		s.Advance(snapshot, all.End, nil)
+		require.Equal(t, c.wantAlert, slices.ContainsFunc(s.Alerts, func(a *detect.Alert) bool { return a.Owner == "api" }), name)
 	}
 }
 

@@ -18,7 +18,7 @@ type observation struct {
 	// profile is the result of step.referenceOf. own learns the window.
 	profile, own *profile.Profile
 	service      *Service
-	// isJudged is false while the service is too new.
+	// isJudged is false while the service is too new, and if spans show the failures of a metric.
 	isJudged bool
 
 	// slow is indexed by Level. It is zero if no request is timed, or the profile has too few.
@@ -49,7 +49,13 @@ func (st *step) observe() {
 	}
 
 	for _, e := range st.Metered {
-		st.byMetric[e.Metric] = append(st.byMetric[e.Metric], st.addObservation(e))
+		if !st.hasRoomFor(e) {
+			continue
+		}
+
+		o := st.addObservation(e)
+		st.byMetric[e.Metric] = append(st.byMetric[e.Metric], o)
+		st.deferToSpans(o)
 	}
 }
 
@@ -59,7 +65,7 @@ func (st *step) addObservation(e Entry) *observation {
 	o.profile = st.referenceOf(o.operation)
 	o.isJudged = st.End.Sub(o.service.Since) >= max(baseline.MinHistory, coldStart+e.Step)
 
-	if o.hasDurations() {
+	if o.hasDurations() && !e.isTraced() {
 		o.judgeDurations()
 	}
 

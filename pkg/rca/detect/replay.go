@@ -91,7 +91,7 @@ func (s *State) readMetrics(snapshot *evidence.Snapshot, until evidence.Time) ma
 		owners := harm.ByOwner(&e.Entry)
 
 		for i, end := range e.Times {
-			windows[end] = append(windows[end], Entry{Entry: &e.Entry, Index: i, Owners: owners, Step: e.Periods[i]})
+			windows[end] = append(windows[end], Entry{Entry: &e.Entry, Index: i, Owners: owners, Step: e.Periods[i], Coverage: e.Coverage[i]})
 		}
 	}
 	return windows

@@ -70,7 +70,7 @@ type Input = silence.Input
 
 // Found is the result of Find. It includes the episodes below baseline.Threshold, which can corroborate each other.
 type Found struct {
-	// Uncharged has the episodes of the entities that had no charges at their time.
+	// Uncharged has the episodes of the entities that had no charges at their time, and the failures that only metrics show.
 	Uncharged []Episode
 	// Conditions has the unusual harm in the other entities that no request shows: their memory usage, their lag,
 	// their silence and their code paths.

@@ -139,6 +139,12 @@ func (f *finder) followsFromCharged(e episode.Episode) bool {
 			continue
 		}
 
+		// Failures that spans do not show belong only to a page that began with them.
+		isOtherFault := c.Severity == incident.Info || e.Range.Start.Sub(c.Window.Fault.Start).Abs() > baseline.Smoothing+e.Step
+		if isAlert(e) && e.Alert.Traced && isOtherFault {
+			continue
+		}
+
 		_, wasCharged := f.owners[e.Entity]
 		if wasCharged || e.Range.Start.Sub(c.Window.Fault.Start).Abs() <= baseline.Smoothing {
 			return true

@@ -1,5 +1,5 @@
 // Package meter converts request metrics to entries like those of the request ledger, so that package detect can judge
-// the entities that have no charges.
+// the entities that have no charges, and the failures that spans do not show.
 //
 // Like detection, it is a fold: the result does not depend on how the points are divided among snapshots.
 package meter
@@ -32,6 +32,8 @@ type State struct {
 	Senders map[string]*Sender
 	// Charged has the last window in which the ledger charged an entity.
 	Charged map[string]evidence.Time
+	// SpanFailures has the number of failed requests to each entity in its recent windows with any, according to spans.
+	SpanFailures map[Window]float64
 }
 
 // Sender describes the request metrics of one entity. Its times are the windows of the first such points.
@@ -48,10 +50,13 @@ type Entry struct {
 	evidence.Entry
 	// Periods has the length of each window.
 	Periods []time.Duration
+	// Coverage has the coverage of each window. Only State.Read sets it.
+	Coverage []Coverage
 }
 
-// Read returns the windows of request metrics that end in r, sorted by metric and operation. It omits the points of an
-// entity while the ledger charges it. Points that an earlier call has read are ignored.
+// Read returns the windows of request metrics that end in r, sorted by metric and operation. While the ledger charges
+// an entity, it reads only the metrics of the requests that the entity serves.
+// Points that an earlier call has read are ignored.
 func (s *State) Read(snapshot *evidence.Snapshot, r evidence.Range) []Entry {
 	uncharged := s.uncharged(snapshot, r)
 
@@ -63,10 +68,14 @@ func (s *State) Read(snapshot *evidence.Snapshot, r evidence.Range) []Entry {
 			return []evidence.Range{r}
 		case points.Source == evidence.Spans: // the ledger has the same requests
 			return nil
+		case countsServedRequests(points):
+			return []evidence.Range{r}
 		}
 		return ranges
 	})
 
+	s.addSpanFailures(snapshot, r)
+	s.setCoverage(entries, uncharged)
 	s.expire(r.End)
 	return entries
 }
@@ -293,6 +302,7 @@ func chargedWindows(snapshot *evidence.Snapshot, r evidence.Range) map[string][]
 }
 
 func (s *State) expire(now evidence.Time) {
+	maps.DeleteFunc(s.SpanFailures, func(w Window, _ float64) bool { return now.Sub(w.End) > Lookback(baseline.Staleness) })
 	maps.DeleteFunc(s.Metrics, func(_ string, m *Metric) bool { return now.Sub(m.Time) > lifetime })
 	maps.DeleteFunc(s.Senders, func(_ string, sender *Sender) bool { return now.Sub(sender.Seen) > lifetime })
 	maps.DeleteFunc(s.Charged, func(_ string, t evidence.Time) bool { return now.Sub(t) > lifetime })
