@@ -35,6 +35,8 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 		Stopped: func(entity string, r evidence.Range) bool { return all.wasStopped(s, entity, r) },
 	}, detection)
 
+	episodes.Uncharged = withoutPastEffects(s, detection, episodes.Uncharged)
+
 	observeExcept := func(w symptom.Window, ignored []string) []symptom.Observation {
 		symptoms := slices.DeleteFunc(observe(s, prepared, w, m), func(o symptom.Observation) bool {
 			return slices.Contains(ignored, cmp.Or(o.Peer, o.Entity))

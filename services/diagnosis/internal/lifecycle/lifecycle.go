@@ -4,7 +4,7 @@
 //	(none)   → open      an analysis finds harm that no incident has
 //	open     → open      its harm continues; the explanation, the severity and the figures may change
 //	open     → resolved  later telemetry shows that all its harm has ended
-//	resolved → open      its harm has continued after its end, or has returned because its remediation was undone
+//	resolved → open      its harm has continued after its resolution, or has returned because its remediation was undone
 //
 // An incident is identified by its harm; see identity.go. All decisions use event time. Only live.go reads the clock.
 package lifecycle
@@ -178,7 +178,10 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 
 	// Reopening pages again. Minor harm or a condition that outlasts the fault must not do that.
 	isSideEffect := after.GetSeverity() == diagnosisv1.Severity_SEVERITY_INFO && before.GetSeverity() > after.GetSeverity()
-	staysResolved := !report.IsOpen(before) && (!hasContinued || isSideEffect)
+
+	// Nor must harm from before the resolution. Analyses of different ranges can disagree about it in turn.
+	isStale := report.IsOpen(after) && fault(next).End <= lastResolution(before)
+	staysResolved := !report.IsOpen(before) && (!hasContinued || isSideEffect || isStale)
 
 	switch {
 	case staysResolved && (report.IsOpen(after) || !st.isExplainable(old) || !st.hasNewEvidence(old, next)):

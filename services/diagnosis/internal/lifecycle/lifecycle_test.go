@@ -167,6 +167,13 @@ func TestStep(t *testing.T) {
 		"same harm does not reopen": {
 			[]Pass{first, live(210, ended("a", 100, 190)), live(305, ongoing("a", 100, 195))}, []string{"125 opened, 210 resolved: a"},
 		},
+		"only harm after the resolution reopens": {
+			[]Pass{
+				first, live(260, ended("a", 100, 190)), live(500, ongoing("a", 100, 240)), live(505, ended("a", 100, 190)),
+				live(510, ongoing("a", 100, 240)), live(600, ongoing("a", 100, 595)),
+			},
+			[]string{"125 opened, 260 resolved, 600 opened: a"},
+		},
 		"new harm reopens": {
 			[]Pass{first, live(210, ended("a", 100, 190)), live(305, ongoing("a", 100, 300))},
 			[]string{"125 opened, 210 resolved, 305 opened: a"},

@@ -64,6 +64,17 @@ func peakSeverity(i *diagnosisv1.Incident) diagnosisv1.Severity {
 	return min(peak, rules.Weigh(peak, i.GetImportance()))
 }
 
+// lastResolution returns the event time of the last message that resolved an incident, or 0.
+func lastResolution(i *diagnosisv1.Incident) evidence.Time {
+	for _, m := range slices.Backward(i.GetMessages()) {
+		if m.GetKind() == resolved {
+			return evidence.TimeOf(m.GetTime().AsTime())
+		}
+	}
+
+	return 0
+}
+
 // addMessages adds messages to an incident, which keeps its first one and the latest others.
 func addMessages(i *diagnosisv1.Incident, messages ...*diagnosisv1.IncidentMessage) {
 	all := slices.Concat(i.GetMessages(), messages)
