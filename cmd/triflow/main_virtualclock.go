@@ -2,7 +2,7 @@
 
 // This file builds the binary that test/harness/replay runs. The whole program runs in a bubble of
 // testing/synctest, whose clock advances only while all goroutines wait. Timers therefore take no
-// time, and the speed of the machine does not affect a result.
+// time, and none expires because the machine is slow.
 
 package main
 
