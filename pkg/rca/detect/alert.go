@@ -75,6 +75,8 @@ type Alert struct {
 	Severity harm.Severity
 	// Members has the harmed operations. It is empty for harm.Missing.
 	Members []Member
+	// Metered has the operations of request metrics that began to fail with an alert of the ledger.
+	Metered []profile.Operation
 	// Requests and Harmed are the expected and the missing requests of harm.Missing.
 	Requests, Harmed float64
 

@@ -3,6 +3,7 @@ package detect
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/harm"
@@ -22,56 +23,117 @@ func (st *step) hasRoomFor(e Entry) bool {
 	return !e.isTraced() || len(st.Profiles) < maxProfiles/2 || st.Profiles[profile.OperationOf(e.Entry)] != nil
 }
 
-// deferToSpans keeps the failures of a metric from being judged if spans show them, or if the ledger has paged for
-// the same fault.
+// deferToSpans keeps the failures of a metric from being judged if the ledger has paged for them, or if spans show them.
 func (st *step) deferToSpans(o *observation) {
-	if !o.isTraced() || o.Charges[0].Failed[o.Index] == 0 {
+	if o.Charges[0].Failed[o.Index] == 0 {
 		return
 	}
 
-	if o.Coverage == meter.FailuresTraced {
+	own := st.findMetricAlert(o)
+	pages := st.findLedgerPages(o)
+
+	for _, page := range pages {
+		if st.claim(page, o, own) {
+			o.isJudged = false
+			o.isHarmed = true
+			return
+		}
+	}
+
+	// Coverage compares whole metrics, so it also counts the failed spans of the routes that have paged.
+	isHidden := len(pages) > 0 && st.hasHealthySpans(o)
+	if o.Coverage == meter.FailuresTraced && own == nil && !isHidden {
 		o.isJudged = false
 	}
+}
 
-	page := st.findLedgerPage(o)
-	if page == nil {
-		return
+// claim reports whether the failures of o belong to a page of the ledger, because they have its route or began with it.
+// The page then replaces own, the alert of the metric, which fires first if spans are sampled or late. own may be nil.
+func (st *step) claim(page *Alert, o *observation, own *Alert) bool {
+	hasRoute := slices.ContainsFunc(page.Members, func(m Member) bool { return o.countsRequestsOf(m.Operation) })
+	isKnown := slices.Contains(page.Metered, o.operation)
+
+	beganEarlier := own != nil && page.Range.Start.Sub(own.Range.Start) > baseline.Smoothing+own.Step
+	isAtOnset := !beganEarlier && st.End.Sub(max(page.Opened, page.Burst)) <= meter.Lookback(o.Step)
+
+	switch {
+	case hasRoute, isKnown:
+	case isAtOnset && o.isTraced() && o.hasUnusualFailures():
+		page.Metered = append(page.Metered, o.operation)
+	default:
+		return false
 	}
 
-	// The metric fires first if spans are sampled or late. An alert that began much earlier is another fault.
-	for _, a := range st.Alerts {
-		if a.Metric != o.Metric || !a.Traced || a.Status == Resolved {
+	if own != nil {
+		own.Status = Resolved
+		own.Closed = st.End
+		own.Replaced = st.End
+
+		maps.DeleteFunc(st.Tests, func(s Subject, _ *Test) bool { return own.concerns(s) })
+	}
+	return true
+}
+
+// countsRequestsOf reports whether the metric of o includes an operation of the ledger. The name of a span ends with
+// its route, and a metric without routes includes all operations.
+func (o *observation) countsRequestsOf(op profile.Operation) bool {
+	route := o.operation.Name
+	isSameRoute := route == "" || op.Name == route || strings.HasSuffix(op.Name, " "+route) || strings.HasSuffix(op.Name, "/"+route)
+
+	return op.Service == o.Entity && isSameRoute
+}
+
+// hasUnusualFailures reports whether the share of failures in a window of a metric is at least twice the usual share.
+func (o *observation) hasUnusualFailures() bool {
+	usualShare := o.profile.Usual.Harmed(harm.Failed, o.Entity) / max(o.profile.Requests(harm.Failed), 1)
+
+	return o.Charges[0].Failed[o.Index] >= 2*usualShare*o.Requests[o.Index]
+}
+
+// hasHealthySpans reports whether the current window of the ledger has requests of the route of o, and none has failed.
+func (st *step) hasHealthySpans(o *observation) (hasRequests bool) {
+	for _, e := range st.Entries {
+		if !o.countsRequestsOf(profile.OperationOf(e.Entry)) {
 			continue
 		}
 
-		if page.Range.Start.Sub(a.Range.Start) > baseline.Smoothing+a.Step {
-			return
+		for i := range e.Charges {
+			if e.Charges[i].Failed[e.Index] > 0 {
+				return false
+			}
 		}
 
-		a.Status = Resolved
-		a.Closed = st.End
-		a.Replaced = st.End
-
-		maps.DeleteFunc(st.Tests, func(s Subject, _ *Test) bool { return a.concerns(s) })
+		hasRequests = true
 	}
-
-	o.isJudged = false
-	o.isHarmed = true
+	return hasRequests
 }
 
-// findLedgerPage returns an alert that has paged for requests that reach the entity of a metric during its window, or nil.
-func (st *step) findLedgerPage(o *observation) *Alert {
+// findMetricAlert returns the open alert that has the operation of o, or nil.
+func (st *step) findMetricAlert(o *observation) *Alert {
+	isOperation := func(m Member) bool { return m.Operation == o.operation }
+
+	for _, a := range st.Alerts {
+		if a.Traced && a.Status != Resolved && slices.ContainsFunc(a.Members, isOperation) {
+			return a
+		}
+	}
+	return nil
+}
+
+// findLedgerPages returns the alerts that have paged for requests that reach the entity of a metric. They are open, or
+// have harm in the window of the metric. The last harm of an open alert can be old if spans are sampled or late.
+func (st *step) findLedgerPages(o *observation) (pages []*Alert) {
 	reachesEntity := func(m Member) bool { return m.Service == o.Entity || m.Before.Seconds(o.Entity) > 0 }
 
 	for _, a := range st.Alerts {
-		if a.Metric != "" || a.Severity == harm.Info || st.End.Sub(a.Range.End) > meter.Lookback(o.Step) {
+		isOver := a.Status == Resolved && st.End.Sub(a.Range.End) > meter.Lookback(o.Step)
+		if a.Metric != "" || a.Severity == harm.Info || isOver {
 			continue
 		}
 
 		if a.Owner == o.Entity || slices.ContainsFunc(a.Members, reachesEntity) {
-			return a
+			pages = append(pages, a)
 		}
 	}
-
-	return nil
+	return pages
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -50,7 +51,7 @@ func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentReco
 	}
 
 	rules := []func(*track, *diagnosisv1.IncidentRecord) bool{
-		(*track).hasHarmOf, (*track).hasCauseOf, (*track).hasReported, st.beganWith, (*track).recursIn,
+		(*track).hasHarmOf, (*track).hasCauseOf, (*track).hasReported, st.beganWith, (*track).recursIn, (*track).hasFailuresInMetrics,
 	}
 
 	for _, claims := range rules {
@@ -235,6 +236,24 @@ func (t *track) hasReported(next *diagnosisv1.IncidentRecord) bool {
 	isSameFault := shareCause(t.old, next) && shareHarm(t.old, next)
 
 	return report.IsOpen(t.old.GetIncident()) && isSameFault && reported.Contains(fault(next).Start)
+}
+
+// hasFailuresInMetrics reports whether an open incident has paged from request metrics for the failures that a finding
+// has in spans. Sampled or late spans show a fault after the metrics do.
+func (t *track) hasFailuresInMetrics(next *diagnosisv1.IncidentRecord) bool {
+	i := t.old.GetIncident()
+	hasPaged := report.IsOpen(i) && i.GetSeverity() > diagnosisv1.Severity_SEVERITY_INFO
+	hasSameOnset := fault(t.old).Start.Sub(fault(next).Start).Abs() <= 2*onsetTolerance
+	isSameFault := hasSameOnset || shareCause(t.old, next)
+
+	inMetrics := slices.ContainsFunc(t.old.GetSignals(), func(s *diagnosisv1.IncidentRecord_Signal) bool {
+		return s.GetHarm() == "" && s.GetKind() == string(symptom.Errors) && slices.Contains(next.GetIncident().GetServiceIds(), s.GetEntity())
+	})
+	inSpans := slices.ContainsFunc(next.GetSignals(), func(s *diagnosisv1.IncidentRecord_Signal) bool {
+		return s.GetHarm() == string(harm.Failed) && !s.GetChronic()
+	})
+
+	return hasPaged && isSameFault && inMetrics && inSpans && t.overlaps(next)
 }
 
 // beganWith reports whether an incident, of which nothing else was found, began with a finding in one of its services.
