@@ -24,6 +24,8 @@ const (
 
 	whitespace = " \t\r\n"
 	brackets   = "{["
+	// byteOrderMark begins the UTF-8 files of some Windows programs.
+	byteOrderMark = "\ufeff"
 )
 
 // ErrTooLarge reports data that exceeds MaxBytes.
@@ -33,6 +35,8 @@ var errUnknownFormat = errors.New("unknown format: expected JSON or protobuf, op
 
 // HasKnownStart reports whether head, the first few KiB of a file, can be the start of a record.
 func HasKnownStart(head []byte) bool {
+	head = bytes.TrimPrefix(head, []byte(byteOrderMark))
+
 	text := bytes.TrimLeft(head, whitespace)
 	if len(text) == 0 || isLengthStart(text[0]) {
 		return true
@@ -84,6 +88,8 @@ func (s *scanner) scan() {
 			s.skipDamage(s.frame())
 		case s.in.atAny(whitespace):
 			s.in.discard(1)
+		case bytes.HasPrefix(head, []byte(byteOrderMark)):
+			s.in.discard(len(byteOrderMark))
 		case s.in.atAny(brackets):
 			s.skipDamage(s.document())
 		case isCompressed(head):

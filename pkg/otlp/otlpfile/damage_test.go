@@ -64,6 +64,7 @@ func TestDamagedRecordIsSkipped(t *testing.T) {
 		"last line":            {file: line(1) + line(2) + line(9)[:9], warnings: "^line 3: skipped 9 bytes.*$"},
 		"wrong type":           {file: line(1) + `{"resourceSpans":3}` + line(2), warnings: "^line 2: skipped an invalid record.*$"},
 		"indented document":    {file: line(1) + "{\n \"a\": [\n  {},\n" + line(2), warnings: "^line 2: skipped 16 bytes.*$"},
+		"byte order mark":      {file: "\ufeff" + line(1) + line(2), warnings: "^$"},
 		"zeros before lines":   {file: zeros + line(1) + line(2), warnings: "^$"},
 		"zeros before frames":  {file: zeros + one + two, warnings: "^$"},
 		"zeros before zstd":    {file: zeros + zstdStream(10, line(1), line(2)), warnings: "^$"},
