@@ -148,7 +148,7 @@ replay: build-virtualclock ## Replay the reports, recordings and scenarios, and 
 	go -C test run ./replay -cases '$(value CASES)' $(if $(UPDATE),-update)
 
 .PHONY: test-system
-test-system: conda-packages build $(BIN)/gotestsum ## Run the short tests of real processes, including isolation, masking and the safety of plans
+test-system: conda-packages chserver build $(BIN)/gotestsum ## Run the short tests of real processes, including isolation, masking and the safety of plans
 	$(GO_TEST) system
 
 .PHONY: test-integration

@@ -16,7 +16,7 @@ workspace='./... ./sdk/... ./test/...'
 # One incident, one crash and one failover, with real processes on the real clock.
 smoke='^Test(EndToEndFromSDKToIncident|CrashLosesNoAcknowledgedSpan|DecisionsSurviveLeaderCrash)$'
 # A change of diagnosis can break these integration tests, so they belong to the system suite.
-safety='^TestIntegration(NoOutputHasCredentials|RollbackThatWorsensIsUndone|KubernetesRollbackFromOTLP)$'
+safety='^TestIntegration(NoOutputHasCredentials|RollbackThatWorsensIsUndone|KubernetesRollbackFromOTLP|FailoversSendTheLiveMessages)$'
 race=
 [ "${RACE:-}" != 1 ] || race=-race
 status=0
@@ -45,7 +45,19 @@ packages_with() {
 	done
 }
 
+# require_tests COUNT PATTERN DIRECTORY... exits if a test was renamed, which "go test -run" would not notice.
+require_tests() {
+	count=$1 pattern=$2
+	shift 2
+
+	if [ "$(grep -rhoE --include='*_test.go' '^func Test[[:alnum:]]+' "$@" | cut -c6- | grep -cE "$pattern")" != "$count" ]; then
+		echo "$pattern must match $count tests" >&2
+		exit 2
+	fi
+}
+
 unit() {
+	require_tests 3 "$smoke" test/system
 	compile $workspace
 
 	# Go caches a result until the code or the files of the test change. It cannot see that a test
@@ -61,6 +73,7 @@ unit() {
 	nice='nice -n 15'
 	go_test -skip '^TestIntegration' -p $(($(getconf _NPROCESSORS_ONLN) + 1)) $cached
 	go_test -skip '^TestIntegration' -count=1 $(echo "$uncached" | grep -v '/test/system$')
+	go_test -tags web ./gateway/web
 	(cd tools/image && export GOWORK=off && go_test ./... && exit $status) || status=1
 
 	wait $! || status=1
@@ -68,8 +81,11 @@ unit() {
 }
 
 system() {
+	require_tests 4 "$safety" test/system services/diagnosis
+
 	long=$(grep -ohE 'TestIntegration[[:alnum:]]+' test/system/*_test.go | grep -vE "$safety" | paste -sd '|' -)
 	go_test -count=1 -skip "$long|$smoke" ./test/system
+	go_test -count=1 -run "$safety" ./services/diagnosis
 }
 
 integration() {
@@ -84,7 +100,7 @@ integration() {
 	timed='/test/(system|chaos|consensus|soak|harness/testbed)'
 
 	if concurrent=$(echo "$packages" | grep -vE "$timed"); then
-		go_test -count=1 -run '^TestIntegration' $concurrent
+		go_test -count=1 -run '^TestIntegration' -skip "$safety" $concurrent
 	fi
 	if serial=$(echo "$packages" | grep -E "$timed"); then
 		go_test -count=1 -run '^TestIntegration' -skip "$safety" -p 1 -parallel 5 $serial
