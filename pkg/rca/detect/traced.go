@@ -48,15 +48,18 @@ func (st *step) deferToSpans(o *observation) {
 }
 
 // claim reports whether the failures of o belong to a page of the ledger, because they have its route or began with it.
-// The page then replaces own, the alert of the metric, which fires first if spans are sampled or late. own may be nil.
+// The page then replaces own, the alert of the metric, which fires first if spans are sampled or late. An alert that began
+// much earlier continues, because only it has the onset. own may be nil.
 func (st *step) claim(page *Alert, o *observation, own *Alert) bool {
 	hasRoute := slices.ContainsFunc(page.Members, func(m Member) bool { return o.countsRequestsOf(m.Operation) })
 	isKnown := slices.Contains(page.Metered, o.operation)
 
 	beganEarlier := own != nil && page.Range.Start.Sub(own.Range.Start) > baseline.Smoothing+own.Step
-	isAtOnset := !beganEarlier && st.End.Sub(max(page.Opened, page.Burst)) <= meter.Lookback(o.Step)
+	isAtOnset := st.End.Sub(max(page.Opened, page.Burst)) <= meter.Lookback(o.Step)
 
 	switch {
+	case beganEarlier:
+		return false
 	case hasRoute, isKnown:
 	case isAtOnset && o.isTraced() && o.hasUnusualFailures():
 		page.Metered = append(page.Metered, o.operation)

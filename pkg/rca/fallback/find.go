@@ -139,9 +139,9 @@ func (f *finder) followsFromCharged(e episode.Episode) bool {
 			continue
 		}
 
-		// Failures that spans do not show belong only to a page that began with them or has replaced their alert.
+		// Failures that spans do not show belong only to a page that began with them.
 		isOtherFault := c.Severity == incident.Info || e.Range.Start.Sub(c.Window.Fault.Start).Abs() > baseline.Smoothing+e.Step
-		if isAlert(e) && e.Alert.Traced && e.Alert.Replaced == 0 && isOtherFault {
+		if isAlert(e) && e.Alert.Traced && isOtherFault {
 			continue
 		}
 

@@ -253,7 +253,10 @@ func (t *track) hasFailuresInMetrics(next *diagnosisv1.IncidentRecord) bool {
 		return s.GetHarm() == string(harm.Failed) && !s.GetChronic()
 	})
 
-	return hasPaged && isSameFault && inMetrics && inSpans && t.overlaps(next)
+	// The two need not overlap, because a replay extends the incident only at its stops.
+	isEarlier := fault(next).End <= fault(t.old).Start
+
+	return hasPaged && isSameFault && inMetrics && inSpans && !isEarlier
 }
 
 // beganWith reports whether an incident, of which nothing else was found, began with a finding in one of its services.
@@ -296,7 +299,13 @@ func (t *track) combined() *diagnosisv1.IncidentRecord {
 	})
 
 	first := t.found[0]
+	followsMetrics := t.hasFailuresInMetrics(first)
+
 	for _, other := range t.found[1:] {
+		if followsMetrics && fault(other).Start < fault(first).Start {
+			first.Incident.StartTime = other.GetIncident().GetStartTime()
+		}
+
 		addSignals(first, other.GetSignals())
 		report.AddOperations(first, other)
 		report.AddConcurrent(first.GetIncident(), other.GetIncident())
