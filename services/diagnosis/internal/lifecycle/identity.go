@@ -51,7 +51,8 @@ func (st *step) assign() (tracks []*track, unclaimed []*diagnosisv1.IncidentReco
 	}
 
 	rules := []func(*track, *diagnosisv1.IncidentRecord) bool{
-		(*track).hasHarmOf, (*track).hasCauseOf, (*track).hasReported, st.beganWith, (*track).recursIn, (*track).hasFailuresInMetrics,
+		(*track).hasHarmOf, (*track).hasCauseOf, (*track).hasReported, st.beganWith, (*track).recursIn,
+		(*track).hasFailuresInMetrics, (*track).hasFailuresInSpans,
 	}
 
 	for _, claims := range rules {
@@ -238,25 +239,39 @@ func (t *track) hasReported(next *diagnosisv1.IncidentRecord) bool {
 	return report.IsOpen(t.old.GetIncident()) && isSameFault && reported.Contains(fault(next).Start)
 }
 
-// hasFailuresInMetrics reports whether an open incident has paged from request metrics for the failures that a finding
-// has in spans. Sampled or late spans show a fault after the metrics do.
+// hasFailuresInMetrics reports whether an open incident has, from request metrics, the failures that a finding has in
+// spans. Sampled or late spans show a fault after the metrics do.
 func (t *track) hasFailuresInMetrics(next *diagnosisv1.IncidentRecord) bool {
-	i := t.old.GetIncident()
-	hasPaged := report.IsOpen(i) && i.GetSeverity() > diagnosisv1.Severity_SEVERITY_INFO
-	hasSameOnset := fault(t.old).Start.Sub(fault(next).Start).Abs() <= 2*onsetTolerance
-	isSameFault := hasSameOnset || shareCause(t.old, next)
-
-	inMetrics := slices.ContainsFunc(t.old.GetSignals(), func(s *diagnosisv1.IncidentRecord_Signal) bool {
-		return s.GetHarm() == "" && s.GetKind() == string(symptom.Errors) && slices.Contains(next.GetIncident().GetServiceIds(), s.GetEntity())
-	})
-	inSpans := slices.ContainsFunc(next.GetSignals(), func(s *diagnosisv1.IncidentRecord_Signal) bool {
-		return s.GetHarm() == string(harm.Failed) && !s.GetChronic()
-	})
-
 	// The two need not overlap, because a replay extends the incident only at its stops.
-	isEarlier := fault(next).End <= fault(t.old).Start
+	isContinued := shareCause(t.old, next) && fault(next).End > fault(t.old).Start
+	isSameFault := isContinued || beganInOneExport(t.old, next)
 
-	return hasPaged && isSameFault && inMetrics && inSpans && !isEarlier
+	return report.IsOpen(t.old.GetIncident()) && isSameFault && shareFailures(t.old, next)
+}
+
+// hasFailuresInSpans is the converse of hasFailuresInMetrics. The metrics can be the first to have enough failures to page.
+func (t *track) hasFailuresInSpans(next *diagnosisv1.IncidentRecord) bool {
+	return report.IsOpen(t.old.GetIncident()) && beganInOneExport(t.old, next) && shareFailures(next, t.old)
+}
+
+func beganInOneExport(a, b *diagnosisv1.IncidentRecord) bool {
+	return fault(a).Start.Sub(fault(b).Start).Abs() <= lastExport
+}
+
+// shareFailures reports whether traced has failed requests, and metered has errors in the metrics of one of its services.
+func shareFailures(metered, traced *diagnosisv1.IncidentRecord) bool {
+	if metered.GetIncident().GetChronic() || traced.GetIncident().GetChronic() {
+		return false
+	}
+
+	inMetrics := slices.ContainsFunc(metered.GetSignals(), func(s *diagnosisv1.IncidentRecord_Signal) bool {
+		return s.GetHarm() == "" && s.GetKind() == string(symptom.Errors) && slices.Contains(traced.GetIncident().GetServiceIds(), s.GetEntity())
+	})
+	inSpans := slices.ContainsFunc(traced.GetSignals(), func(s *diagnosisv1.IncidentRecord_Signal) bool {
+		return s.GetHarm() == string(harm.Failed)
+	})
+
+	return inMetrics && inSpans
 }
 
 // beganWith reports whether an incident, of which nothing else was found, began with a finding in one of its services.
