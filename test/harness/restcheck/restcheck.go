@@ -134,7 +134,7 @@ func (c Check) query(ctx context.Context, baseURL string) (any, error) {
 func (c Check) items(response any) ([]any, error) {
 	items := Select(response, c.Items)
 	for path, pattern := range c.Where {
-		re, err := regexp.Compile("^(?:" + pattern + ")$")
+		re, err := regexp.Compile("^(?s:" + pattern + ")$")
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.What, err)
 		}
