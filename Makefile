@@ -143,9 +143,10 @@ test-go: build $(BIN)/gotestsum ## Run only the Go part of make test
 test-race: $(BIN)/gotestsum ## Run the short unit tests of concurrent packages under the race detector
 	RAPID_CHECKS=20 RAPID_SEED=1 $(GO_TEST) race
 
+# The priority does not affect a virtual clock, so tests on the real clock can run beside a replay.
 .PHONY: replay
 replay: build-virtualclock ## Replay the reports, recordings and scenarios, and print what changed (CASES=regexp; UPDATE=1 accepts it)
-	go -C test run ./replay -cases '$(value CASES)' $(if $(UPDATE),-update)
+	GOGC=400 go -C test run -exec 'nice -n 19' ./replay -cases '$(value CASES)' $(if $(UPDATE),-update)
 
 .PHONY: test-system
 test-system: conda-packages chserver build $(BIN)/gotestsum ## Run the short tests of real processes, including isolation, masking and the safety of plans
