@@ -3,8 +3,8 @@
 #
 # Runs one suite and prints "go test -json" events for gotestsum. Called by the Makefile.
 #
-#   unit         all tests outside test/system except TestIntegration*, and the smoke tests
-#   system       the other tests of test/system except TestIntegration*, and the safety tests
+#   unit         the packages that do not run the binary, without TestIntegration*, and the smoke tests
+#   system       the packages that run the binary, without TestIntegration*, and the safety tests
 #   integration  the other tests named TestIntegration*, of all packages or of the given packages
 #   race         the short unit tests of the packages that start goroutines, under the race detector
 #
@@ -17,6 +17,7 @@ workspace='./... ./sdk/... ./test/...'
 smoke='^Test(EndToEndFromSDKToIncident|CrashLosesNoAcknowledgedSpan|DecisionsSurviveLeaderCrash)$'
 # A change of diagnosis can break these integration tests, so they belong to the system suite.
 safety='^TestIntegration(NoOutputHasCredentials|RollbackThatWorsensIsUndone|KubernetesRollbackFromOTLP|FailoversSendTheLiveMessages)$'
+runs_binary='program\.(Build|RunTests)\('
 race=
 [ "${RACE:-}" != 1 ] || race=-race
 status=0
@@ -61,9 +62,10 @@ unit() {
 	compile $workspace
 
 	# Go caches a result until the code or the files of the test change. It cannot see that a test
-	# runs the binary or the go command.
-	uncached=$(packages_with 'program\.(Build|RunTests)\(|exec\.Command(Context)?\(.*"go"' '*_test.go' $workspace) || exit
-	cached=$(go list $workspace | grep -vxF "$uncached")
+	# runs the go command.
+	uncached=$(packages_with 'exec\.Command(Context)?\(.*"go"' '*_test.go' $workspace) || exit
+	system=$(packages_with "$runs_binary" '*_test.go' ./test/...) || exit
+	cached=$(go list $workspace | grep -vxF -e "$uncached" -e "$system")
 
 	# The smoke tests mostly wait, so the other tests run meanwhile at a lower priority.
 	events=$(mktemp)
@@ -72,7 +74,7 @@ unit() {
 
 	nice='nice -n 15'
 	go_test -skip '^TestIntegration' -p $(($(getconf _NPROCESSORS_ONLN) + 1)) $cached
-	go_test -skip '^TestIntegration' -count=1 $(echo "$uncached" | grep -v '/test/system$')
+	go_test -skip '^TestIntegration' -count=1 $uncached
 	go_test -tags web ./gateway/web
 	(cd tools/image && export GOWORK=off && go_test ./... && exit $status) || status=1
 
@@ -84,8 +86,11 @@ system() {
 	require_tests 4 "$safety" test/system services/diagnosis
 
 	long=$(grep -ohE 'TestIntegration[[:alnum:]]+' test/system/*_test.go | grep -vE "$safety" | paste -sd '|' -)
-	go_test -count=1 -skip "$long|$smoke" ./test/system
+	go_test -count=1 -parallel 5 -skip "$long|$smoke" ./test/system
 	go_test -count=1 -run "$safety" ./services/diagnosis
+
+	others=$(packages_with "$runs_binary" '*_test.go' ./test/... | grep -v '/test/system$') || exit
+	go_test -count=1 -skip '^TestIntegration' $others
 }
 
 integration() {
