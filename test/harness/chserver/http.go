@@ -39,6 +39,7 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "Ok.\n")
 		return
 	}
+
 	out, err := e.execute(r)
 	status := http.StatusOK
 	if err != nil {
@@ -53,11 +54,13 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write(out)
 		return
 	}
+
 	blocks := compress.NewWriter(0, compress.LZ4)
 	for block := range slices.Chunk(out, 1<<20) {
 		if blocks.Compress(block) != nil {
 			panic(http.ErrAbortHandler)
 		}
+
 		_, _ = w.Write(blocks.Data)
 	}
 }
@@ -67,11 +70,13 @@ func (e *engine) execute(r *http.Request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := e.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer e.release(c)
+
 	values, parameters := r.URL.Query(), map[string]string{}
 	database := cmp.Or(r.Header.Get("X-ClickHouse-Database"), values.Get("database"), "default")
 	settings := map[string]string{}
@@ -97,10 +102,12 @@ func (e *engine) execute(r *http.Request) ([]byte, error) {
 		_, _ = text.Discard(len(m[0]))
 		return nil, c.insert(sql, format, text)
 	}
+
 	sql, err := io.ReadAll(text)
 	if err != nil {
 		return nil, err
 	}
+
 	format := cmp.Or(r.Header.Get("X-ClickHouse-Format"), values.Get("default_format"), "TabSeparated")
 	out, err := c.query(string(bytes.TrimSpace(sql)), format, parameters)
 	if revision, _ := strconv.ParseUint(values.Get("client_protocol_version"), 10, 64); err == nil && format == "Native" && revision >= minUpgradedRevision {
@@ -115,8 +122,10 @@ func (c *connection) configure(database string, settings map[string]string) erro
 		if _, err := c.query("USE `"+strings.ReplaceAll(database, "`", "``")+"`", "Null", nil); err != nil {
 			return err
 		}
+
 		c.database = database
 	}
+
 	for name := range c.settings {
 		if _, wanted := settings[name]; !wanted {
 			if _, err := c.query("SET "+name+" = DEFAULT", "Null", nil); err != nil {
@@ -125,11 +134,13 @@ func (c *connection) configure(database string, settings map[string]string) erro
 			delete(c.settings, name)
 		}
 	}
+
 	for name, value := range settings {
 		if current, set := c.settings[name]; !set || current != value {
 			if _, err := c.query("SET "+name+" = '"+strings.ReplaceAll(value, "'", `\'`)+"'", "Null", nil); err != nil {
 				return err
 			}
+
 			c.settings[name] = value
 		}
 	}

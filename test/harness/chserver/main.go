@@ -19,6 +19,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	library := flag.String("library", filepath.Join(filepath.Dir(executable), "libchdb.so"), "path of libchdb.so")
 	dir := flag.String("data", "", "data directory (required)")
 	address := flag.String("listen", "127.0.0.1:8123", "listen address")
@@ -33,6 +34,7 @@ func main() {
 	if err := load(*library); err != nil {
 		log.Fatal(err)
 	}
+
 	server := http.Server{Addr: *address, Handler: &engine{dir: *dir}, ReadHeaderTimeout: time.Minute}
 	log.Fatal(server.ListenAndServe())
 }

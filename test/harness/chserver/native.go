@@ -42,6 +42,7 @@ func encodeEmpty(out *chproto.Buffer, b *proto.Block) {
 	chproto.BlockInfo{BucketNum: -1}.Encode(out)
 	out.PutUVarInt(uint64(len(b.Columns)))
 	out.PutUVarInt(0)
+
 	for _, c := range b.Columns {
 		out.PutString(c.Name())
 		out.PutString(string(c.Type()))
