@@ -10,6 +10,7 @@ import (
 
 func TestDiagnoseReadsExports(t *testing.T) {
 	testenv.SkipIfShort(t)
+	t.Parallel()
 
 	for _, test := range []struct {
 		file, stdout, stderr string

@@ -84,6 +84,7 @@ func metricsRecording(t *testing.T) string {
 
 func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	testenv.SkipIfShort(t)
+	t.Parallel()
 
 	diagnose := func(t *testing.T, args ...string) (stdout, stderr string) {
 		t.Parallel()

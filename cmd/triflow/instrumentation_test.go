@@ -34,6 +34,7 @@ func poorRecording(t *testing.T) string {
 
 func TestDiagnoseNamesInstrumentationGapsInOrderOfEffect(t *testing.T) {
 	testenv.SkipIfShort(t)
+	t.Parallel()
 
 	code, out, stderr := triflow("diagnose", poorRecording(t))
 	require.Zero(t, code, stderr)
@@ -53,6 +54,7 @@ func TestDiagnoseNamesInstrumentationGapsInOrderOfEffect(t *testing.T) {
 
 func TestDiagnoseExpectsRoutesOfAFrontEndButNotOfAProxy(t *testing.T) {
 	testenv.SkipIfShort(t)
+	t.Parallel()
 
 	const request = `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":%q}}]},"scopeSpans":[{"spans":[` +
 		`{"traceId":"%032x","spanId":"%016x","parentSpanId":%q,"name":%q,"kind":2,"startTimeUnixNano":%d,"endTimeUnixNano":%d,` +

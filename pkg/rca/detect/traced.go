@@ -13,7 +13,8 @@ import (
 
 // Spans can look healthy while requests fail, so the request metrics of a traced service are tested for failures too.
 // Failures that spans show are left to the ledger, which knows their owner and whether a retry repaired them.
-// If a metric and the ledger both alert before either has claimed the failures, package lifecycle joins their findings.
+// If a metric and the ledger both alert before either has claimed the failures,
+// package lifecycle joins their findings.
 
 // isTraced reports whether e is a window of a metric whose entity the ledger charges.
 func (e Entry) isTraced() bool { return e.Coverage != meter.Untraced }
