@@ -154,6 +154,11 @@ func (c Change) AffectsResult() bool {
 	return c.Old == nil || c.New == nil || c.Old.Passed != c.New.Passed
 }
 
+// MovesScore reports whether an existing scored check has the opposite result.
+func (c Change) MovesScore() bool {
+	return c.Old != nil && c.New != nil && c.New.Kind == Score && c.AffectsResult()
+}
+
 // BreaksTest reports whether a test fails that the golden file does not list as failing.
 func (c Change) BreaksTest() bool {
 	isFailedTest := c.New != nil && c.New.Kind == Test && !c.New.Passed
