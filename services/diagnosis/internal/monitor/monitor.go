@@ -236,8 +236,10 @@ func (m *Monitor) awaitsInput() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
+	// The wait must exceed SettleTime. Writes at the same instant have revisions that are microseconds ahead
+	// of the clock, so the snapshot would still be incomplete when exactly SettleTime has passed.
 	for _, state := range m.tenants {
-		if m.deps.Now().Sub(state.written) < collect.SettleTime {
+		if m.deps.Now().Sub(state.written) <= collect.SettleTime {
 			return true
 		}
 	}
