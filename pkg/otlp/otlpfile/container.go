@@ -141,12 +141,24 @@ func (s *scanner) skipToRecord() (skipped int64) {
 			break
 		}
 
-		startsDocument := endsLine && s.in.atAny(brackets)
+		// A writer that appends after a crash continues the truncated line.
+		startsDocument := s.atJSONRequest() || endsLine && s.in.atAny(brackets)
+
 		if !s.isFramed && (startsDocument || isCompressed(s.in.peek(magicBytes))) {
 			break
 		}
 	}
 	return skipped
+}
+
+// atJSONRequest reports whether a compact export request begins. Inside a string, its quotes would be escaped.
+func (s *scanner) atJSONRequest() bool {
+	for _, start := range []string{`{"resourceSpans":`, `{"resourceLogs":`, `{"resourceMetrics":`} {
+		if string(s.in.peek(len(start))) == start {
+			return true
+		}
+	}
+	return false
 }
 
 // document reads a JSON document. If the syntax is invalid, it consumes nothing and returns an error.
@@ -164,6 +176,7 @@ func (s *scanner) document() error {
 		return err
 	}
 
+	s.file.position = s.linePosition
 	if err := s.addJSON(text); err != nil {
 		s.file.addDamage(s.linePosition(), "an invalid record", err)
 	}
@@ -174,6 +187,8 @@ func (s *scanner) document() error {
 
 // request reads a protobuf request without a length prefix. If it is damaged, each resource is a record.
 func (s *scanner) request() {
+	s.file.position = s.bytePosition
+
 	rest := s.in.peek(s.maxBytes + 1)
 	if len(rest) > s.maxBytes {
 		s.file.err = ErrTooLarge

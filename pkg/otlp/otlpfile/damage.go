@@ -10,6 +10,8 @@ type fileState struct {
 	// err is an error that stops the reading.
 	err      error
 	hasItems bool
+	// position returns the position of the record that is being read.
+	position func() string
 
 	// Streams have their own limit, because the damaged records of a stream precede its error.
 	damagedRecords, damagedStreams int

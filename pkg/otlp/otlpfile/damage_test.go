@@ -92,9 +92,23 @@ func TestDamagedRecordIsSkipped(t *testing.T) {
 	}
 }
 
+func TestInvalidItemHasItsPosition(t *testing.T) {
+	const invalid = `{"resourceSpans":[{"scopeSpans":[{"spans":[{"traceId":"01","spanId":"0102030405060708"}]}]}]}`
+
+	for file, want := range map[string]string{
+		line(1) + invalid:               "(line 2)",
+		frame(line(1)) + frame(invalid): fmt.Sprintf("(byte %d)", len(frame(line(1)))),
+	} {
+		requests, err := readAll([]byte(file))
+		require.NoError(t, err)
+		require.Contains(t, requests[1].Rejected[0].Text, want)
+	}
+}
+
 func TestCutAtAnyOffsetKeepsOtherRecords(t *testing.T) {
 	for name, encode := range map[string]func(int) string{
 		"lines":           func(n int) string { return "\n" + line(n) },
+		"continued lines": line,
 		"protobuf frames": func(n int) string { return frame(message(n)) },
 		"JSON frames":     func(n int) string { return frame(line(n)) },
 		"zstd frames":     func(n int) string { return frame(zstdStream(10, line(n))) },

@@ -43,6 +43,8 @@ func (s *scanner) frame() error {
 	if len(message) < int(size) {
 		return fmt.Errorf("length %d exceeds the remaining %d bytes", size, len(message))
 	}
+
+	s.file.position = s.bytePosition
 	if err := s.message(message); err != nil {
 		return err
 	}

@@ -106,6 +106,13 @@ func (r *Reader) add(request Request, itemErrs []otlp.ItemError) error {
 
 	request.Body = in.Sanitized()
 	request.Rejected = in.Rejections()
+
+	// A converted request mixes the items of several records.
+	if !request.IsConverted {
+		for i := range request.Rejected {
+			request.Rejected[i].Text += " (" + r.file.position() + ")"
+		}
+	}
 	return r.emit(request)
 }
 
