@@ -9,7 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
+
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -130,12 +134,12 @@ func (a annotation) fault(name string, entities ...string) grade.Fault {
 func extent(requests []Request) (first, last time.Time, err error) {
 	var times []int64
 	for _, r := range requests {
-		var body any
-		if err := json.Unmarshal(r.Body, &body); err != nil {
+		var body timedMessage
+		if err := jsonv2.Unmarshal(r.Body, &body, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)); err != nil {
 			return first, last, err
 		}
 
-		times = appendTimes(times, body)
+		times = body.appendTimes(times)
 	}
 	if len(times) == 0 {
 		return first, last, errors.New("no item has a time")
@@ -143,27 +147,49 @@ func extent(requests []Request) (first, last time.Time, err error) {
 	return time.Unix(0, slices.Min(times)), time.Unix(0, slices.Max(times)), nil
 }
 
-func appendTimes(times []int64, value any) []int64 {
-	switch value := value.(type) {
-	case []any:
-		for _, element := range value {
-			times = appendTimes(times, element)
-		}
-	case map[string]any:
-		for _, key := range []string{"endTimeUnixNano", "timeUnixNano", "observedTimeUnixNano"} {
-			if t, ok := value[key].(float64); ok && t > 0 {
-				return append(times, int64(t))
-			}
+// timedMessage has the fields of OTLP/JSON messages that lead to the time of an item.
+type timedMessage struct {
+	ResourceSpans   []*timedMessage `json:"resourceSpans"`
+	ScopeSpans      []*timedMessage `json:"scopeSpans"`
+	Spans           []*timedMessage `json:"spans"`
+	ResourceLogs    []*timedMessage `json:"resourceLogs"`
+	ScopeLogs       []*timedMessage `json:"scopeLogs"`
+	LogRecords      []*timedMessage `json:"logRecords"`
+	ResourceMetrics []*timedMessage `json:"resourceMetrics"`
+	ScopeMetrics    []*timedMessage `json:"scopeMetrics"`
+	Metrics         []*timedMessage `json:"metrics"`
+	DataPoints      []*timedMessage `json:"dataPoints"`
 
-			text, _ := value[key].(string)
-			if t, err := strconv.ParseInt(text, 10, 64); err == nil && t > 0 {
-				return append(times, t)
-			}
-		}
+	Gauge                *timedMessage `json:"gauge"`
+	Sum                  *timedMessage `json:"sum"`
+	Histogram            *timedMessage `json:"histogram"`
+	ExponentialHistogram *timedMessage `json:"exponentialHistogram"`
+	Summary              *timedMessage `json:"summary"`
 
-		for _, field := range value {
-			times = appendTimes(times, field)
+	EndTimeUnixNano      jsontext.Value `json:"endTimeUnixNano"`
+	TimeUnixNano         jsontext.Value `json:"timeUnixNano"`
+	ObservedTimeUnixNano jsontext.Value `json:"observedTimeUnixNano"`
+}
+
+func (m *timedMessage) appendTimes(times []int64) []int64 {
+	if m == nil {
+		return times
+	}
+
+	for _, value := range []jsontext.Value{m.EndTimeUnixNano, m.TimeUnixNano, m.ObservedTimeUnixNano} {
+		if t, err := strconv.ParseInt(strings.Trim(string(value), `"`), 10, 64); err == nil && t > 0 {
+			return append(times, t)
 		}
+	}
+
+	children := slices.Concat(
+		m.ResourceSpans, m.ScopeSpans, m.Spans,
+		m.ResourceLogs, m.ScopeLogs, m.LogRecords,
+		m.ResourceMetrics, m.ScopeMetrics, m.Metrics, m.DataPoints,
+		[]*timedMessage{m.Gauge, m.Sum, m.Histogram, m.ExponentialHistogram, m.Summary})
+
+	for _, child := range children {
+		times = child.appendTimes(times)
 	}
 	return times
 }

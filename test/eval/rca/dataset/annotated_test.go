@@ -83,7 +83,7 @@ func TestLoadRecordingChecksItsInput(t *testing.T) {
 	for _, test := range []struct{ file, telemetry, truth, want string }{
 		{"otlp.jsonl.zst", telemetry, fault + "}", ""},
 		{"telemetry.jsonl", telemetry, fault + "}", "must contain either"},
-		{"otlp.jsonl.zst", telemetry + `{"resourceLogs":[`, fault + "}", "line 4: unexpected end"},
+		{"otlp.jsonl.zst", telemetry + `{"resourceLogs":[`, fault + "}", "line 4: jsontext: unexpected EOF"},
 		{"otlp.jsonl.zst", telemetry + `{"spans":[]}`, fault + "}", "line 4 is not an OTLP/JSON export request"},
 		{"otlp.jsonl.zst", telemetry, `{"entity":["db"]}`, `truth.json: json: unknown field "entity"`},
 		{"otlp.jsonl.zst", telemetry, `{"start_unix":200}`, "entities is required"},

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -102,12 +103,12 @@ func batchLines(text []byte) (requests []Request, err error) {
 				continue
 			}
 
-			var compact bytes.Buffer
-			if err := json.Compact(&compact, line); err != nil {
+			compact := jsontext.Value(bytes.Clone(line))
+			if err := compact.Compact(); err != nil {
 				return nil, fmt.Errorf("line %d: %w", number, err)
 			}
 
-			line = compact.Bytes()
+			line = compact
 			signal := slices.IndexFunc(prefixes, func(prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) })
 			if signal < 0 || !bytes.HasSuffix(line, suffix) {
 				return nil, fmt.Errorf("line %d is not an OTLP/JSON export request: %.40q", number, line)
