@@ -5,7 +5,6 @@ BIN       := $(CURDIR)/.bin
 CONDA     := $(BIN)/conda
 WEB       := gateway/web
 WEB_DEPS  := $(WEB)/node_modules/.package-lock.json
-TESTBED   := test/harness/testbed
 BUF       := tools/node_modules/.bin/buf
 BUF_DEPS  := tools/node_modules/.package-lock.json
 MODULES   := . sdk test tools/image
@@ -48,15 +47,10 @@ kube: conda-packages ## Run a local Kubernetes control plane and print its kubec
 	go -C test build -o $(BIN)/kube ./harness/kube
 	@exec $(BIN)/kube
 
-.PHONY: testbed
-testbed: testbed-packages build ## Run Triflow with real Node.js and Go services under load (DURATION=1h RECORD=dir)
-	go -C $(TESTBED) build -o $(BIN)/testbed ./cmd/testbed
-	@exec $(BIN)/testbed $(if $(DURATION),-duration $(DURATION)) $(if $(RECORD),-record "$(RECORD)")
-
-.PHONY: testbed-record
-testbed-record: testbed-packages ## Record testbed faults and their true causes (SESSION=basic RECORD=dir)
-	go -C $(TESTBED) build -o $(BIN)/testbed-record ./cmd/record
-	@exec $(BIN)/testbed-record -session $(TESTBED)/sessions/$(or $(SESSION),basic).yaml -out "$(RECORD)"
+.PHONY: lab
+lab: lab-tools ## Run a real application with faults, and feed Triflow or record it (APP=name RECORD=dir ENDPOINT=host:port EVENTS=regexp QUICK=1)
+	$(STATIC_GO) -C test build -o $(BIN)/run-lab ./lab
+	@exec $(BIN)/run-lab -app "$(APP)" -record "$(RECORD)" -endpoint "$(ENDPOINT)" -events '$(value EVENTS)' $(if $(QUICK),-quick)
 
 .PHONY: build
 build: web ## Build .bin/triflow with the web UI embedded
@@ -153,7 +147,7 @@ test-system: conda-packages chserver build $(BIN)/gotestsum ## Run the short tes
 	$(GO_TEST) system
 
 .PHONY: test-integration
-test-integration: apt-packages conda-packages testbed-packages chserver otelcol build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, tutorial, crash, consensus and model tests (PACKAGES=./test/soak)
+test-integration: apt-packages conda-packages chserver lab-tools build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, lab, tutorial, crash, consensus and model tests (PACKAGES=./test/soak)
 	$(GO_TEST) integration $(PACKAGES)
 
 # The programs of a node that test-integration does not need.
@@ -305,11 +299,22 @@ $(BIN)/otelcol: $(wildcard tools/otelcol/*)
 	$(STATIC_GO) -C tools/otelcol build -tags remove_all_sd -ldflags '-s -w' -o $@ .
 	@touch $@
 
+.PHONY: lab-tools
+lab-tools: otelcol $(BIN)/toxiproxy-server $(BIN)/postgres_exporter $(BIN)/redis_exporter
+
+$(BIN)/toxiproxy-server: tools/lab/go.mod tools/lab/go.sum
+	$(STATIC_GO) -C tools/lab build -o $@ github.com/Shopify/toxiproxy/v2/cmd/server
+	@touch $@
+
+$(BIN)/%_exporter: tools/lab/go.mod tools/lab/go.sum
+	$(STATIC_GO) -C tools/lab build -o $@ $$(GOWORK=off go -C tools/lab list tool | grep '/$(@F)$$')
+	@touch $@
+
 %/node_modules/.package-lock.json: %/package-lock.json
 	npm --prefix $* ci --no-audit --no-fund
 	@touch $@
 
-# The next four targets only warn if they cannot install something. The tests that need it then fail
+# The next three targets only warn if they cannot install something. The tests that need it then fail
 # in CI and are skipped elsewhere (see internal/testing/testenv).
 
 # Each entry is a package name, or program:package if the two differ.
@@ -321,12 +326,6 @@ apt-packages:
 	install="apt-get install -y --no-install-recommends fonts-dejavu-core$$missing"; \
 	test "$$(id -u)" = 0 && apt-get update -q && DEBIAN_FRONTEND=noninteractive $$install || \
 		echo "warning: packages are missing; run: sudo $$install"
-
-# Debian does not put initdb on PATH.
-INITDB := $(lastword initdb $(wildcard /usr/lib/postgresql/*/bin/initdb))
-.PHONY: testbed-packages
-testbed-packages: $(TESTBED)/node/node_modules/.package-lock.json
-	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES='redis-server $(INITDB):postgresql'
 
 # Debian 12 lacks these packages or has versions that are too old.
 CONDA_PACKAGES := consul=1.7.3 etcd=3.4.16 jaeger-all-in-one=1.31.0 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 kubernetes-server=1.34.3 tilt=0.36.3

@@ -102,7 +102,7 @@ integration() {
 	fi
 
 	# The packages that measure latency or wait for elections run one at a time.
-	timed='/test/(system|chaos|consensus|soak|harness/testbed)'
+	timed='/test/(system|chaos|consensus|soak|lab)'
 
 	if concurrent=$(echo "$packages" | grep -vE "$timed"); then
 		go_test -count=1 -run '^TestIntegration' -skip "$safety" $concurrent

@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [test, lint, replay, race, services, endtoend, consensus, faults, deploy]
+        suite: [test, lint, replay, race, services, endtoend, consensus, faults, lab, deploy]
     env:
       BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     defaults:

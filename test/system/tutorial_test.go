@@ -3,6 +3,7 @@ package system
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -19,18 +20,20 @@ func TestIntegrationTutorialFirstIncident(t *testing.T) {
 	runTutorial(t, "first-incident.md", t.TempDir())
 }
 
-// The test uses the npm packages of the testbed instead of installing them again.
+// The test installs the npm packages from the lock file of the testbed.
 func TestIntegrationTutorialOwnApplication(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "curl")
 	testenv.Program(t, "node")
 	testenv.Program(t, "otelcol")
 
-	testbed, err := filepath.Abs(filepath.Join(root, "test/harness/testbed/node"))
-	require.NoError(t, err)
-	if _, err := os.Stat(filepath.Join(testbed, "node_modules")); err != nil {
-		testenv.Missing(t, "the npm packages of the testbed are not installed (run make testbed-packages)")
-	}
+	testbed := t.TempDir()
+	require.NoError(t, os.CopyFS(testbed, os.DirFS(filepath.Join(root, "test/lab/apps/testbed/install/node"))))
+
+	install := exec.CommandContext(t.Context(), "npm", "ci", "--prefer-offline", "--no-audit", "--no-fund")
+	install.Dir = testbed
+	output, err := install.CombinedOutput()
+	require.NoError(t, err, "%s", output)
 
 	text, err := os.ReadFile(filepath.Join(testbed, "package.json"))
 	require.NoError(t, err)

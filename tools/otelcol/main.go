@@ -1,5 +1,5 @@
-// Command otelcol is an OpenTelemetry Collector with only the components that the tutorials, the tests
-// and the configuration in deploy/collector.yaml use.
+// Command otelcol is an OpenTelemetry Collector with only the components that the tutorials, the tests,
+// the lab and the configuration in deploy/collector.yaml use.
 package main
 
 import (
@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/clickhouseexporter"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/k8seventsreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/prometheusreceiver"
 	"go.opentelemetry.io/collector/component"
@@ -37,7 +38,8 @@ func main() {
 }
 
 func factories() (otelcol.Factories, error) {
-	receivers, receiverErr := otelcol.MakeFactoryMap(otlpreceiver.NewFactory(), prometheusreceiver.NewFactory(), k8seventsreceiver.NewFactory())
+	receivers, receiverErr := otelcol.MakeFactoryMap(
+		otlpreceiver.NewFactory(), filelogreceiver.NewFactory(), prometheusreceiver.NewFactory(), k8seventsreceiver.NewFactory())
 	exporters, exporterErr := otelcol.MakeFactoryMap(otlpexporter.NewFactory(), debugexporter.NewFactory(), clickhouseexporter.NewFactory())
 	// The standard telemetry factory would add the Kubernetes and AWS clients to the build.
 	logsOnly := telemetry.NewFactory(func() component.Config { return &struct{}{} }, telemetry.WithCreateLogger(newLogger))

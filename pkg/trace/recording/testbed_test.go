@@ -16,7 +16,7 @@ import (
 )
 
 // testbedTraces returns the traces whose root name has the given prefix. They were recorded from
-// test/harness/testbed on one busy machine, with stack traces removed.
+// test/lab/apps/testbed on one busy machine, with stack traces removed.
 func testbedTraces(t *testing.T, prefix string) []*Trace {
 	data, err := os.ReadFile("testdata/testbed.jsonl.zst")
 	require.NoError(t, err)

@@ -1,0 +1,5 @@
+receivers:
+  file_log: {include: [/srv/log/web.log], resource: {service.name: web}}
+service:
+  pipelines:
+    logs: {receivers: [file_log]}
