@@ -36,6 +36,11 @@ type annotation struct {
 	Description     json.RawMessage
 	Object, Field   json.RawMessage
 	InjectedIn      json.RawMessage `json:"injected_in"`
+
+	// The lab writes these fields.
+	SecondEntities              []string `json:"second_entities"`
+	Fix, Source, Harm, Warnings json.RawMessage
+	BusyCPU                     json.RawMessage `json:"busy_cpu"`
 }
 
 // hasLabelledRanges reports whether the case in dir has anomalies without a known cause.
@@ -72,6 +77,8 @@ func annotatedTruth(requests []Request, annotations ...annotation) (grade.Truth,
 		}
 
 		switch {
+		case len(a.SecondEntities) > 0:
+			truth.Faults = append(truth.Faults, a.fault(a.Name+"-1", a.firstEntities()...), a.fault(a.Name+"-2", a.SecondEntities...))
 		case a.Faults > 1:
 			for _, entity := range a.Entities {
 				truth.Faults = append(truth.Faults, a.fault(a.Name+"-"+entity, entity))
@@ -96,7 +103,9 @@ func (a annotation) validate(first, last time.Time) error {
 		return errors.New("entities is required; use [] for a healthy case")
 	case len(a.Entities) == 0:
 		return nil
-	case a.Faults > 1 && a.Faults != len(a.Entities):
+	case len(a.firstEntities()) == 0:
+		return errors.New("entities must have a name that is not in second_entities")
+	case len(a.SecondEntities) == 0 && a.Faults > 1 && a.Faults != len(a.Entities):
 		return fmt.Errorf("entities must have one name for each of %d faults, got %d", a.Faults, len(a.Entities))
 	case a.StartUnix < float64(first.Unix()) || a.StartUnix > float64(last.Unix()):
 		return fmt.Errorf("start_unix must be within the telemetry, from %d to %d, got %.0f", first.Unix(), last.Unix(), a.StartUnix)
@@ -104,6 +113,16 @@ func (a annotation) validate(first, last time.Time) error {
 		return fmt.Errorf("end_unix must be after start_unix and near the end of the telemetry, %d, at the latest, got %.0f", last.Unix(), a.EndUnix)
 	}
 	return nil
+}
+
+// firstEntities returns the names that do not belong to the second of two simultaneous faults.
+func (a annotation) firstEntities() (names []string) {
+	for _, name := range a.Entities {
+		if !slices.Contains(a.SecondEntities, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // fault returns a fault that accepts each of the entities with each of the kinds.

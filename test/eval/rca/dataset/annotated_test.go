@@ -53,7 +53,8 @@ func TestFindAnnotatedRecordings(t *testing.T) {
 func TestRecordingWithSequenceOfFaults(t *testing.T) {
 	const telemetry = `{"resourceLogs":[{"timeUnixNano":"100000000000"},{"timeUnixNano":"900000000000"}]}`
 	const faults = `[{"name":"first","start_unix":200,"end_unix":260,"entities":["db"]}, {"name":"harmless","entities":[]},
-		{"name":"second","start_unix":600,"end_unix":660,"entities":["api"]}]`
+		{"name":"second","start_unix":600,"end_unix":660,"entities":["api"]},
+		{"name":"both","start_unix":700,"end_unix":760,"entities":["db","db:5432","api"],"faults":2,"second_entities":["api"],"harm":{}}]`
 
 	encoder, err := zstd.NewWriter(nil)
 	require.NoError(t, err)
@@ -70,6 +71,8 @@ func TestRecordingWithSequenceOfFaults(t *testing.T) {
 	require.Equal(t, []grade.Fault{
 		{Name: "first", Service: "db", Start: time.Unix(200, 0), End: time.Unix(260, 0), Also: []string{"db/"}},
 		{Name: "second", Service: "api", Start: time.Unix(600, 0), End: time.Unix(660, 0), Also: []string{"api/"}},
+		{Name: "both-1", Service: "db", Start: time.Unix(700, 0), End: time.Unix(760, 0), Also: []string{"db/", "db:5432/"}},
+		{Name: "both-2", Service: "api", Start: time.Unix(700, 0), End: time.Unix(760, 0), Also: []string{"api/"}},
 	}, data.Truth.Faults)
 }
 

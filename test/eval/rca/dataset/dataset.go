@@ -11,15 +11,16 @@
 // The converters document their files. The telemetry never depends on the true cause.
 //
 // A recording has one OTLP/JSON export request per line, in arrival order. Its truth.json is a
-// grade.Truth, as the testbed writes it, or an annotation with these fields:
+// grade.Truth, as in the recordings of the testbed, or an annotation with these fields:
 //
 //	start_unix, end_unix  the time of the fault, in seconds
 //	entities              the accepted names of the faulty entity; empty for a healthy case
 //	kinds                 the accepted fault types; empty if the type is unknown
 //	also                  further accepted [entity, type] pairs
 //	faults                the number of simultaneous faults; if above 1, entities has one name for each
+//	second_entities       for two faults with several names each, the part of entities that names the second
 //	labelled              anomalous ranges without a known cause; such a case is skipped
-//	description           a comment, as are injected_in, object and field
+//	description           a comment, as are injected_in, object, field, fix, source, harm, busy_cpu and warnings
 //
 // A faults.json is a list of annotations, each with the additional field name.
 package dataset
