@@ -125,8 +125,12 @@ test: test-web test-go ## Run the unit tests, and one incident, crash and failov
 test-full: test replay test-system test-race test-integration ## Run make test and all long suites
 
 .PHONY: test-web
-test-web: $(WEB_DEPS) ## Run only the web UI part of make test
+test-web: $(BIN)/test-web.passed ## Run only the web UI part of make test
+
+# Like the Go tests, these tests run again only if their inputs change. The directories show deletions.
+$(BIN)/test-web.passed: $(WEB_DEPS) $(wildcard $(WEB)/*.*) $(shell find $(WEB)/src proto/triflow)
 	npm --prefix $(WEB) test
+	@mkdir -p $(@D) && touch $@
 
 .PHONY: test-go
 test-go: build $(BIN)/gotestsum ## Run only the Go part of make test

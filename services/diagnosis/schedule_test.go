@@ -19,6 +19,8 @@ import (
 )
 
 func TestLargeTenantIsAnalyzedRarelyUntilRequestsAreAnomalous(t *testing.T) {
+	t.Parallel()
+
 	h := newHarness(t, faults{"cart": minutes(8, 99)})
 	h.emptySeries = 10_000
 	anomaly := func(name string, start float64) []*anomalyv1.Anomaly {
@@ -37,6 +39,8 @@ func TestLargeTenantIsAnalyzedRarelyUntilRequestsAreAnomalous(t *testing.T) {
 }
 
 func TestFaultWithoutAnomalyIsFoundInLargeTenant(t *testing.T) {
+	t.Parallel()
+
 	h := newHarness(t, faults{"cart": minutes(4, 99)})
 	h.emptySeries = 10_000
 	h.anomalies = []*anomalyv1.Anomaly{}
@@ -77,6 +81,8 @@ func newLargeHarness(t *testing.T, slow faults) *harness {
 }
 
 func TestWorkFollowsHarm(t *testing.T) {
+	t.Parallel()
+
 	h := newLargeHarness(t, faults{"cart": minutes(3, 99)})
 
 	require.Equal(t, 4, h.countAnalyses(0, 3), "one every 45 s")
@@ -98,6 +104,8 @@ func TestWorkFollowsHarm(t *testing.T) {
 }
 
 func TestAnomaliesOfAFaultDoNotDelayItsFirstDiagnosis(t *testing.T) {
+	t.Parallel()
+
 	h := newLargeHarness(t, faults{"cart": minutes(3.25, 99)})
 	h.now = at(0).UTC()
 	h.countAnalyses(0, 3.25+2.0/12)
@@ -127,6 +135,8 @@ func TestAnomaliesOfAFaultDoNotDelayItsFirstDiagnosis(t *testing.T) {
 }
 
 func TestSecondFaultIsFoundOutsideTheNeighborhood(t *testing.T) {
+	t.Parallel()
+
 	h := newLargeHarness(t, faults{"cart": minutes(3, 99), "mail": minutes(6, 99)})
 
 	h.countAnalyses(0, 6+1.0/12)

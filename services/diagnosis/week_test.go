@@ -155,6 +155,8 @@ func job(day int, hour, length float64) disturbance {
 }
 
 func TestJobsAreUsualAtTheirTime(t *testing.T) {
+	t.Parallel()
+
 	if testing.Short() {
 		t.Skip("analyzes hours of telemetry")
 	}
