@@ -40,16 +40,18 @@ func quickTiming() timing {
 
 // label is an entry of faults.json.
 type label struct {
-	Name        string   `json:"name"`
-	StartUnix   int64    `json:"start_unix"`
-	EndUnix     int64    `json:"end_unix"`
-	Entities    []string `json:"entities"`
-	Kinds       []string `json:"kinds"`
-	Faults      int      `json:"faults,omitempty"`
-	Description string   `json:"description"`
-	Fix         string   `json:"fix,omitempty"`
-	Source      string   `json:"source,omitempty"`
-	Harm        struct {
+	Name      string   `json:"name"`
+	StartUnix int64    `json:"start_unix"`
+	EndUnix   int64    `json:"end_unix"`
+	Entities  []string `json:"entities"`
+	Kinds     []string `json:"kinds"`
+	Faults    int      `json:"faults,omitempty"`
+	// SecondEntities is a part of Entities.
+	SecondEntities []string `json:"second_entities,omitempty"`
+	Description    string   `json:"description"`
+	Fix            string   `json:"fix,omitempty"`
+	Source         string   `json:"source,omitempty"`
+	Harm           struct {
 		// Before covers half a recovery period, and After a whole one.
 		Before harm.Summary `json:"before"`
 		During harm.Summary `json:"during"`
@@ -117,7 +119,11 @@ func (s *schedule) runEvent(ctx context.Context, e app.Event) (err error) {
 	l := label{
 		Name: e.Name, StartUnix: start.Unix(), EndUnix: end.Unix(), BusyCPU: readCPU().busySince(cpu),
 		Entities: append([]string{}, e.Entities...), Kinds: append([]string{}, e.Kinds...),
-		Faults: e.Faults, Description: e.Description, Fix: e.Fix, Source: e.Source,
+		SecondEntities: e.SecondEntities, Description: e.Description, Fix: e.Fix, Source: e.Source,
+	}
+	if len(e.SecondEntities) > 0 {
+		l.Entities = append(l.Entities, e.SecondEntities...)
+		l.Faults = 2
 	}
 
 	var results harm.Log

@@ -66,8 +66,8 @@ type Event struct {
 	Name string
 	// Entities and Kinds list the accepted answers.
 	Entities, Kinds []string
-	// Faults is the number of independent faults, if there are several.
-	Faults           int
+	// SecondEntities lists the accepted answers for an independent fault at the same time.
+	SecondEntities   []string `yaml:"second_entities"`
 	Description, Fix string
 	// Source refers to a report of this problem by users of the software.
 	Source string
@@ -187,8 +187,8 @@ func (e Event) validate() error {
 		return errors.New("name, description and inject are required")
 	case e.Hold < 0:
 		return fmt.Errorf("hold must not be negative, got %v", e.Hold)
-	case !e.IsFault() && len(e.Kinds) > 0:
-		return errors.New("kinds requires entities")
+	case !e.IsFault() && len(e.Kinds)+len(e.SecondEntities) > 0:
+		return errors.New("kinds and second_entities require entities")
 	case !e.IsFault():
 		return nil
 	case len(e.Kinds) == 0, e.Fix == "", e.Revert == "":

@@ -28,7 +28,7 @@ func TestLoadNamesTheInvalidField(t *testing.T) {
 		valid + "- {name: api, host: web, port: 80, command: a}": "port 80 of host web is already used by web",
 
 		valid + "events:\n" + event + event:                                       `event "a": name is already used`,
-		valid + "events: [{name: a, description: b, inject: c, kinds: [down]}]":   "kinds requires entities",
+		valid + "events: [{name: a, description: b, inject: c, kinds: [down]}]":   "require entities",
 		valid + "events: [{name: a, description: b, inject: c, entities: [web]}]": "a fault requires kinds, fix and revert",
 	} {
 		dir := t.TempDir()
