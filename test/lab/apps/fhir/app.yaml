@@ -130,8 +130,8 @@ events:
     inject: . /srv/app/admin.sh; connector PUT pause
     revert: . /srv/app/admin.sh; connector PUT resume
   - name: body-limit-and-reports-db-down
-    faults: 2
-    entities: [nginx, lb, "lb:80", reports-db, "reports-db:5432", postgresql@reports-db, "postgresql@reports-db:5432"]
+    entities: [nginx, lb, "lb:80"]
+    second_entities: [reports-db, "reports-db:5432", postgresql@reports-db, "postgresql@reports-db:5432"]
     kinds: [bad_config, down, unavailable_dependency]
     description: nginx limits request bodies to 1 KiB, which rejects transaction bundles. At the same time, reports-db is killed.
     fix: Raise client_max_body_size, and start reports-db.

@@ -135,8 +135,8 @@ events:
     inject: /srv/app/definition deploy review 's/Approve the loan/Review the application/'
     revert: "true"
   - name: definition-suspended-and-credit-bureau-quota
-    faults: 2
-    entities: [engine, credit-bureau, "credit-bureau:80"]
+    entities: [engine]
+    second_entities: [credit-bureau, "credit-bureau:80"]
     kinds: [bad_config, errors, rate_limited]
     description: An operator suspends the process definition payout, and the credit bureau rejects requests with status 429.
     fix: Activate the process definition, and raise the quota at the credit bureau.

@@ -139,8 +139,8 @@ events:
     inject: freeze web-1
     revert: thaw web-1
   - name: ticket-permissions-and-route-timeout
-    faults: 2
-    entities: [pretix-web, envoy, tickets, "tickets:80"]
+    entities: [pretix-web]
+    second_entities: [envoy, tickets, "tickets:80"]
     kinds: [access_denied, bad_config, errors]
     description: pretix cannot read the rendered tickets in its data directory. Independently, the timeout of Envoy's shop route is 15 ms instead of 15 s.
     fix: Restore the permissions of the directory, and the timeout.
