@@ -39,6 +39,9 @@ export function mix(operations) {
       result.error = String(err.message || err);
     }
 
+    // k6 cancels its requests when it is stopped.
+    if (result.error?.includes("context canceled")) return;
+
     result.duration_ms = Date.now() - result.start_ms;
     console.log(JSON.stringify(result));
   };
