@@ -74,7 +74,8 @@ events:
     inject: /srv/app/definition deploy quote 's/{amount}/{loanAmount}/'
     revert: /srv/app/definition deploy quote
   - name: history-table-lock
-    entities: &db [db, "db:5432", postgresql@db, "postgresql@db:5432", postgres]
+    # JDBC spans have only the name of the database, flowable.
+    entities: &db [db, "db:5432", postgresql@db, "postgresql@db:5432", postgres, flowable]
     kinds: [slow_dependency, unavailable_dependency]
     description: A cleanup script holds an exclusive lock on a history table. The blocked queries fill the connection pools.
     fix: End the transaction of the cleanup script.
@@ -100,7 +101,7 @@ events:
     revert: cp trusted.crt bank.crt; cp trusted.key bank.key; signal bank HUP
   - &redis-frozen
     name: redis-frozen
-    entities: [redis, "redis:6379", redis@redis, "redis@redis:6379"]
+    entities: [redis, "redis:6379", redis@redis, "redis@redis:6379", Redis, redis@Redis]
     kinds: [unavailable_dependency, down, slow_dependency]
     description: Redis is suspended. The rate limiter admits each request after a timeout of 2 s.
     fix: Resume or restart Redis.
