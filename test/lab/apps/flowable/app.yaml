@@ -1,11 +1,6 @@
 packages: [maven=3.9.16, nginx=1.31.1, openjdk=21.0.10, postgresql=18.6, redis-server=8.8.0]
 install: |
   export JAVA_HOME=/srv/opt/lib/jvm JDK_JAVA_OPTIONS=-XX:TieredStopAtLevel=1
-  # The JDK of conda-forge does not know the machine's certificate authorities.
-  if [ -f /etc/ssl/certs/java/cacerts ]; then
-    JDK_JAVA_OPTIONS+=' -Djavax.net.ssl.trustStore=/etc/ssl/certs/java/cacerts'
-  fi
-
   for name in engine gateway; do
     mvn --batch-mode --quiet --file /srv/app/install/$name dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$PWD/$name/lib
     javac -proc:none -parameters -cp "$name/lib/*" -d $name/classes /srv/app/install/$name/*.java

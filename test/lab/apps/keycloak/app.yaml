@@ -2,11 +2,6 @@ sealed: true
 packages: [maven=3.9.16, nginx=1.31.1, openjdk=21.0.10, openldap=2.6.13, postgresql=18.6]
 install: |
   export JAVA_HOME=/srv/opt/lib/jvm JDK_JAVA_OPTIONS=-XX:TieredStopAtLevel=1
-  # The JDK of conda-forge does not know the machine's certificate authorities.
-  if [ -f /etc/ssl/certs/java/cacerts ]; then
-    JDK_JAVA_OPTIONS+=' -Djavax.net.ssl.trustStore=/etc/ssl/certs/java/cacerts'
-  fi
-
   for artifact in org.keycloak:keycloak-quarkus-dist:26.7.3:tar.gz com.unboundid:unboundid-ldapsdk:7.0.6; do
     mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -Dartifact=$artifact -DoutputDirectory=. -Dmdep.stripVersion
   done
@@ -133,8 +128,8 @@ events:
     inject: start extra-load
     revert: stop extra-load
   - name: redirect-uri-and-ldap-frozen
-    faults: 2
-    entities: [keycloak, ldap, "ldap:389"]
+    entities: [keycloak]
+    second_entities: [ldap, "ldap:389"]
     kinds: [bad_config, unavailable_dependency, down, slow_dependency]
     description: The client shop gets a wrong redirect URI, and the LDAP directory stops responding.
     fix: Restore the redirect URI, and resume the LDAP directory.

@@ -133,8 +133,8 @@ events:
     inject: start extra-load
     revert: stop extra-load
   - name: server-frozen-and-queue-down
-    faults: 2
-    entities: [vendure-server, server-2, "server-2:3000", queue, "queue:6379", redis@queue, "redis@queue:6379"]
+    entities: [vendure-server, server-2, "server-2:3000"]
+    second_entities: [queue, "queue:6379", redis@queue, "redis@queue:6379"]
     kinds: [bad_instance, down, unavailable_dependency]
     description: server-2 is suspended. At the same time, the Redis server of the job queue is killed.
     fix: Resume or replace server-2, and start Redis.

@@ -114,8 +114,8 @@ events:
     inject: deploy site-2 VERSION=1.4.1; sleep 12; deploy site-1 VERSION=1.4.1
     revert: "true"
   - name: upload-limit-and-table-privilege
-    faults: 2
-    entities: [nginx, www, "www:80", db, "db:5432", postgresql@db, "postgresql@db:5432", postgres]
+    entities: [nginx, www, "www:80"]
+    second_entities: [db, "db:5432", postgresql@db, "postgresql@db:5432", postgres]
     kinds: [bad_config, access_denied]
     description: nginx limits uploads to 10 kB. Independently, the database user loses the privilege to insert form submissions.
     fix: Raise client_max_body_size, and grant the privilege.
