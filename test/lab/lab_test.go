@@ -60,6 +60,7 @@ func TestInvalidOptionsAreExplained(t *testing.T) {
 	for want, o := range map[string]options{
 		`APP must be a path or one of .*testbed.*, got "shop"`:    {app: "shop"},
 		`EVENTS must be "none" or match one of killed, .*"other"`: {app: fileServer, events: "other"},
+		`only one of ENDPOINT and RECORD`:                         {app: fileServer, endpoint: "a:1", recordDir: "b"},
 		`EVENTS: error parsing regexp`:                            {app: fileServer, events: "("},
 	} {
 		_, err := newRun(root, o, t.Output())
@@ -78,6 +79,9 @@ func TestRunChecksItsNeedsBeforeInstalling(t *testing.T) {
 	r = newTestRun(t, options{app: fileServer, recordDir: t.TempDir()})
 	r.app.Requires = []string{"no-such-program"}
 	require.ErrorContains(t, r.execute(t.Context()), "no-such-program; see test/lab/README.md")
+
+	r.app.Events[0].Revert = `start "web`
+	require.ErrorContains(t, r.execute(t.Context()), `event "killed": revert:`)
 }
 
 func TestIntegrationRecordsEventsWithTheirHarm(t *testing.T) {
@@ -114,6 +118,11 @@ func TestIntegrationActions(t *testing.T) {
 	r.config.Output = &output
 	box := openSandbox(t, r)
 	require.NoError(t, box.Start(t.Context()))
+
+	require.ErrorContains(t, flush(t.Context(), box, new(receiver)), "check that all processes run")
+	require.NoError(t, box.Run(t.Context(), "start load"))
+	require.ErrorContains(t, flush(t.Context(), box, new(receiver)), "has sent no telemetry")
+	require.NoError(t, box.Run(t.Context(), "stop load"))
 
 	for _, test := range []struct {
 		script, want string

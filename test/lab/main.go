@@ -6,6 +6,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -37,6 +38,9 @@ func main() {
 	flag.StringVar(&o.recordDir, "record", "", "empty or new directory for a recording")
 	flag.BoolVar(&o.isQuick, "quick", false, "shorten all periods, to try the events")
 	flag.Parse()
+
+	// Ctrl-C also ends a program that reads the output, and the recording must still be finished.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 
@@ -75,6 +79,9 @@ func newRun(root string, o options, output io.Writer) (*run, error) {
 
 	if o.isQuick {
 		r.timing = quickTiming()
+	}
+	if o.endpoint != "" && o.recordDir != "" {
+		return nil, errors.New("only one of ENDPOINT and RECORD may be set")
 	}
 	if o.endpoint == "" && o.recordDir == "" {
 		r.endpoint = defaultEndpoint

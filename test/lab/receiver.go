@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"os"
 	"sync"
@@ -31,11 +32,15 @@ const (
 
 // receiver takes the Collector's exports out of the sandbox, which has no route to other networks.
 type receiver struct {
-	// Each request goes to triflow and to writer, if they are set.
+	// Each request goes either to triflow or to writer.
 	triflow *grpc.ClientConn
 	writer  *recording.Writer
 	// Requests are discarded until isEnabled is set.
 	isEnabled atomic.Bool
+	// isFailing is true if triflow has rejected the latest request.
+	isFailing   atomic.Bool
+	hasReceived atomic.Bool
+	log         *log.Logger
 
 	server  *grpc.Server
 	serving sync.WaitGroup
@@ -80,15 +85,22 @@ func (r *receiver) export(_ any, stream grpc.ServerStream) error {
 		return stream.SendMsg(response)
 	}
 
-	// The Collector sets the deadline, and retries.
-	if r.triflow != nil {
-		if err := r.triflow.Invoke(stream.Context(), method, request, response); err != nil {
-			return err
-		}
-	}
+	r.hasReceived.Store(true)
+
 	if r.writer != nil {
 		r.writer.Add(signal, request)
+		return stream.SendMsg(response)
 	}
+
+	// The Collector sets the deadline.
+	if err := r.triflow.Invoke(stream.Context(), method, request, response); err != nil {
+		if !r.isFailing.Swap(true) {
+			r.log.Printf("warning: exports to Triflow fail: %v", err)
+		}
+		return err
+	}
+
+	r.isFailing.Store(false)
 	return stream.SendMsg(response)
 }
 

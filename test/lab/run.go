@@ -31,14 +31,14 @@ type run struct {
 	timing timing
 	// Without events, the run lasts until it is interrupted.
 	events []app.Event
-	// At least one of endpoint and recordDir is set.
+	// Exactly one of endpoint and recordDir is set.
 	endpoint, recordDir string
 	log                 *log.Logger
 }
 
 // execute leaves no process. If the run fails or ctx is canceled, it keeps what it has recorded.
 func (r *run) execute(ctx context.Context) (err error) {
-	var telemetry receiver
+	telemetry := receiver{log: r.log}
 
 	if r.endpoint != "" {
 		if telemetry.triflow, err = connect(ctx, r.endpoint); err != nil {
@@ -74,7 +74,7 @@ func (r *run) operate(ctx context.Context, s *schedule, telemetry *receiver) (er
 	defer telemetry.stop()
 
 	r.log.Printf("Starting %s. Its logs are in %s.", r.app.Name(), s.sandbox.Path("log"))
-	r.log.Printf("To run a command in the sandbox: %s 'COMMAND'", s.sandbox.Path("lab/enter"))
+	r.log.Printf("To run a command in the sandbox: %q 'COMMAND'", s.sandbox.Path("lab/enter"))
 
 	if err := s.sandbox.Start(ctx); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (r *run) operate(ctx context.Context, s *schedule, telemetry *receiver) (er
 	if len(r.events) == 0 {
 		r.log.Print("Sending telemetry until Ctrl-C.")
 		<-ctx.Done()
-		return nil
+		return flush(context.WithoutCancel(ctx), s.sandbox, telemetry)
 	}
 
 	r.log.Printf("Sending telemetry for about %v.", s.baseline+time.Duration(len(r.events))*(s.hold+s.recovery))
@@ -113,12 +113,23 @@ func (r *run) operate(ctx context.Context, s *schedule, telemetry *receiver) (er
 			return fmt.Errorf("event %s: %w", e.Name, err)
 		}
 	}
+	return flush(ctx, s.sandbox, telemetry)
+}
+
+// flush ends the telemetry, and fails if it is incomplete.
+func flush(ctx context.Context, box *sandbox.Sandbox, telemetry *receiver) error {
+	if err := box.CheckRunning(ctx); err != nil {
+		return err
+	}
 
 	// The Collector empties its queue before it exits.
-	if err := s.sandbox.Run(ctx, "stop collector"); err != nil {
+	if err := box.Run(ctx, "stop collector"); err != nil {
 		return fmt.Errorf("stop the Collector: %w", err)
 	}
-	return checkNothingDropped(s.sandbox)
+	if !telemetry.hasReceived.Load() {
+		return fmt.Errorf("the application has sent no telemetry; see the logs in %s", box.Path("log"))
+	}
+	return checkNothingDropped(box)
 }
 
 // checkNothingDropped fails if the Collector has dropped telemetry, or k6 has dropped operations.

@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"math"
@@ -56,7 +55,7 @@ type label struct {
 		Before harm.Summary `json:"before"`
 		During harm.Summary `json:"during"`
 		After  harm.Summary `json:"after"`
-	} `json:"harm"`
+	} `json:"harm,omitzero"`
 	// BusyCPU is the fraction of the machine's CPU time that work of normal priority used during the event.
 	BusyCPU float64 `json:"busy_cpu"`
 	// Warnings lists the ways in which the harm contradicts the label.
@@ -89,9 +88,9 @@ func (s *schedule) runBaseline(ctx context.Context) error {
 
 	switch {
 	case summary.Requests == 0:
-		return errors.New("no operation finished during the baseline; see load.log")
+		return fmt.Errorf("no operation finished during the baseline; see %s", s.sandbox.Path("log/load.log"))
 	case len(summary.Harmed) > 0:
-		return fmt.Errorf("operations fail without a fault: %v; see load.jsonl", summary.Harmed)
+		return fmt.Errorf("operations fail without a fault: %v; see %s", summary.Harmed, s.sandbox.Path("log/"+loadFile))
 	}
 	return nil
 }
@@ -131,7 +130,7 @@ func (s *schedule) runEvent(ctx context.Context, e app.Event) (err error) {
 		results, err = s.observe(ctx, s.recovery)
 	}
 	if err != nil {
-		l.Warnings = []string{"the run ended before the harm was measured"}
+		l.Warnings = []string{"the run ended before the harm was measured: " + err.Error()}
 		s.labels = append(s.labels, l)
 		return err
 	}

@@ -115,7 +115,7 @@ func loadTestbed(t *testing.T, endpoint string) counts {
 	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close() })
 
-	telemetry := &receiver{triflow: conn}
+	telemetry := &receiver{triflow: conn, log: r.log}
 	telemetry.isEnabled.Store(true)
 	require.NoError(t, telemetry.listen(box.Path("run")))
 	t.Cleanup(telemetry.stop)

@@ -95,12 +95,17 @@ _start() (
 
 # _await NAME COMMAND... repeats a command until it succeeds, while the process runs.
 _await() {
-	local name=$1 deadline=$((SECONDS + 900))
+	local name=$1 deadline=$((SECONDS + 900)) next_notice=$((SECONDS + 30))
 	shift
 
 	until "$@" >/dev/null 2>&1; do
 		if [ -s "/srv/run/$name.pid" ]; then
 			require_running "$name"
+		fi
+
+		if [ $SECONDS -ge $next_notice ]; then
+			echo "Waiting for $name to become ready on $ADDRESS:$PORT." >&2
+			next_notice=$((SECONDS + 60))
 		fi
 
 		[ $SECONDS -lt $deadline ] || _fail "$name" "is not ready after 15 minutes"

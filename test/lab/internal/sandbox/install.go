@@ -44,6 +44,18 @@ func CheckPrerequisites(ctx context.Context, a *app.App) error {
 	return nil
 }
 
+// checkSyntax finds mistakes that would otherwise end a run after most of an hour.
+func checkSyntax(ctx context.Context, events []app.Event) error {
+	for _, e := range events {
+		for field, script := range map[string]string{"inject": e.Inject, "revert": e.Revert} {
+			if output, err := exec.CommandContext(ctx, "bash", "-n", "-c", script).CombinedOutput(); err != nil {
+				return fmt.Errorf("event %q: %s: %w: %s", e.Name, field, err, output)
+			}
+		}
+	}
+	return nil
+}
+
 func (s *Sandbox) installTools(ctx context.Context) error {
 	lock, err := tryLock(s.toolsDir() + ".lock")
 	for errors.Is(err, syscall.EWOULDBLOCK) && program.Sleep(ctx, time.Second) == nil {

@@ -51,7 +51,7 @@ type Sandbox struct {
 // Open installs and seeds the application unless that is cached, and starts none of its processes.
 // It fails if the application is open elsewhere. The caller must call Close.
 func Open(ctx context.Context, cfg Config, a *app.App) (*Sandbox, error) {
-	if err := CheckPrerequisites(ctx, a); err != nil {
+	if err := errors.Join(CheckPrerequisites(ctx, a), checkSyntax(ctx, a.Events)); err != nil {
 		return nil, err
 	}
 
