@@ -69,7 +69,7 @@ type Alert struct {
 	Step   time.Duration
 	// Range ends with the last harm.
 	Range evidence.Range
-	// Opened is the end of the window that raised the alert, and Closed that of the one that last resolved it.
+	// Opened is the end of the window that raised the alert. Closed is the end of the window that last resolved it.
 	Opened, Closed evidence.Time
 	// Severity is the highest so far.
 	Severity harm.Severity
@@ -111,7 +111,8 @@ type Alert struct {
 	Recovered evidence.Time
 }
 
-// subject returns that of the pooled gross test of a.
+// subject returns the key of the pooled gross test, which looks for severe harm across all operations of the
+// alert's owner.
 func (a *Alert) subject() Subject { return Subject{Owner: a.Owner, Kind: a.Kind, Metric: a.Metric} }
 
 // concerns reports whether a has the harm of a subject.
