@@ -177,7 +177,7 @@ type timedMessage struct {
 	ResourceMetrics []*timedMessage `json:"resourceMetrics"`
 	ScopeMetrics    []*timedMessage `json:"scopeMetrics"`
 	Metrics         []*timedMessage `json:"metrics"`
-	DataPoints      []*timedMessage `json:"dataPoints"`
+	DataPoints      []itemTimes     `json:"dataPoints"`
 
 	Gauge                *timedMessage `json:"gauge"`
 	Sum                  *timedMessage `json:"sum"`
@@ -185,6 +185,11 @@ type timedMessage struct {
 	ExponentialHistogram *timedMessage `json:"exponentialHistogram"`
 	Summary              *timedMessage `json:"summary"`
 
+	itemTimes
+}
+
+// itemTimes is a separate type, because the field "sum" of a data point is a number.
+type itemTimes struct {
 	EndTimeUnixNano      jsontext.Value `json:"endTimeUnixNano"`
 	TimeUnixNano         jsontext.Value `json:"timeUnixNano"`
 	ObservedTimeUnixNano jsontext.Value `json:"observedTimeUnixNano"`
@@ -204,8 +209,12 @@ func (m *timedMessage) appendTimes(times []int64) []int64 {
 	children := slices.Concat(
 		m.ResourceSpans, m.ScopeSpans, m.Spans,
 		m.ResourceLogs, m.ScopeLogs, m.LogRecords,
-		m.ResourceMetrics, m.ScopeMetrics, m.Metrics, m.DataPoints,
+		m.ResourceMetrics, m.ScopeMetrics, m.Metrics,
 		[]*timedMessage{m.Gauge, m.Sum, m.Histogram, m.ExponentialHistogram, m.Summary})
+
+	for _, point := range m.DataPoints {
+		children = append(children, &timedMessage{itemTimes: point})
+	}
 
 	for _, child := range children {
 		times = child.appendTimes(times)

@@ -51,7 +51,8 @@ func TestFindAnnotatedRecordings(t *testing.T) {
 }
 
 func TestRecordingWithSequenceOfFaults(t *testing.T) {
-	const telemetry = `{"resourceLogs":[{"timeUnixNano":"100000000000"},{"timeUnixNano":"900000000000"}]}`
+	const telemetry = `{"resourceLogs":[{"timeUnixNano":"100000000000"}]}
+		{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"summary":{"dataPoints":[{"sum":1,"timeUnixNano":"900000000000"}]}}]}]}]}`
 	const faults = `[{"name":"first","start_unix":200,"end_unix":260,"entities":["db"]}, {"name":"harmless","entities":[]},
 		{"name":"second","start_unix":600,"end_unix":660,"entities":["api"]},
 		{"name":"both","start_unix":700,"end_unix":760,"entities":["db","db:5432","api"],"faults":2,"second_entities":["api"],"harm":{}}]`
