@@ -102,7 +102,7 @@ symptoms:
     text: '(?i)no such host|server misbehaving|DNSError|name_resolution_error|\bENOTFOUND\b|EAI_AGAIN|UnknownHostException|NameResolutionError|gaierror|name or service not known|(failure in|DNS) (name )?resolution|could not (resolve|translate) host|name resolution failed|lookup \S+( on \S+)?: .*timeout'
   - name: tls_errors
     description: failed TLS handshakes
-    text: '(?i)x509: |secure_connection_error|(?-i:tls): |CERTIFICATE_VERIFY_FAILED|SSLHandshakeException|PKIX path|CERT_HAS_EXPIRED|(^|[^\w ] ?|(ssl|tls|alert|server|client|peer|remote|the)(\Ws)? )certificate (has |is )?(expired|invalid)|self.signed certificate|unable to (verify the first|get local issuer) certificate|ERR_TLS_CERT|SSL connection could not be established|SSLCertVerificationError'
+    text: '(?i)x509: |secure_connection_error|(?-i:tls): |CERTIFICATE_VERIFY_FAILED|SSLHandshakeException|PKIX path|CERT_HAS_EXPIRED|certificate (has |is )?(expired|invalid)|self.signed certificate|unable to (verify the first|get local issuer) certificate|ERR_TLS_CERT|SSL connection could not be established|SSLCertVerificationError'
   - name: rate_limit_errors
     description: requests that are rejected by a rate limit
     text: '(?i)^(HTTP )?429$|(status(code)?|code)\W{1,3}429\b|too ?many ?requests|rate.?limit(ed|error|exceeded| exceeded| reached)|ThrottlingException|ProvisionedThroughputExceeded|RequestLimitExceeded|quota exceeded'

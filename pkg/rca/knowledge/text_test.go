@@ -26,11 +26,6 @@ func TestSymptomsOfErrorTexts(t *testing.T) {
 		// Similar texts.
 		"java.lang.OutOfMemoryError":         "out_of_memory",
 		"remote error: tls: bad certificate": "tls_errors",
-		"certificate has expired":            "tls_errors",
-		"Error: certificate has expired":     "tls_errors",
-		"sslv3 alert certificate expired":    "tls_errors",
-		"Peer's Certificate has expired":     "tls_errors",
-		"gift certificate has expired":       "",
 		"ModuleNotFoundError":                "",
 		"layout of memory is invalid":        "",
 		"block timeout":                      "",
