@@ -48,6 +48,36 @@ func TestClassOfListedMetrics(t *testing.T) {
 	}
 }
 
+// The series are from test/lab/recordings.
+func TestPropertiesOfJavaAndPythonMetrics(t *testing.T) {
+	for text, want := range map[string]Properties{
+		"kafka.consumer.records_lag partition=3":                    {Class: Lag, Harmful: Up, MinChange: 100},
+		"kafka.producer.produce_throttle_time_avg":                  {Class: Unknown, Harmful: Up, Unit: "ms", Indirect: true},
+		"kafka.request.time.99p type=Produce":                       {Class: Latency, Harmful: Up, Quantile: 0.99},
+		"kafka.connect.task.status kafka.connect.task.state=failed": {Class: Unknown, Harmful: Up},
+		"jdbc.query error=none":                                     {Class: Latency, Harmful: Up, Client: true},
+		"jdbc.connection error=none":                                {Class: Pool, Harmful: Up, Indirect: true},
+		"lettuce db.operation=EVALSHA error=none":                   {Class: Latency, Harmful: Up, Client: true},
+		"flower.task.runtime.seconds worker=celery@worker":          {Class: Latency, Harmful: Up, Unit: "s"},
+	} {
+		assert.Equal(t, want, resolve(text).Properties, text)
+	}
+}
+
+func TestMisleadingMetricsAreIgnored(t *testing.T) {
+	for _, text := range []string{
+		"http.client.requests.active status=CLIENT_ERROR outcome=UNKNOWN",
+		"kafka.consumer.fetch_latency_avg",
+		"kafka.request.time.50p type=FetchConsumer",
+		"kafka.connect.task.status kafka.connect.task.state=running",
+		"queueSize processorType=BatchSpanProcessor",
+		"process.runtime.cpython.cpu.utilization",
+		"redis_eventloop_cycles_total",
+	} {
+		assert.Equal(t, Ignored, resolve(text).Class, text)
+	}
+}
+
 func TestClassOfOtherMetricsIsGuessed(t *testing.T) {
 	for want, names := range map[Class]string{
 		Latency:      "TargetResponseTime lat_90 latency-50 ServerLatencyP99(s) memory-store_latency",
@@ -58,7 +88,7 @@ func TestClassOfOtherMetricsIsGuessed(t *testing.T) {
 		Memory:       "mem",
 		Disk:         "diskio",
 		Network:      "NetworkIn",
-		Lag:          "ApproximateAgeOfOldestMessage queueDepth",
+		Lag:          "ApproximateAgeOfOldestMessage queueDepth kafka_consumer_lag kafka_consumer_fetch_manager_records_lag",
 		Ignored:      "worker_limit request_duration_seconds_bucket app_uptime",
 		Unknown:      "orders_placed node_requests_active",
 	} {
@@ -102,6 +132,12 @@ func TestOutcome(t *testing.T) {
 		"gen_ai.client.operation.duration error.type=RateLimitError":               true,
 		"bullmq.job.duration bullmq.job.status=failed":                             true,
 		"bullmq.job.duration bullmq.job.status=delayed":                            false,
+		"http.client.requests http.status_code=500 error=none":                     true,
+		"http.client.requests http.status_code=UNKNOWN":                            true,
+		"http.client.requests http.status_code=404 error=none":                     false,
+		"spring.cloud.gateway.requests httpStatusCode=504 status=GATEWAY_TIMEOUT":  true,
+		"jdbc.query error=none":                                                    false,
+		"jdbc.query error=PSQLException":                                           true,
 		"my_rpc_calls_total grpc_code=Unknown":                                     true,
 		"my_calls_total outcome=CLIENT_ERROR":                                      false,
 	} {
@@ -140,6 +176,8 @@ func TestSubject(t *testing.T) {
 
 // The file has the names that Debian 12's node, PostgreSQL, Redis and blackbox exporters and the
 // Prometheus plugin of RabbitMQ 3.10.8 expose with their default settings.
+// It also has names from the lab's recordings: Java agent 2.34.0, Spring Boot 3.5.16 and 4.0.10,
+// Python instrumentations 0.66b1 and redis_exporter 1.99.0.
 func TestRealExportersAreMapped(t *testing.T) {
 	f, err := os.Open("testdata/exporters.txt")
 	require.NoError(t, err)

@@ -71,20 +71,52 @@ metrics:
   - {source: *grpcOTel, names: [grpc.client.call.duration], class: latency, client: true, failed: *codes, ignore: *health}
   - {source: *grpcOTel, names: [grpc.client.attempt.*, grpc.server.call.*], class: ignored}
 
-  # Micrometer and Spring Boot.
+  # Micrometer 1.15.12 and 1.16.9, in Spring Boot 3.5.16 and 4.0.10. Each NAME.active is a long task timer: it has the
+  # age of the operations in progress, and its labels do not have their outcome.
   - {source: &spring 'https://docs.spring.io/spring-boot/reference/actuator/metrics.html', names: [http.server.requests], class: latency, failed: *http, ignore: *routes}
-  - {source: *spring, names: [http.client.requests], class: latency, client: true, failed: {status: 5..|IO_ERROR|CLIENT_ERROR}}
+  - source: *spring
+    names: [http.client.requests]
+    class: latency
+    client: true
+    failed:
+      status: 5..|IO_ERROR|CLIENT_ERROR
+      http.status_code: 5..|UNKNOWN # Spring Cloud Gateway
   - {source: *spring, names: [hikaricp.connections.pending], class: pool, min_change: 1}
   - {source: *spring, names: [hikaricp.connections.acquire, hikaricp.connections.timeout], class: pool}
-  - {source: *spring, names: [hikaricp.connections.active, tomcat.threads.busy], class: pool, indirect: true}
+  - {source: *spring, names: [hikaricp.connections.active, hikaricp.connections.creation, hikaricp.connections.usage, tomcat.threads.busy], class: pool, indirect: true}
   - {source: &micrometer 'https://github.com/micrometer-metrics/micrometer', names: [process.cpu.usage], class: cpu, capacity: 1}
   - {source: *micrometer, names: [system.cpu.usage], class: cpu, capacity: 1, scope: system}
+  - {source: *micrometer, names: [jvm.memory.usage.after.gc], class: memory, indirect: true}
   - {source: *micrometer, names: [jvm.gc.pause], class: memory, indirect: true}
   - source: *micrometer
     class: ignored
     names: [http.server.requests.active.*, http.server.requests.seconds.max, http.client.requests.active.*, http.client.requests.seconds.max,
+      http.server.requests.active, http.client.requests.active, application.ready.time, application.started.time, process.start.time,
       hikaricp.*, jdbc.connections.*, jvm.classes.*, jvm.compilation.*, jvm.gc.*, jvm.threads.*,
       jvm.memory.max, jvm.info, system.cpu.count, system.load.average.1m, process.files.*, tomcat.sessions.*, executor.*, logback.events]
+
+  # Spring Cloud Gateway 5.0.5. The label status has the name of the code.
+  - {source: &gateway 'https://github.com/spring-cloud/spring-cloud-gateway', names: [spring.cloud.gateway.requests], class: latency, failed: {httpStatusCode: *5xx}}
+  - {source: *gateway, names: [spring.cloud.gateway.routes.count], class: ignored}
+
+  # datasource-micrometer 1.2.0. The label error is "none" or a class name. jdbc.connection lasts from the request for
+  # a connection to its release.
+  - {source: &jdbc 'https://github.com/jdbc-observations/datasource-micrometer', names: [jdbc.query], class: latency, client: true, failed: {error: '[A-Z].*'}}
+  - {source: *jdbc, names: [jdbc.connection], class: pool, indirect: true}
+  - {source: *jdbc, names: [jdbc.query.active, jdbc.connection.active, jdbc.connection.acquired, jdbc.connection.commit, jdbc.connection.rollback], class: ignored}
+
+  # Lettuce 6.8.2. The label error is "none" even for a timeout.
+  - source: &lettuce https://github.com/redis/lettuce
+    names: [lettuce]
+    class: latency
+    client: true
+    ignore: {db.operation.name: '(?i)BL?[LRZ]?M?POP.*|BLMOVE|XREAD.*|WAIT|P?SUBSCRIBE'}
+  - {source: *lettuce, names: [lettuce.active], class: ignored}
+
+  # The export queues of the Java SDK 1.68.0.
+  - source: https://github.com/open-telemetry/opentelemetry-java
+    names: [queueSize, processedSpans, processedLogs, otlp.exporter.seen, otlp.exporter.exported]
+    class: ignored
 
   # prom-client.
   - {source: &node 'https://github.com/siimon/prom-client', names: [nodejs_heap_size_used_bytes], class: memory, unit: By, min_change: *memory}
@@ -130,7 +162,10 @@ metrics:
     min_change: *memory
     ignore: {type: vms}
   - {source: *python, names: [process.runtime.cpython.cpu_time], class: cpu, unit: s, min_change: 0.02, sum: true}
-  - {source: *python, names: [process.runtime.cpython.cpu.utilization], class: cpu, capacity: 1}
-  - {source: *python, names: [process.runtime.cpython.*], class: ignored}
+  # In version 0.66b1, process.runtime.cpython.cpu.utilization is noise: it reaches 10.8 on a host with two cores.
+  - {source: *python, names: [process.runtime.cpython.*, system.swap.usage, system.swap.utilization, system.thread_count], class: ignored}
   - {source: &goContrib 'https://github.com/open-telemetry/opentelemetry-go-contrib', names: [process.runtime.go.mem.heap_inuse], class: memory, min_change: *memory}
   - {source: *goContrib, names: [process.runtime.go.*], class: ignored}
+
+  # Celery, with instrumentation 0.66b1. No label has the outcome. See findings/celery-task-runtime-buckets.sh.
+  - {source: *python, names: [flower.task.runtime.seconds], class: latency, unit: s}

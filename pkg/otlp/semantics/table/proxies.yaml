@@ -45,6 +45,8 @@ metrics:
     failed: {envoy_response_code_class: '5'}
     ignore: &admin {envoy_http_conn_manager_prefix: admin}
   - {source: *envoyHTTP, names: [envoy_http_downstream_rq_time], class: latency, unit: ms, ignore: *admin}
+  # Seen in Envoy 1.40.0. Scanners also send requests that match no route, so these are not errors.
+  - {source: *envoyHTTP, names: [envoy_http_no_route], class: unknown, harmful: up, counter: true, indirect: true, ignore: *admin}
   - {source: *envoy, names: [envoy_*], class: ignored}
 
   # Traefik. A service is named NAME@PROVIDER, or NAMESPACE-NAME-PORT@PROVIDER in Kubernetes.

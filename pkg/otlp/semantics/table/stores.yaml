@@ -160,6 +160,15 @@ metrics:
       redis_migrate_cached_sockets_total, redis_module_*, redis_net_*, redis_number_of_cached_scripts, redis_process_id, redis_pubsub_*, redis_rdb_*, redis_repl_*,
       redis_replica_*, redis_replication_backlog_bytes, redis_second_repl_offset, redis_slave_*, redis_slowlog_*, redis_start_time_seconds,
       redis_target_scrape_request_errors_total, redis_total_*, redis_tracking_*, redis_unexpected_error_replies, redis_uptime_in_seconds]
+  # Further details in redis_exporter 1.99.0 with Redis 8.8.0.
+  - {source: *redis, names: [redis_acl_access_denied_auth_total], class: unknown, harmful: up, indirect: true, exporter: redis}
+  - source: *redis
+    class: ignored
+    names: [redis_acl_*, redis_active_clients, redis_async_loading, redis_client_output_buffer_*, redis_client_processing_*,
+      redis_client_query_buffer_*, redis_commands_slowlog_*, redis_configured_hz, redis_current_eviction_*, redis_eventloop_*,
+      redis_evicted_clients_total, redis_evicted_scripts_total, redis_eviction_exceeded_*, redis_expire_cycle_*, redis_hz,
+      redis_instantaneous_eventloop_*, redis_lazyfreed_objects, redis_max_clients, redis_number_of_*, redis_pubsubshard_channels,
+      redis_reply_buffer_*, redis_watching_clients]
   - source: &redisReceiver https://github.com/open-telemetry/opentelemetry-collector-contrib/tree/main/receiver/redisreceiver
     names: [redis.memory.rss]
     class: memory
