@@ -9,7 +9,8 @@ import (
 )
 
 // serverOutcome returns the outcome of a server span. A response that reports a server error outweighs
-// the span status, because libraries such as Micrometer set OK whenever no exception escapes.
+// the span status, because Micrometer sets an error status only if an exception escapes. In Spring Boot
+// 3.5.16, a handled 500 leaves the status unset.
 func (a *attributes) serverOutcome(t *otlp.Traces, s *otlp.Span, status Outcome) Outcome {
 	switch outcome := a.outcome(t, s, status); {
 	case outcome == CallerError, outcome == Error:
