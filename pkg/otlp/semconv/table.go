@@ -186,12 +186,12 @@ var spellings = [...][]string{
 	RPCMethod:     {"rpc.method"},
 	RPCStatusCode: {"rpc.status_code", "rpc.response.status_code", "rpc.grpc.status_code", "rpc.connect_rpc.error_code", "grpc.status_code", "response_code"},
 
-	// Databases.
+	// Databases. The spelling jdbc.query[0] is from datasource-micrometer 1.2.0.
 	DBSystem:          {"db.system.name", "db.system"},
 	DBCollection:      {"db.collection.name", "db.sql.table", "db.mongodb.collection"},
 	DBNamespace:       {"db.namespace", "db.name"},
 	DBOperation:       {"db.operation.name", "db.operation"},
-	DBQueryText:       {"db.query.text", "db.statement"},
+	DBQueryText:       {"db.query.text", "db.statement", "jdbc.query[0]"},
 	DBQuerySummary:    {"db.query.summary"},
 	DBStatusCode:      {"db.response.status_code"},
 	DBConnectionState: {"db.client.connection.state", "db.client.connections.state"},

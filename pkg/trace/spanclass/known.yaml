@@ -23,8 +23,9 @@ exportServices: [opentelemetry.proto.collector., jaeger.api_v2.CollectorService]
 exportPorts: [4317, 4318, 9411, 14250, 14268]
 
 # The names of server spans without a route: a method, or the constant name of Envoy, Kong and early Traefik 3.
+# Spring Cloud Gateway 5.0.5 has the method in lower case.
 httpMethods: [GET, POST, PUT, PATCH, DELETE, HEAD, OPTIONS, QUERY]
-proxySpanNames: [ingress, kong, EntryPoint]
+proxySpanNames: [ingress, kong, EntryPoint, http get, http post, http put, http patch, http delete, http head, http options]
 
 # Commands with which Redis clients negotiate optional features, and the answers of servers that lack them.
 handshakeCommands: >
