@@ -7,10 +7,24 @@ type Language string
 
 // The languages.
 const (
+	CPP    Language = "cpp"
 	Go     Language = "go"
 	Java   Language = "java"
 	Node   Language = "nodejs"
 	Python Language = "python"
+)
+
+// Schema is the set of names that HTTP and cache spans and the metrics of requests and runtimes have.
+type Schema int
+
+// The schemas.
+const (
+	// OpenTelemetry is the semantic conventions.
+	OpenTelemetry Schema = iota
+	// Micrometer has the attributes uri, status and outcome. An HTTP status code does not set the span status.
+	Micrometer
+	// Envoy has constant span names and response flags, and no metrics over OTLP.
+	Envoy
 )
 
 // Routes is what a SERVER span says about its route.
@@ -40,6 +54,9 @@ const (
 	PreparedSpans
 	// SpanEvents is an event on the current span.
 	SpanEvents
+	// ConnectionSpans is a CLIENT span from the request for a connection to its release, and a sibling for the query.
+	// Neither has db.* attributes or an address.
+	ConnectionSpans
 )
 
 // PoolWait is where the wait for a pooled connection appears.
@@ -69,6 +86,8 @@ const (
 	GORMMetrics
 	// SQLMetrics is db.sql.connection.*.
 	SQLMetrics
+	// MicrometerMetrics is hikaricp.connections.*.
+	MicrometerMetrics
 )
 
 // Service is the instrumentation of a service or a proxy. All export spans every 5 s, and metrics every 60 s.
@@ -78,7 +97,11 @@ type Service struct {
 	Language Language
 	// Database is the product with which the behavior was seen, or empty for any.
 	Database string
+	// IsOptIn is true if only written scenarios use the dialect. Another choice in generated systems would change
+	// the system of every seed.
+	IsOptIn bool
 
+	Schema Schema
 	Routes Routes
 	// IsGRPC is true if the service is called over gRPC. Its clients then record its IP address, and no address
 	// without a connection.
@@ -96,6 +119,10 @@ type Service struct {
 	FailureStatus, ThirdPartyStatus int
 	// HidesOwnStatus is true if the span says 200 when the proxy itself answers 502 or 504.
 	HidesOwnStatus bool
+	// UnreachableStatus, if set, replaces 502 as the response of a proxy that cannot reach its backend.
+	UnreachableStatus int
+	// HandlesExceptions is true if the SERVER span of a failed request has no exception event.
+	HandlesExceptions bool
 
 	NoClientSpans bool
 	// CallName, if set, is the name of its CLIENT spans in place of the method.
@@ -108,6 +135,13 @@ type Service struct {
 	PoolMetrics PoolMetrics
 	// HidesLogin is true if a failure to connect to a database has no CLIENT span.
 	HidesLogin bool
+	// DatabaseKeys maps attribute keys of database and cache spans to their replacements. An empty replacement removes
+	// the attribute.
+	DatabaseKeys map[string]string
+	// NoStatusMessage is true if the error text of a query, a command or a message is only in the exception event.
+	NoStatusMessage bool
+	// MessagingKeys is like DatabaseKeys, for the spans of queues.
+	MessagingKeys map[string]string
 
 	HasLogs bool
 	// NoInstance is true if the resource identifies neither the process nor its host.
@@ -171,6 +205,26 @@ func Services() []Service {
 			Name: "python", Source: "research/python-traefik-amqp.md (FastAPI, httpx)", Language: Python,
 			OldConventions: true, NoInstance: true,
 		},
+		{
+			Name: "java-agent", Source: "test/lab/recordings/fhir (Java agent 2.34.0)", Language: Java, Database: "postgres", IsOptIn: true,
+			Routes: SharedRoute, HandlesExceptions: true, PoolMetrics: HikariMetrics, NoStatusMessage: true, HasLogs: true,
+			DatabaseKeys:  map[string]string{"db.system.name": "db.system", "db.query.text": "db.statement", "db.operation.name": "db.operation"},
+			MessagingKeys: map[string]string{"messaging.operation.type": "messaging.operation", "server.address": "", "server.port": ""},
+		},
+		{
+			Name: "java-micrometer", Source: "test/lab/recordings/flowable (Spring Boot 3.5.16, datasource-micrometer 1.2.0, Lettuce 6.8.2)",
+			Language: Java, Database: "postgres", IsOptIn: true,
+			Schema: Micrometer, Queries: ConnectionSpans, PoolMetrics: MicrometerMetrics, HasLogs: true,
+		},
+		{
+			Name: "python-django", Source: "test/lab/recordings/pretix (Django 5.2, instrumentations 0.66b1)",
+			Language: Python, Database: "postgres", IsOptIn: true,
+			OldConventions: true, HasLogs: true,
+			DatabaseKeys: map[string]string{
+				"db.system.name": "db.system", "db.query.text": "db.statement", "db.operation.name": "",
+				"server.address": "net.peer.name", "server.port": "net.peer.port",
+			},
+		},
 		{Name: Uninstrumented, Source: "tools/perturb.py (uninstrumented)"},
 	}
 }
@@ -185,6 +239,10 @@ func Proxies() []Service {
 		{
 			Name: "caddy", Source: "research/mallbots.md", Language: Go,
 			Routes: NoRoute, Cancels: true, AbandonedStatus: 200, HidesOwnStatus: true, NoClientSpans: true,
+		},
+		{
+			Name: "envoy", Source: "test/lab/recordings/pretix (Envoy 1.40.0), findings/envoy-upstream-span-status.sh", Language: CPP, IsOptIn: true,
+			Schema: Envoy, Routes: NoRoute, Cancels: true, UnreachableStatus: 503,
 		},
 	}
 }
@@ -205,19 +263,27 @@ type Queue struct {
 	Name, Source string
 	// PublishName and ProcessName are the names of the spans. {topic} stands for the topic.
 	PublishName, ProcessName string
+	// IsOptIn is as in Service.
+	IsOptIn bool
 
 	// HasAttributes is true if the spans have messaging.* attributes and an address.
 	HasAttributes bool
+	// TopicKeys lists the attributes that have the topic if HasAttributes is false.
+	TopicKeys []string
 	// IsUnlinked is true if a job starts a new trace without a link.
 	IsUnlinked bool
 	// HidesStatus is true if a failed attempt has only an exception event.
 	HidesStatus bool
+	// HidesRetries is true if only the last attempt of a job has an error status and an exception event.
+	HidesRetries bool
 	// Buffers is true if the request does not wait for the broker. The span stays open while that is down.
 	Buffers bool
 	// IsWorkflow selects CLIENT and SERVER spans that are not calls, for a workflow and its activity.
 	IsWorkflow bool
 	// PublishedCounter and ProcessedCounter, if set, are metrics of the producer and of the consumer.
 	PublishedCounter, ProcessedCounter string
+	// DurationHistogram, if set, is a metric of the consumer, in seconds but with the default buckets for milliseconds.
+	DurationHistogram string
 }
 
 // Queues returns the dialects of queues.
@@ -244,6 +310,11 @@ func Queues() []Queue {
 			Name: "temporal", Source: "research/instrumentations-2026b.md (reports 84 to 87)",
 			PublishName: "StartWorkflow:{topic}", ProcessName: "RunActivity:{topic}", IsWorkflow: true,
 			ProcessedCounter: "temporal_workflow_completed",
+		},
+		{
+			Name: "celery", Source: "test/lab/recordings/pretix (Celery 5.6.3, instrumentation 0.66b1)", IsOptIn: true,
+			PublishName: "apply_async/{topic}", ProcessName: "run/{topic}", TopicKeys: []string{"celery.task_name", "messaging.destination"},
+			HidesRetries: true, DurationHistogram: "flower.task.runtime.seconds",
 		},
 	}
 }

@@ -45,11 +45,11 @@ func TestSeedsCoverAllSizesFaultsAndDialects(t *testing.T) {
 	}
 
 	for _, d := range append(dialect.Services(), dialect.Proxies()...) {
-		assert.True(t, seen[d.Name], d.Name)
+		assert.Equal(t, !d.IsOptIn, seen[d.Name], d.Name)
 	}
 
 	for _, q := range dialect.Queues() {
-		assert.True(t, seen[q.Name], q.Name)
+		assert.Equal(t, !q.IsOptIn, seen[q.Name], q.Name)
 	}
 }
 

@@ -80,7 +80,7 @@ func (g *generator) addSystem() {
 	g.Clock = time.Duration(g.random.IntN(7*24*6)) * 10 * time.Minute
 
 	if g.chance(0.5) {
-		g.proxy = oneOf(g, dialect.Proxies()...).Name
+		g.proxy = oneOf(g, generatedDialects(dialect.Proxies())...).Name
 	}
 
 	size := 1
@@ -119,7 +119,7 @@ func (g *generator) addService(name string) {
 	}
 
 	if s.caller != nil && g.chance(0.2) {
-		s.queue = oneOf(g, dialect.Queues()...).Name
+		s.queue = oneOf(g, generatedQueues()...).Name
 	}
 
 	d := g.chooseDialect(s)
@@ -150,10 +150,20 @@ func (g *generator) addService(name string) {
 	g.services = append(g.services, s)
 }
 
+// generatedDialects removes the opt-in dialects from a list.
+func generatedDialects(all []dialect.Service) []dialect.Service {
+	return slices.DeleteFunc(all, func(d dialect.Service) bool { return d.IsOptIn })
+}
+
+// generatedQueues returns the dialects of queues that are not opt-in.
+func generatedQueues() []dialect.Queue {
+	return slices.DeleteFunc(dialect.Queues(), func(q dialect.Queue) bool { return q.IsOptIn })
+}
+
 // chooseDialect returns the dialect of a service. Only services call one over gRPC, and only users call GraphQL.
 func (g *generator) chooseDialect(s *service) dialect.Service {
 	for {
-		d := oneOf(g, dialect.Services()...)
+		d := oneOf(g, generatedDialects(dialect.Services())...)
 
 		isCalled := s.caller != nil && s.queue == ""
 		fitsPlace := (!d.IsGRPC || isCalled) && (d.FailureStatus == 0 || s.caller == nil)

@@ -168,7 +168,7 @@ func (c *component) port() int {
 		return 3306
 	case "mongo":
 		return 27017
-	case "redis", "bullmq":
+	case "redis", "bullmq", "celery":
 		return 6379
 	case "kafka":
 		return 9092

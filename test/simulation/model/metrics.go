@@ -148,18 +148,26 @@ func (w *world) measureRuntime(p *process) {
 	live := w.liveHeap(p)
 	used := min(1, live+p.garbage)
 
-	switch s := p.sender; p.dialect.Language {
-	case dialect.Java:
+	switch s := p.sender; {
+	case p.dialect.Schema == dialect.Micrometer:
+		heap := telemetry.Attributes{"area", "heap", "id", "Tenured Gen"}
+
+		s.Set(gauge("jvm.memory.used", "bytes"), math.Round(used*heapBytes), heap)
+		s.Set(gauge("jvm.memory.max", "bytes"), heapBytes, heap)
+		s.Set(gauge("jvm.memory.usage.after.gc", ""), live, telemetry.Attributes{"area", "heap", "pool", "long-lived"})
+		s.Set(gauge("process.cpu.usage", ""), utilization, nil)
+		s.Add(counter("process.cpu.time", "ns"), math.Round(utilization*cores*float64(metricInterval)), nil)
+	case p.dialect.Language == dialect.Java:
 		heap := telemetry.Attributes{"jvm.memory.type", "heap", "jvm.memory.pool.name", "G1 Old Gen"}
 
 		s.Set(level("jvm.memory.used", "By"), math.Round(used*heapBytes), heap)
 		s.Set(level("jvm.memory.used_after_last_gc", "By"), math.Round(live*heapBytes), heap)
 		s.Set(level("jvm.memory.limit", "By"), heapBytes, heap)
 		s.Set(gauge("jvm.cpu.recent_utilization", "1"), utilization, nil)
-	case dialect.Node:
+	case p.dialect.Language == dialect.Node:
 		s.Set(gauge("nodejs.eventloop.utilization", "1"), utilization, nil)
 		s.Set(gauge("v8js.memory.heap.used", "By"), math.Round(used*heapBytes), telemetry.Attributes{"v8js.heap.space.name", "old_space"})
-	case dialect.Go:
+	case p.dialect.Language == dialect.Go:
 		s.Set(level("go.memory.used", "By"), math.Round(used*heapBytes), nil)
 	}
 
@@ -179,6 +187,12 @@ func (p *process) observeCollection(pause time.Duration) {
 	var attributes telemetry.Attributes
 
 	switch language := p.dialect.Language; {
+	case p.dialect.Schema == dialect.Micrometer && isMajor:
+		duration = micrometerTimer("jvm.gc.pause")
+		attributes = telemetry.Attributes{"gc", "MarkSweepCompact", "action", "end of major GC"}
+	case p.dialect.Schema == dialect.Micrometer:
+		duration = micrometerTimer("jvm.gc.pause")
+		attributes = telemetry.Attributes{"gc", "Copy", "action", "end of minor GC"}
 	case language == dialect.Java && isMajor:
 		duration.Name = "jvm.gc.duration"
 		attributes = telemetry.Attributes{"jvm.gc.name", "G1 Old Generation", "jvm.gc.action", "end of major GC"}
@@ -211,6 +225,14 @@ func (w *world) measurePools(p *process) {
 			s.Set(level("db.client.connections.max", "{connections}"), size, name)
 			s.Set(level("db.client.connections.pending_requests", "{requests}"), float64(pool.connections.Waiting()), name)
 			s.Set(counter("db.client.connections.timeouts", "{timeouts}"), float64(pool.timeouts), name)
+		case dialect.MicrometerMetrics:
+			name := telemetry.Attributes{"pool", fmt.Sprint("HikariPool-", n+1)}
+
+			s.Set(gauge("hikaricp.connections.active", ""), used, name)
+			s.Set(gauge("hikaricp.connections.idle", ""), idle, name)
+			s.Set(gauge("hikaricp.connections.max", ""), size, name)
+			s.Set(gauge("hikaricp.connections.pending", ""), float64(pool.connections.Waiting()), name)
+			s.Set(counter("hikaricp.connections.timeout", ""), float64(pool.timeouts), name)
 		case dialect.GORMMetrics:
 			system := telemetry.Attributes{"db.system.name", scenario.SystemOf(pool.database.name)}
 

@@ -69,9 +69,12 @@ func newSpan(s *scenario.Scenario, service string, data *tracepb.Span) span {
 		text += a.GetKey() + "=" + value + " "
 	}
 
-	if data.GetStatus() == nil {
+	switch data.GetStatus().GetCode() {
+	case tracepb.Status_STATUS_CODE_UNSET:
 		text += "unset "
-	} else {
+	case tracepb.Status_STATUS_CODE_OK:
+		text += "OK "
+	default:
 		text += "ERROR " + data.GetStatus().GetMessage() + " "
 	}
 
@@ -302,6 +305,49 @@ func TestDialects(t *testing.T) {
 		"temporal has client and server spans": {
 			lines:   "system web -> temporal -> worker",
 			present: [][]string{{"CLIENT name=StartWorkflow"}, {"SERVER name=RunWorkflow"}, {"SERVER name=RunActivity"}}, absent: [][]string{{"server.address"}},
+		},
+		"java agent has old database keys and no status message": {
+			lines:   "system web -> postgres\ndialect web=java-agent\n" + fault + "postgres loses a column",
+			present: [][]string{{"db.system=postgresql", "db.statement=SELECT", "ERROR"}}, absent: [][]string{{"does not exist"}},
+		},
+		"java agent has no broker address": {
+			lines:   "system web -> kafka -> worker\ndialect web=java-agent worker=java-agent",
+			present: [][]string{{"CONSUMER", "messaging.system=kafka", "messaging.operation=process"}}, absent: [][]string{{"server.address"}},
+		},
+		"micrometer has no error status for a 500": {
+			lines:   "system web -> cart\ndialect web=java-micrometer\n" + fault + "cart fails 100%",
+			present: [][]string{{"SERVER name=http get /cart", "status=500 unset"}, {"CLIENT name=http get ", "status=500 OK"}},
+			absent:  [][]string{{"service=web", " ERROR"}},
+		},
+		"micrometer has no database attributes": {
+			lines:   "system web -> postgres\ndialect web=java-micrometer",
+			present: [][]string{{"name=connection"}, {"name=query", "jdbc.query[0]=SELECT", "peer.service=shop"}}, absent: [][]string{{"db."}},
+		},
+		"micrometer has the pool timeout on the connection span": {
+			lines:   "system web -> postgres\ndialect web=java-micrometer\n" + fault + "web leaks connections",
+			present: [][]string{{"name=connection", "ERROR HikariPool-1"}}, absent: [][]string{{"name=query", "ERROR"}},
+		},
+		"lettuce has no error status for a timeout": {
+			lines:   "system web -> redis\ndialect web=java-micrometer\nset web timeout=2s\n" + fault + "redis hangs",
+			present: [][]string{{"lettuce.command.error", "unset"}}, absent: [][]string{{"db.system=redis", "ERROR"}},
+		},
+		"django has old database keys": {
+			lines:   "system web -> postgres\ndialect web=python-django",
+			present: [][]string{{"db.system=postgresql", "net.peer.name=postgres"}}, absent: [][]string{{"server.address"}, {"db.operation"}},
+		},
+		"envoy has a timeout only on the server span": {
+			lines:   "system envoy -> web\nset envoy timeout=2s\n" + fault + "web hangs",
+			present: [][]string{{"name=ingress", "status_code=504 response_flags=UT", "ERROR"}, {"name=router web egress", "status_code=0 response_flags=-"}},
+			absent:  [][]string{{"CLIENT", "ERROR"}},
+		},
+		"envoy responds with 503 without a backend": {
+			lines:   "system envoy -> web\n" + fault + "web is down",
+			present: [][]string{{"SERVER", "status_code=503 response_flags=UF"}, {"CLIENT", "response_flags=UF", "unset"}},
+		},
+		"celery has no error status for a retry": {
+			lines:   "system web -> celery -> worker\n" + fault + "worker fails 100%",
+			present: [][]string{{"name=apply_async/worker", "messaging.destination=worker"}, {"name=run/worker", "unset"}, {"name=run/worker", "ERROR"}},
+			absent:  [][]string{{"messaging.system"}},
 		},
 		"pipeline removes addresses": {
 			lines:   "system web -> postgres\nset collector address=0",

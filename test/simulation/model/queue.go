@@ -35,6 +35,9 @@ type job struct {
 	enqueued time.Duration
 	producer telemetry.Context
 	reply
+
+	// attempts counts the attempts, including the current one.
+	attempts int
 }
 
 func (c *component) queueDialect() dialect.Queue {
@@ -161,6 +164,8 @@ func (t *task) deliver(j *job) {
 		if n > 0 {
 			t.loop.Sleep(jobRetryDelay << (n - 1))
 		}
+
+		j.attempts++
 
 		attempt := t.step("attempt", n)
 		attempt.awaitConsumer(j)

@@ -44,7 +44,7 @@ func (t *task) statusOf(f *failure) int {
 	case isProxy && f.reason == timedOut:
 		return http.StatusGatewayTimeout
 	case isProxy:
-		return http.StatusBadGateway
+		return cmp.Or(d.UnreachableStatus, http.StatusBadGateway)
 	case d.ThirdPartyStatus != 0 && f.peer != nil && f.peer.isRemote():
 		return d.ThirdPartyStatus
 	}

@@ -29,7 +29,12 @@ func (t *task) record(kind telemetry.Kind, name string, start time.Duration, att
 // end ends a span with the exception of a failure, if there is one.
 func (t *task) end(span *telemetry.Span, f *failure) {
 	if f != nil && span != nil {
-		span.Fail(t.addException(span, f).message)
+		message := t.addException(span, f).message
+		if t.process.dialect.NoStatusMessage {
+			message = ""
+		}
+
+		span.Fail(message)
 	}
 
 	span.End(t.loop.Now())
@@ -112,6 +117,19 @@ func (t *task) traceRequest() *requestTrace {
 		return r
 	}
 
+	switch t.process.dialect.Schema {
+	case dialect.Micrometer:
+		r.startMicrometer()
+	case dialect.Envoy:
+		r.startEnvoy()
+	default:
+		r.startOpenTelemetry()
+	}
+	return r
+}
+
+func (r *requestTrace) startOpenTelemetry() {
+	t := r.task
 	d, route, template := t.process.dialect, t.request.route, t.routeTemplate()
 
 	name := route.Method
@@ -147,7 +165,6 @@ func (t *task) traceRequest() *requestTrace {
 		t.record(telemetry.Internal, "middleware - jsonParser", r.start, telemetry.Attributes{"express.type", "middleware"}, nil)
 		r.handler = t.enter(telemetry.Internal, "request handler - "+template, telemetry.Attributes{"express.type", "request_handler"})
 	}
-	return r
 }
 
 // end ends the spans of a request to which the process responds with a status.
@@ -165,10 +182,20 @@ func (r *requestTrace) end(f *failure, status int) {
 
 	r.task.end(r.handler, f)
 
-	if d.IsGRPC {
+	switch {
+	case d.IsGRPC:
 		r.endRPC(f, isAbandoned)
-		return
+	case d.Schema == dialect.Micrometer:
+		r.endMicrometer(status)
+	case d.Schema == dialect.Envoy:
+		r.endEnvoy(f, status, isAbandoned)
+	default:
+		r.endHTTP(f, status, isAbandoned)
 	}
+}
+
+func (r *requestTrace) endHTTP(f *failure, status int, isAbandoned bool) {
+	d := r.process.dialect
 
 	switch {
 	case isAbandoned && d.AbandonedStatus != 0:
@@ -188,7 +215,8 @@ func (r *requestTrace) end(f *failure, status int) {
 	if status >= http.StatusInternalServerError {
 		r.server.Fail("")
 
-		if d.Language == dialect.Python || d.Language == dialect.Java {
+		recordsExceptions := d.Language == dialect.Python || d.Language == dialect.Java
+		if recordsExceptions && !d.HandlesExceptions {
 			r.addException(r.server, f)
 		}
 	}
@@ -251,6 +279,10 @@ func (t *task) traceCall(callee *instance) *callTrace {
 	case c.isRPC():
 		method := t.rpcMethod(callee.name)
 		c.client = t.enter(telemetry.Client, method, telemetry.Attributes{"rpc.system.name", "grpc", "rpc.method", method})
+	case d.Schema == dialect.Micrometer:
+		c.startMicrometer(url)
+	case d.Schema == dialect.Envoy:
+		c.startEnvoy()
 	case d.OldConventions:
 		c.client = t.enter(telemetry.Client, route.Method, telemetry.Attributes{"http.method", route.Method, "http.url", url})
 	default:
@@ -294,6 +326,10 @@ func (c *callTrace) end(f *failure) {
 		if f != nil {
 			c.client.Fail(f.exception(d.Language).message)
 		}
+	case d.Schema == dialect.Micrometer:
+		c.addMicrometerResult(f)
+	case d.Schema == dialect.Envoy:
+		c.addEnvoyResult(f)
 	case f != nil && f.reason != answered:
 		if f.reason == refused && d.HasMiddleware {
 			c.recordConnect(f)

@@ -9,14 +9,19 @@ import (
 
 // messagingAttributes returns those of the spans of a queue, which most dialects lack.
 func (t *task) messagingAttributes(server *instance, operation string) telemetry.Attributes {
-	if !server.queueDialect().HasAttributes {
-		return nil
+	if d := server.queueDialect(); !d.HasAttributes {
+		var attributes telemetry.Attributes
+		for _, key := range d.TopicKeys {
+			attributes = append(attributes, key, t.request.route.Topic())
+		}
+		return attributes
 	}
 
-	return telemetry.Attributes{
+	attributes := telemetry.Attributes{
 		"messaging.system", scenario.SystemOf(server.name), "messaging.destination.name", t.request.route.Topic(),
 		"messaging.operation.type", operation, "server.address", server.name, "server.port", server.port(),
 	}
+	return replaceKeys(attributes, t.process.dialect.MessagingKeys)
 }
 
 func (t *task) spanName(template string) string {
@@ -67,10 +72,21 @@ func (t *task) traceAttempt(j *job, workflow *workflowTrace) (end func(*failure)
 	}
 
 	span := t.enter(kind, t.spanName(j.dialect.ProcessName), t.messagingAttributes(t.pick(j.queue), "process"))
+	start := t.loop.Now()
+	isLast := j.attempts == jobAttempts
 
 	return func(f *failure) {
 		if !j.dialect.IsWorkflow {
 			t.process.count(j.dialect.ProcessedCounter, nil)
+		}
+
+		if name := j.dialect.DurationHistogram; name != "" {
+			instrument := telemetry.Instrument{Name: name, Unit: "seconds", Type: telemetry.Histogram, Buckets: telemetry.SDKBuckets}
+			t.process.sender.Observe(instrument, t.loop.Now()-start, telemetry.Attributes{"task", t.request.route.Topic()})
+		}
+
+		if j.dialect.HidesRetries && !isLast {
+			f = nil
 		}
 
 		if f != nil && span != nil && j.dialect.HidesStatus {

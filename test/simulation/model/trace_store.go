@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/test/simulation/dialect"
@@ -34,6 +35,25 @@ func serverAttributes(server *instance, system string) telemetry.Attributes {
 	return telemetry.Attributes{"db.system.name", system, "server.address", address, "server.port", server.port()}
 }
 
+// replaceKeys returns attributes with some keys replaced. An empty replacement removes the attribute.
+func replaceKeys(attributes telemetry.Attributes, replacements map[string]string) telemetry.Attributes {
+	if len(replacements) == 0 {
+		return attributes
+	}
+
+	var replaced telemetry.Attributes
+
+	for pair := range slices.Chunk(attributes, 2) {
+		switch key, ok := replacements[fmt.Sprint(pair[0])]; {
+		case !ok:
+			replaced = append(replaced, pair...)
+		case key != "":
+			replaced = append(replaced, key, pair[1])
+		}
+	}
+	return replaced
+}
+
 // traceQuery records a query that has just ended.
 func (t *task) traceQuery(q query) {
 	p, d := t.process, t.process.dialect
@@ -49,6 +69,9 @@ func (t *task) traceQuery(q query) {
 	isAcquired := q.failure == nil || q.failure.reason != poolTimeout
 
 	switch {
+	case d.Queries == dialect.ConnectionSpans:
+		t.traceConnection(q)
+		return
 	case d.PoolWait == dialect.InQuery:
 		start = q.asked
 	case d.PoolWait == dialect.OwnSpan:
@@ -106,7 +129,8 @@ func (t *task) traceStatement(q query, start time.Duration) {
 	case dialect.PreparedSpans:
 		t.tracePrepared(q, start, attributes)
 	default:
-		t.record(telemetry.Client, name, start, append(attributes, "db.operation.name", operation), q.failure)
+		attributes = append(attributes, "db.operation.name", operation)
+		t.record(telemetry.Client, name, start, replaceKeys(attributes, t.process.dialect.DatabaseKeys), q.failure)
 	}
 }
 
@@ -138,6 +162,11 @@ func (t *task) tracePrepared(q query, start time.Duration, attributes telemetry.
 
 // traceCommand records a lookup in a cache that has just ended.
 func (t *task) traceCommand(server *instance, start time.Duration, f *failure) {
+	if t.process.dialect.Schema == dialect.Micrometer {
+		t.traceLettuce(server, start, f)
+		return
+	}
+
 	attributes := append(serverAttributes(server, "redis"), "db.operation.name", "get", "db.query.text", fmt.Sprintf("get %s:%d", t.request.route.Topic(), t.seed%1000))
-	t.record(telemetry.Client, "get", start, attributes, f)
+	t.record(telemetry.Client, "get", start, replaceKeys(attributes, t.process.dialect.DatabaseKeys), f)
 }

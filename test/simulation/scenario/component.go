@@ -65,7 +65,7 @@ func KindOf(component string) Kind {
 	}
 
 	switch product {
-	case "traefik", "caddy":
+	case "traefik", "caddy", "envoy":
 		return Proxy
 	case "postgres", "mysql", "mongo":
 		return Database

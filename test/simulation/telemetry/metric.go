@@ -16,19 +16,35 @@ const (
 	Gauge Type = iota
 	Counter
 	UpDownCounter
-	// Histogram records durations in seconds or, if its unit is "ms", in milliseconds.
+	// Histogram records durations in seconds or, if its unit is "ms" or "milliseconds", in milliseconds.
 	Histogram
+)
+
+// Buckets selects the bounds of a histogram.
+type Buckets int
+
+// The sets of bounds.
+const (
+	// UnitBuckets is SDKBuckets for the unit "ms", and otherwise the bounds of the HTTP conventions.
+	UnitBuckets Buckets = iota
+	// SDKBuckets is the default of the SDKs, which suits milliseconds.
+	SDKBuckets
+	// NoBuckets leaves only the count and the sum.
+	NoBuckets
 )
 
 // Instrument identifies a metric.
 type Instrument struct {
 	Name, Unit string
 	Type       Type
+	Buckets    Buckets
 }
 
-// bounds returns the default buckets of the SDKs for milliseconds, or those of the HTTP conventions for seconds.
 func (i Instrument) bounds() []float64 {
-	if i.Unit == "ms" {
+	switch {
+	case i.Buckets == NoBuckets:
+		return nil
+	case i.Buckets == SDKBuckets, i.Unit == "ms":
 		return []float64{0, 5, 10, 25, 50, 75, 100, 250, 500, 750, 1000, 2500, 5000, 7500, 10000}
 	}
 	return []float64{0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10}
@@ -87,7 +103,7 @@ func (s *Sender) Observe(instrument Instrument, d time.Duration, attributes Attr
 	}
 
 	value := d.Seconds()
-	if instrument.Unit == "ms" {
+	if instrument.Unit == "ms" || instrument.Unit == "milliseconds" {
 		value *= 1000
 	}
 
@@ -142,10 +158,15 @@ func (m *metric) histograms(start, now uint64) (points []*metricspb.HistogramDat
 			count += n
 		}
 
-		points = append(points, &metricspb.HistogramDataPoint{
+		point := &metricspb.HistogramDataPoint{
 			StartTimeUnixNano: start, TimeUnixNano: now, Attributes: st.attributes.encode(),
-			Count: count, Sum: new(st.value), BucketCounts: slices.Clone(st.counts), ExplicitBounds: m.bounds(),
-		})
+			Count: count, Sum: new(st.value), ExplicitBounds: m.bounds(),
+		}
+		if m.Buckets != NoBuckets {
+			point.BucketCounts = slices.Clone(st.counts)
+		}
+
+		points = append(points, point)
 	}
 	return points
 }

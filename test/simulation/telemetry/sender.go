@@ -121,6 +121,13 @@ func (s *Span) Fail(message string) {
 	}
 }
 
+// Succeed sets the status to OK.
+func (s *Span) Succeed() {
+	if s != nil {
+		s.data.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_OK}
+	}
+}
+
 // AddEvent adds an event.
 func (s *Span) AddEvent(at time.Duration, name string, attributes Attributes) {
 	if s != nil {
