@@ -89,14 +89,16 @@ events:
     kinds: [access_denied, bad_config]
     description: An administrator changes the secret of the client billing, which still sends the old secret.
     fix: Restore the secret, or give the new secret to the client.
+    source: https://github.com/Waziup/WaziCloud/issues/173
     inject: /srv/app/admin PUT customers/clients/billing '{"clientId":"billing","serviceAccountsEnabled":true,"secret":"rotated"}'
     revert: /srv/app/admin PUT customers/clients/billing '{"clientId":"billing","serviceAccountsEnabled":true,"secret":"secret"}'
   - name: ldap-latency-gradual
     entities: *ldap
     kinds: [slow_dependency]
-    description: The network delay to the LDAP directory grows from 25 to 900 ms.
+    description: The network delay to the LDAP directory grows from 50 to 1200 ms.
     fix: Repair the network path to the LDAP directory.
-    inject: for ms in 25 50 100 200 400 600; do delay ldap $ms; sleep 25; done; delay ldap 900
+    source: https://github.com/keycloak/keycloak/issues/16244
+    inject: for ms in 50 100 200 400 600 900; do delay ldap $ms; sleep 25; done; delay ldap 1200
     hold: 25s
     revert: reset_network
   - name: proxy-header-buffer
@@ -113,6 +115,7 @@ events:
     kinds: [slow_dependency, unavailable_dependency]
     description: A maintenance script blocks writes to the table of sessions.
     fix: End the transaction of the maintenance script.
+    source: https://github.com/keycloak/keycloak/issues/42861
     inject: start maintenance
     revert: stop maintenance
   - name: group-renamed-background
@@ -120,6 +123,7 @@ events:
     kinds: [bad_config, failed_job]
     description: An administrator renames the group to which the onboarding workflow adds new users.
     fix: Restore the name of the group, or update the workflow.
+    source: https://github.com/keycloak/keycloak/issues/11236
     inject: /srv/app/admin PUT customers/groups/members '{"name":"subscribers"}'
     hold: 120s
     revert: /srv/app/admin PUT customers/groups/members '{"name":"members"}'
@@ -135,12 +139,14 @@ events:
     fix: Restore the redirect URI, and resume the LDAP directory.
     source: https://github.com/keycloak/keycloak/issues/12831
     inject: /srv/app/admin PUT customers/clients/shop '{"clientId":"shop","redirectUris":["https://shop/callback"]}'; freeze ldap
+    hold: 120s
     revert: /srv/app/admin PUT customers/clients/shop '{"clientId":"shop","redirectUris":["http://shop/callback"]}'; thaw ldap
   - name: db-stopped
     entities: *db
     kinds: [down, unavailable_dependency]
     description: The database is shut down.
     fix: Start the database.
+    source: https://github.com/keycloak/keycloak/issues/17610
     inject: signal db INT; stop db
     revert: start db
   - name: profile-attribute-required
@@ -162,5 +168,6 @@ events:
     kinds: [bad_instance, down, unavailable_dependency]
     description: keycloak-2 is suspended. The proxy and the distributed caches of keycloak-1 wait for it.
     fix: Resume or replace keycloak-2.
+    source: https://github.com/keycloak/keycloak/issues/46298
     inject: freeze keycloak-2
     revert: thaw keycloak-2

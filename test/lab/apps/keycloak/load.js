@@ -56,10 +56,10 @@ export function setup() {
 
 export default mix({
   "browser-login": [11, browserLogin],
-  "staff-login": [11, () => staffLogin(pick(STAFF))],
+  "staff-login": [13, () => staffLogin(pick(STAFF))],
   "service-token": [19, () => serviceToken("billing")],
   "sign-up": [11, signUp],
-  refresh: [6, ({ sessions }) => grant("customers", "refresh_token", { client_id: "mobile", refresh_token: pick(sessions).refresh_token })],
+  refresh: [4, ({ sessions }) => grant("customers", "refresh_token", { client_id: "mobile", refresh_token: pick(sessions).refresh_token })],
   userinfo: [21, ({ sessions }) => request("GET", oidc("customers", "userinfo"), { headers: bearer(pick(sessions).access_token) })],
   keys: [18, () => request("GET", oidc("customers", "certs"))],
   "wrong-password": [3, () => mobileLogin(pick(CUSTOMERS), "wrong", 400)],

@@ -36,19 +36,27 @@ processes:
     service: wagtail-site
     port: 8000
     ready: "curl -H 'Host: www' http://$HOST:$PORT/exhibition-0/"
-    command: exec opentelemetry-instrument gunicorn website.wsgi --bind $ADDRESS:$PORT --threads 6 --graceful-timeout 5 --preload --no-control-socket
+    # nginx must close idle connections before gunicorn does, because it does not retry POST requests.
+    command: |
+      exec opentelemetry-instrument gunicorn website.wsgi --bind $ADDRESS:$PORT --threads 6 --keep-alive 75 \
+        --graceful-timeout 5 --preload --no-control-socket
   - {<<: *web, name: site-2}
   - {<<: *web, name: api, service: wagtail-api}
   - {name: nginx, host: www, port: 80, command: cp /srv/app/nginx.conf .; exec nginx -e stderr -c /srv/data/nginx.conf}
-  - {name: maintenance, manual: true, command: 'exec psql -c BEGIN -c "LOCK wagtailsearch_indexentry" -c "SELECT pg_sleep(3600)"'}
+  - name: maintenance
+    manual: true
+    command: |
+      mkfifo /tmp/maintenance-$$
+      exec psql -c BEGIN -c 'LOCK wagtailsearch_indexentry' -f /tmp/maintenance-$$
 
-rate: 1.5
+rate: 1.8
 events:
   - name: oembed-slow
     entities: [videos, "videos:8080"]
     kinds: [slow_dependency]
     description: The oEmbed provider takes 4 seconds to respond, which delays the pages with a video.
     fix: Repair the provider, or cache embeds for longer.
+    source: https://github.com/wagtail/wagtail/issues/12054
     inject: delay videos 4000
     revert: reset_network
   - name: replica-allowed-hosts
@@ -56,6 +64,7 @@ events:
     kinds: [bad_deploy, bad_config, bad_instance]
     description: Version 1.5.0 on site-1 lacks the public host name in ALLOWED_HOSTS, and responds with status 400.
     fix: Roll site-1 back.
+    source: https://github.com/wagtail-deprecated/wagtaildemo/issues/101
     inject: deploy site-1 VERSION=1.5.0 ALLOWED_HOSTS=localhost
     revert: deploy site-1
   - name: search-index-lock
@@ -64,7 +73,7 @@ events:
     description: A maintenance transaction holds an exclusive lock on the table of the search index.
     fix: Cancel the transaction.
     inject: start maintenance
-    revert: signal maintenance INT
+    revert: stop maintenance
   - name: ok-cache-flush
     description: An operator empties the cache.
     inject: redis-cli -h cache flushall >/dev/null
@@ -90,7 +99,7 @@ events:
   - name: worker-killed-background
     entities: [wagtail-worker, worker]
     kinds: [down, consumer_lag]
-    description: The task worker is killed, so new documents do not reach the search index.
+    description: The task worker is killed, so the files of deleted documents remain public.
     fix: Start the worker.
     inject: crash worker
     revert: start worker
@@ -99,6 +108,7 @@ events:
     kinds: [slow_dependency]
     description: The network delay to Redis grows from 20 ms to 1 second.
     fix: Repair the network path to cache.
+    source: https://github.com/wagtail/wagtail/issues/2916
     inject: for ms in 20 50 100 200 400 700; do delay cache $ms; sleep 25; done; delay cache 1000
     hold: 30s
     revert: reset_network
@@ -107,11 +117,21 @@ events:
     kinds: [bad_config, bad_deploy, access_denied]
     description: The API restarts with a new SECRET_KEY, which invalidates all API tokens.
     fix: Restore the key, or add it to SECRET_KEY_FALLBACKS.
+    source: https://github.com/fecgov/fecfile-web-api/issues/26
     inject: deploy api SECRET_KEY=rotated
     revert: deploy api
   - name: ok-rolling-restart
-    description: The replicas of the site restart one after the other with version 1.4.1.
-    inject: deploy site-2 VERSION=1.4.1; sleep 12; deploy site-1 VERSION=1.4.1
+    description: The replicas of the site are drained and restarted one after the other with version 1.4.1.
+    inject: |
+      for replica in site-2 site-1; do
+        sed "s/$replica:8000/& down/" /srv/app/nginx.conf >nginx.conf
+        old_worker=$(pgrep --newest --parent "$(cat /srv/run/nginx.pid)")
+        signal nginx HUP
+        timeout 60 tail --pid="$old_worker" -f /dev/null
+        deploy $replica VERSION=1.4.1
+      done
+      cp /srv/app/nginx.conf .
+      signal nginx HUP
     revert: "true"
   - name: upload-limit-and-table-privilege
     entities: [nginx, www, "www:80"]
@@ -119,6 +139,7 @@ events:
     kinds: [bad_config, access_denied]
     description: nginx limits uploads to 10 kB. Independently, the database user loses the privilege to insert form submissions.
     fix: Raise client_max_body_size, and grant the privilege.
+    source: https://github.com/wagtail/wagtail/issues/616
     inject: |
       sed -i 's/client_max_body_size 10m/client_max_body_size 10k/' nginx.conf
       signal nginx HUP
@@ -132,6 +153,7 @@ events:
     kinds: [bad_config, changed_code_path]
     description: An administrator changes the host name of the only site and clears its default flag. All pages respond with status 404.
     fix: Restore the settings of the site.
+    source: https://github.com/wagtail/wagtail/pull/14014
     inject: psql -qc "UPDATE wagtailcore_site SET hostname = 'staging', is_default_site = false"
     revert: |
       psql -qc "UPDATE wagtailcore_site SET hostname = 'www', is_default_site = true"

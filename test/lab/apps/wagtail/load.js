@@ -3,6 +3,8 @@ import { eventually, mix, pick, request } from "/srv/lab/load.js";
 export { options } from "/srv/lab/load.js";
 
 const NUMBERS = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
+const KEPT_REPORTS = 10;
+const headers = { Authorization: "Bearer editor" };
 const get = (path, params) => request("GET", `http://www${path}`, params);
 
 function expectText(path, text) {
@@ -17,12 +19,18 @@ function download() {
   expectText(`/documents/${n + 1}/guide-${n}.txt`, "A guide.");
 }
 
+// upload adds a report and deletes an old report, whose file the worker removes.
 function upload() {
   const title = `report${Math.floor(Math.random() * 1e9)}`;
   const body = { title, file: http.file("A report.\n".repeat(2000), `${title}.txt`) };
+  const id = request("POST", "http://www/api/v3/documents/", { body, headers }).json("id");
 
-  request("POST", "http://www/api/v3/documents/", { body, headers: { Authorization: "Bearer editor" } });
-  eventually("the search index", () => get(`/api/v3/documents/?search=${title}`).json("items").length > 0);
+  // The first documents are guides, and failed uploads leave gaps in the IDs.
+  const [old] = get(`/api/v3/documents/?id=${id - KEPT_REPORTS}`).json("items");
+  if (!old?.title.startsWith("report")) return;
+
+  request("DELETE", `http://www/api/v3/documents/${old.id}/`, { headers });
+  eventually("the removal of the file", () => http.head(`http://www/media/documents/${old.title}.txt`).status === 404);
 }
 
 export default mix({
