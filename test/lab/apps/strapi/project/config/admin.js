@@ -1,0 +1,7 @@
+module.exports = {
+  serveAdminPanel: false,
+  auth: { secret: "admin-secret" },
+  apiToken: { salt: "api-token-salt" },
+  transfer: { token: { salt: "transfer-token-salt" } },
+  secrets: { encryptionKey: "encryption-key" },
+};
