@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -102,7 +103,12 @@ func (r *run) operate(ctx context.Context, s *schedule, telemetry *receiver) (er
 		return flush(context.WithoutCancel(ctx), s.sandbox, telemetry)
 	}
 
-	r.log.Printf("Sending telemetry for about %v.", s.baseline+time.Duration(len(r.events))*(s.hold+s.recovery))
+	total := s.baseline
+	for _, e := range r.events {
+		total += cmp.Or(e.Hold, s.hold) + s.recovery
+	}
+
+	r.log.Printf("Sending telemetry for %v, plus the time that the scripts take.", total)
 
 	if err := s.runBaseline(ctx); err != nil {
 		return err
