@@ -38,7 +38,7 @@ func TestSealedApplicationCannotFeedTriflow(t *testing.T) {
 func TestRecordingsAreSmallAndHaveTheDeclaredLabels(t *testing.T) {
 	const maxBytes = 6_000_000
 
-	paths, err := filepath.Glob("recordings/*/faults.json")
+	paths, err := filepath.Glob("*/*/faults.json")
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
 
@@ -48,6 +48,8 @@ func TestRecordingsAreSmallAndHaveTheDeclaredLabels(t *testing.T) {
 
 		a, err := app.Load(filepath.Join("apps", filepath.Base(dir)))
 		require.NoError(t, err)
+
+		require.Equal(t, a.Sealed, filepath.Dir(dir) == "sealed", dir)
 
 		labels := readJSON[[]label](t, path)
 		require.Len(t, labels, len(a.Events), dir)
