@@ -18,6 +18,8 @@ const (
 	maxBytes = 8192
 	// maxColumnBytes is the length from which a list of selected columns is left out.
 	maxColumnBytes = 60
+	// gap matches the space after a command, in which an application may put a comment.
+	gap = `\s+(?:/\*.*?\*/\s*)?`
 )
 
 var (
@@ -32,7 +34,7 @@ var (
 	ambiguousQuote = regexp.MustCompile(`(?i)\\['"]|\bn?q'`)
 
 	// quoted matches the start of a statement that may have literals, within other text.
-	quoted = regexp.MustCompile(`(?is)\b(select\s.+\sfrom\s.+\s(where|limit)\s|insert\s+(\w+\s+)?into\s|update\s+\S+\s+set\s|delete\s+from\s)`)
+	quoted = regexp.MustCompile(`(?is)\b(select\s.+\sfrom\s.+\s(where|limit)\s|insert` + gap + `(\w+\s+)?into\s|update` + gap + `\S+\s+set\s|delete` + gap + `from\s)`)
 	// appendix matches the excerpt and the parameters that servers and drivers append to an error.
 	appendix = regexp.MustCompile(`(?s)\s*(\bLINE \d+: |\[SQL: |\[parameters: |\nparams: ).*`)
 
