@@ -443,9 +443,12 @@ type AddIncrementsRequest struct {
 	// services send these, because decoding messages would cost more than storing them.
 	Blocks [][]byte `protobuf:"bytes,6,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	// Applied simultaneously to the increments of earlier requests. A series must not match two.
-	Relabels      []*Relabel `protobuf:"bytes,4,rep,name=relabels,proto3" json:"relabels,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Relabels  []*Relabel      `protobuf:"bytes,4,rep,name=relabels,proto3" json:"relabels,omitempty"`
+	Summaries []*SummaryBlock `protobuf:"bytes,7,rep,name=summaries,proto3" json:"summaries,omitempty"`
+	// Deletes all earlier summaries of the tenant.
+	DeleteSummaries bool `protobuf:"varint,8,opt,name=delete_summaries,json=deleteSummaries,proto3" json:"delete_summaries,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AddIncrementsRequest) Reset() {
@@ -513,6 +516,82 @@ func (x *AddIncrementsRequest) GetRelabels() []*Relabel {
 	return nil
 }
 
+func (x *AddIncrementsRequest) GetSummaries() []*SummaryBlock {
+	if x != nil {
+		return x.Summaries
+	}
+	return nil
+}
+
+func (x *AddIncrementsRequest) GetDeleteSummaries() bool {
+	if x != nil {
+		return x.DeleteSummaries
+	}
+	return false
+}
+
+// SummaryBlock holds keys or rows, in the encoding of the Go package pkg/facts/summary.
+type SummaryBlock struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Partition int64                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The end of the window of the rows in Unix ms, or 0 for keys.
+	Window        int64  `protobuf:"varint,2,opt,name=window,proto3" json:"window,omitempty"`
+	Data          []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SummaryBlock) Reset() {
+	*x = SummaryBlock{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SummaryBlock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SummaryBlock) ProtoMessage() {}
+
+func (x *SummaryBlock) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SummaryBlock.ProtoReflect.Descriptor instead.
+func (*SummaryBlock) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SummaryBlock) GetPartition() int64 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *SummaryBlock) GetWindow() int64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *SummaryBlock) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 // SeriesUpdate holds changes to one counter or histogram.
 type SeriesUpdate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -527,7 +606,7 @@ type SeriesUpdate struct {
 
 func (x *SeriesUpdate) Reset() {
 	*x = SeriesUpdate{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +618,7 @@ func (x *SeriesUpdate) String() string {
 func (*SeriesUpdate) ProtoMessage() {}
 
 func (x *SeriesUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +631,7 @@ func (x *SeriesUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeriesUpdate.ProtoReflect.Descriptor instead.
 func (*SeriesUpdate) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{7}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SeriesUpdate) GetLabels() []byte {
@@ -590,7 +669,7 @@ type SpanExemplar struct {
 
 func (x *SpanExemplar) Reset() {
 	*x = SpanExemplar{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +681,7 @@ func (x *SpanExemplar) String() string {
 func (*SpanExemplar) ProtoMessage() {}
 
 func (x *SpanExemplar) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +694,7 @@ func (x *SpanExemplar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanExemplar.ProtoReflect.Descriptor instead.
 func (*SpanExemplar) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{8}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SpanExemplar) GetTraceId() []byte {
@@ -660,7 +739,7 @@ type Relabel struct {
 
 func (x *Relabel) Reset() {
 	*x = Relabel{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +751,7 @@ func (x *Relabel) String() string {
 func (*Relabel) ProtoMessage() {}
 
 func (x *Relabel) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +764,7 @@ func (x *Relabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relabel.ProtoReflect.Descriptor instead.
 func (*Relabel) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{9}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Relabel) GetName() string {
@@ -725,7 +804,7 @@ type AddIncrementsResponse struct {
 
 func (x *AddIncrementsResponse) Reset() {
 	*x = AddIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +816,7 @@ func (x *AddIncrementsResponse) String() string {
 func (*AddIncrementsResponse) ProtoMessage() {}
 
 func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +829,7 @@ func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*AddIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{10}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{11}
 }
 
 // ReadIncrementsRequest selects series and intervals.
@@ -770,7 +849,7 @@ type ReadIncrementsRequest struct {
 
 func (x *ReadIncrementsRequest) Reset() {
 	*x = ReadIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +861,7 @@ func (x *ReadIncrementsRequest) String() string {
 func (*ReadIncrementsRequest) ProtoMessage() {}
 
 func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +874,7 @@ func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{11}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadIncrementsRequest) GetSelectors() []string {
@@ -836,7 +915,7 @@ type ReadIncrementsResponse struct {
 
 func (x *ReadIncrementsResponse) Reset() {
 	*x = ReadIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -848,7 +927,7 @@ func (x *ReadIncrementsResponse) String() string {
 func (*ReadIncrementsResponse) ProtoMessage() {}
 
 func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,7 +940,7 @@ func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{12}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadIncrementsResponse) GetSeries() []*IncrementSeries {
@@ -880,7 +959,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +971,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +984,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{13}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{14}
 }
 
 // GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -933,7 +1012,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1024,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1037,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{14}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -1068,13 +1147,19 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
 	"zero_count\x18\x02 \x01(\x01R\tzeroCount\x12%\n" +
 	"\x0ebucket_indexes\x18\x03 \x03(\x11R\rbucketIndexes\x12#\n" +
-	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xdb\x01\n" +
+	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc6\x02\n" +
 	"\x14AddIncrementsRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x128\n" +
 	"\x06series\x18\x05 \x03(\v2 .triflow.anomaly.v1.SeriesUpdateR\x06series\x12\x16\n" +
 	"\x06blocks\x18\x06 \x03(\fR\x06blocks\x127\n" +
-	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabelsJ\x04\b\x03\x10\x04\"\xa5\x01\n" +
+	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabels\x12>\n" +
+	"\tsummaries\x18\a \x03(\v2 .triflow.anomaly.v1.SummaryBlockR\tsummaries\x12)\n" +
+	"\x10delete_summaries\x18\b \x01(\bR\x0fdeleteSummariesJ\x04\b\x03\x10\x04\"X\n" +
+	"\fSummaryBlock\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x03R\tpartition\x12\x16\n" +
+	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\xa5\x01\n" +
 	"\fSeriesUpdate\x12\x16\n" +
 	"\x06labels\x18\x01 \x01(\fR\x06labels\x12=\n" +
 	"\n" +
@@ -1150,7 +1235,7 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 	return file_triflow_anomaly_v1_series_proto_rawDescData
 }
 
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*QueryPrometheusRequest)(nil),  // 0: triflow.anomaly.v1.QueryPrometheusRequest
 	(*QueryPrometheusResponse)(nil), // 1: triflow.anomaly.v1.QueryPrometheusResponse
@@ -1159,57 +1244,59 @@ var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*Increment)(nil),               // 4: triflow.anomaly.v1.Increment
 	(*Distribution)(nil),            // 5: triflow.anomaly.v1.Distribution
 	(*AddIncrementsRequest)(nil),    // 6: triflow.anomaly.v1.AddIncrementsRequest
-	(*SeriesUpdate)(nil),            // 7: triflow.anomaly.v1.SeriesUpdate
-	(*SpanExemplar)(nil),            // 8: triflow.anomaly.v1.SpanExemplar
-	(*Relabel)(nil),                 // 9: triflow.anomaly.v1.Relabel
-	(*AddIncrementsResponse)(nil),   // 10: triflow.anomaly.v1.AddIncrementsResponse
-	(*ReadIncrementsRequest)(nil),   // 11: triflow.anomaly.v1.ReadIncrementsRequest
-	(*ReadIncrementsResponse)(nil),  // 12: triflow.anomaly.v1.ReadIncrementsResponse
-	(*GetLedgerRequest)(nil),        // 13: triflow.anomaly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 14: triflow.anomaly.v1.GetLedgerResponse
-	nil,                             // 15: triflow.anomaly.v1.Exemplar.LabelsEntry
-	nil,                             // 16: triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	nil,                             // 17: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 18: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	nil,                             // 19: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	nil,                             // 20: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	nil,                             // 21: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	nil,                             // 22: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	(*timestamppb.Timestamp)(nil),   // 23: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 24: google.protobuf.Duration
+	(*SummaryBlock)(nil),            // 7: triflow.anomaly.v1.SummaryBlock
+	(*SeriesUpdate)(nil),            // 8: triflow.anomaly.v1.SeriesUpdate
+	(*SpanExemplar)(nil),            // 9: triflow.anomaly.v1.SpanExemplar
+	(*Relabel)(nil),                 // 10: triflow.anomaly.v1.Relabel
+	(*AddIncrementsResponse)(nil),   // 11: triflow.anomaly.v1.AddIncrementsResponse
+	(*ReadIncrementsRequest)(nil),   // 12: triflow.anomaly.v1.ReadIncrementsRequest
+	(*ReadIncrementsResponse)(nil),  // 13: triflow.anomaly.v1.ReadIncrementsResponse
+	(*GetLedgerRequest)(nil),        // 14: triflow.anomaly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 15: triflow.anomaly.v1.GetLedgerResponse
+	nil,                             // 16: triflow.anomaly.v1.Exemplar.LabelsEntry
+	nil,                             // 17: triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	nil,                             // 18: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 19: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	nil,                             // 20: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	nil,                             // 21: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	nil,                             // 22: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	nil,                             // 23: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	(*timestamppb.Timestamp)(nil),   // 24: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 25: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	15, // 0: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
-	16, // 1: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	16, // 0: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
+	17, // 1: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
 	4,  // 2: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
 	5,  // 3: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
-	7,  // 4: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.SeriesUpdate
-	9,  // 5: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
-	4,  // 6: triflow.anomaly.v1.SeriesUpdate.increments:type_name -> triflow.anomaly.v1.Increment
-	8,  // 7: triflow.anomaly.v1.SeriesUpdate.exemplars:type_name -> triflow.anomaly.v1.SpanExemplar
-	23, // 8: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
-	23, // 9: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
-	24, // 10: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
-	3,  // 11: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	17, // 12: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	18, // 13: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	19, // 14: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	20, // 15: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	21, // 16: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	22, // 17: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	0,  // 18: triflow.anomaly.v1.SeriesService.QueryPrometheus:input_type -> triflow.anomaly.v1.QueryPrometheusRequest
-	6,  // 19: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
-	11, // 20: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
-	13, // 21: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
-	1,  // 22: triflow.anomaly.v1.SeriesService.QueryPrometheus:output_type -> triflow.anomaly.v1.QueryPrometheusResponse
-	10, // 23: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
-	12, // 24: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
-	14, // 25: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
-	22, // [22:26] is the sub-list for method output_type
-	18, // [18:22] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	8,  // 4: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.SeriesUpdate
+	10, // 5: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
+	7,  // 6: triflow.anomaly.v1.AddIncrementsRequest.summaries:type_name -> triflow.anomaly.v1.SummaryBlock
+	4,  // 7: triflow.anomaly.v1.SeriesUpdate.increments:type_name -> triflow.anomaly.v1.Increment
+	9,  // 8: triflow.anomaly.v1.SeriesUpdate.exemplars:type_name -> triflow.anomaly.v1.SpanExemplar
+	24, // 9: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	24, // 10: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	25, // 11: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	3,  // 12: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	18, // 13: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	19, // 14: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	20, // 15: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	21, // 16: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	22, // 17: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	23, // 18: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	0,  // 19: triflow.anomaly.v1.SeriesService.QueryPrometheus:input_type -> triflow.anomaly.v1.QueryPrometheusRequest
+	6,  // 20: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	12, // 21: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	14, // 22: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
+	1,  // 23: triflow.anomaly.v1.SeriesService.QueryPrometheus:output_type -> triflow.anomaly.v1.QueryPrometheusResponse
+	11, // 24: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	13, // 25: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	15, // 26: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
+	23, // [23:27] is the sub-list for method output_type
+	19, // [19:23] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_series_proto_init() }
@@ -1223,7 +1310,7 @@ func file_triflow_anomaly_v1_series_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

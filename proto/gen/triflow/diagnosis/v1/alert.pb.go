@@ -48,7 +48,9 @@ type Alert struct {
 	// it is a matching incident. Otherwise it is the diagnosis of a time range, as in DiagnoseResponse.
 	Diagnosis *Incident `protobuf:"bytes,10,opt,name=diagnosis,proto3" json:"diagnosis,omitempty"`
 	// Set instead of diagnosis. It says why there is none.
-	Reason        string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Up to 10 facts of the entity, route and environment that the labels name.
+	Difference    *Difference `protobuf:"bytes,12,opt,name=difference,proto3" json:"difference,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,13 @@ func (x *Alert) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Alert) GetDifference() *Difference {
+	if x != nil {
+		return x.Difference
+	}
+	return nil
 }
 
 // ReceiveAlertsRequest has the fields of Alertmanager's webhook that Triflow uses.
@@ -445,7 +454,7 @@ var File_triflow_diagnosis_v1_alert_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_alert_proto_rawDesc = "" +
 	"\n" +
-	" triflow/diagnosis/v1/alert.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xa4\x04\n" +
+	" triflow/diagnosis/v1/alert.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xe6\x04\n" +
 	"\x05Alert\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12?\n" +
@@ -461,7 +470,10 @@ const file_triflow_diagnosis_v1_alert_proto_rawDesc = "" +
 	"service_id\x18\t \x01(\tR\tserviceId\x12<\n" +
 	"\tdiagnosis\x18\n" +
 	" \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\tdiagnosis\x12\x16\n" +
-	"\x06reason\x18\v \x01(\tR\x06reason\x1a9\n" +
+	"\x06reason\x18\v \x01(\tR\x06reason\x12@\n" +
+	"\n" +
+	"difference\x18\f \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
+	"difference\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc0\x04\n" +
@@ -520,6 +532,7 @@ var file_triflow_diagnosis_v1_alert_proto_goTypes = []any{
 	nil,                                // 8: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntry
 	(*timestamppb.Timestamp)(nil),      // 9: google.protobuf.Timestamp
 	(*Incident)(nil),                   // 10: triflow.diagnosis.v1.Incident
+	(*Difference)(nil),                 // 11: triflow.diagnosis.v1.Difference
 }
 var file_triflow_diagnosis_v1_alert_proto_depIdxs = []int32{
 	5,  // 0: triflow.diagnosis.v1.Alert.labels:type_name -> triflow.diagnosis.v1.Alert.LabelsEntry
@@ -528,21 +541,22 @@ var file_triflow_diagnosis_v1_alert_proto_depIdxs = []int32{
 	9,  // 3: triflow.diagnosis.v1.Alert.focus_time:type_name -> google.protobuf.Timestamp
 	9,  // 4: triflow.diagnosis.v1.Alert.analysis_time:type_name -> google.protobuf.Timestamp
 	10, // 5: triflow.diagnosis.v1.Alert.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	6,  // 6: triflow.diagnosis.v1.ReceiveAlertsRequest.alerts:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry
-	0,  // 7: triflow.diagnosis.v1.ListAlertsResponse.alerts:type_name -> triflow.diagnosis.v1.Alert
-	7,  // 8: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.labels:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.LabelsEntry
-	8,  // 9: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.annotations:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntry
-	9,  // 10: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.starts_at:type_name -> google.protobuf.Timestamp
-	9,  // 11: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.ends_at:type_name -> google.protobuf.Timestamp
-	1,  // 12: triflow.diagnosis.v1.AlertService.ReceiveAlerts:input_type -> triflow.diagnosis.v1.ReceiveAlertsRequest
-	3,  // 13: triflow.diagnosis.v1.AlertService.ListAlerts:input_type -> triflow.diagnosis.v1.ListAlertsRequest
-	2,  // 14: triflow.diagnosis.v1.AlertService.ReceiveAlerts:output_type -> triflow.diagnosis.v1.ReceiveAlertsResponse
-	4,  // 15: triflow.diagnosis.v1.AlertService.ListAlerts:output_type -> triflow.diagnosis.v1.ListAlertsResponse
-	14, // [14:16] is the sub-list for method output_type
-	12, // [12:14] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	11, // 6: triflow.diagnosis.v1.Alert.difference:type_name -> triflow.diagnosis.v1.Difference
+	6,  // 7: triflow.diagnosis.v1.ReceiveAlertsRequest.alerts:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry
+	0,  // 8: triflow.diagnosis.v1.ListAlertsResponse.alerts:type_name -> triflow.diagnosis.v1.Alert
+	7,  // 9: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.labels:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.LabelsEntry
+	8,  // 10: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.annotations:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntry
+	9,  // 11: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.starts_at:type_name -> google.protobuf.Timestamp
+	9,  // 12: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.ends_at:type_name -> google.protobuf.Timestamp
+	1,  // 13: triflow.diagnosis.v1.AlertService.ReceiveAlerts:input_type -> triflow.diagnosis.v1.ReceiveAlertsRequest
+	3,  // 14: triflow.diagnosis.v1.AlertService.ListAlerts:input_type -> triflow.diagnosis.v1.ListAlertsRequest
+	2,  // 15: triflow.diagnosis.v1.AlertService.ReceiveAlerts:output_type -> triflow.diagnosis.v1.ReceiveAlertsResponse
+	4,  // 16: triflow.diagnosis.v1.AlertService.ListAlerts:output_type -> triflow.diagnosis.v1.ListAlertsResponse
+	15, // [15:17] is the sub-list for method output_type
+	13, // [13:15] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_alert_proto_init() }
@@ -551,6 +565,7 @@ func file_triflow_diagnosis_v1_alert_proto_init() {
 		return
 	}
 	file_triflow_diagnosis_v1_diagnosis_proto_init()
+	file_triflow_diagnosis_v1_diff_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

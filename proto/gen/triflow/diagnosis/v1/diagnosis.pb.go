@@ -881,8 +881,11 @@ type Incident struct {
 	TeamReason       string `protobuf:"bytes,40,opt,name=team_reason,json=teamReason,proto3" json:"team_reason,omitempty"`
 	// At most 100, by descending severity and importance. Empty in the incidents of earlier versions.
 	HarmedOperations []*HarmedOperation `protobuf:"bytes,41,rep,name=harmed_operations,json=harmedOperations,proto3" json:"harmed_operations,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The facts of up to the first 5 minutes of the incident. Lists have only the first three. It is unset
+	// for the incidents of older versions and of evidence bundles.
+	Difference    *Difference `protobuf:"bytes,42,opt,name=difference,proto3" json:"difference,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Incident) Reset() {
@@ -1198,6 +1201,13 @@ func (x *Incident) GetTeamReason() string {
 func (x *Incident) GetHarmedOperations() []*HarmedOperation {
 	if x != nil {
 		return x.HarmedOperations
+	}
+	return nil
+}
+
+func (x *Incident) GetDifference() *Difference {
+	if x != nil {
+		return x.Difference
 	}
 	return nil
 }
@@ -7236,7 +7246,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xad\x0f\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xef\x0f\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -7285,7 +7295,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x11importance_reason\x18' \x01(\tR\x10importanceReason\x12\x1f\n" +
 	"\vteam_reason\x18( \x01(\tR\n" +
 	"teamReason\x12R\n" +
-	"\x11harmed_operations\x18) \x03(\v2%.triflow.diagnosis.v1.HarmedOperationR\x10harmedOperations\"\xc4\x01\n" +
+	"\x11harmed_operations\x18) \x03(\v2%.triflow.diagnosis.v1.HarmedOperationR\x10harmedOperations\x12@\n" +
+	"\n" +
+	"difference\x18* \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
+	"difference\"\xc4\x01\n" +
 	"\x0fHarmedOperation\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
@@ -7886,12 +7899,16 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
-	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xe8\x17\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\x9a\x1c\n" +
 	"\x10DiagnosisService\x12\x83\x01\n" +
 	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
 	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x9b\x01\n" +
 	"\x11GetIncidentReport\x12..triflow.diagnosis.v1.GetIncidentReportRequest\x1a/.triflow.diagnosis.v1.GetIncidentReportResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/incidents/{id}/report\x12t\n" +
-	"\bDiagnose\x12%.triflow.diagnosis.v1.DiagnoseRequest\x1a&.triflow.diagnosis.v1.DiagnoseResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/diagnosis\x12\x97\x01\n" +
+	"\bDiagnose\x12%.triflow.diagnosis.v1.DiagnoseRequest\x1a&.triflow.diagnosis.v1.DiagnoseResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/diagnosis\x12c\n" +
+	"\x04Diff\x12!.triflow.diagnosis.v1.DiffRequest\x1a\".triflow.diagnosis.v1.DiffResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/diff\x12\x87\x01\n" +
+	"\x0eListIdentities\x12+.triflow.diagnosis.v1.ListIdentitiesRequest\x1a,.triflow.diagnosis.v1.ListIdentitiesResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/identities\x12\x9f\x01\n" +
+	"\x12CreateIdentityLink\x12/.triflow.diagnosis.v1.CreateIdentityLinkRequest\x1a0.triflow.diagnosis.v1.CreateIdentityLinkResponse\"&\x82\xd3\xe4\x93\x02 :\x04link\"\x18/api/v1/identities/links\x12\x9e\x01\n" +
+	"\x12DeleteIdentityLink\x12/.triflow.diagnosis.v1.DeleteIdentityLinkRequest\x1a0.triflow.diagnosis.v1.DeleteIdentityLinkResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/identities/links/{id}\x12\x97\x01\n" +
 	"\x0eSubmitFeedback\x12+.triflow.diagnosis.v1.SubmitFeedbackRequest\x1a,.triflow.diagnosis.v1.SubmitFeedbackResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/incidents/{id}/feedback\x12\xa9\x01\n" +
 	"\x13AcknowledgeIncident\x120.triflow.diagnosis.v1.AcknowledgeIncidentRequest\x1a1.triflow.diagnosis.v1.AcknowledgeIncidentResponse\"-\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/incidents/{id}:acknowledge\x12\x99\x01\n" +
 	"\x0fResolveIncident\x12,.triflow.diagnosis.v1.ResolveIncidentRequest\x1a-.triflow.diagnosis.v1.ResolveIncidentResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/incidents/{id}:resolve\x12\x7f\n" +
@@ -8027,7 +8044,16 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	nil,                                 // 95: triflow.diagnosis.v1.ChartPoint.OwnersEntry
 	(*timestamppb.Timestamp)(nil),       // 96: google.protobuf.Timestamp
 	(*v1.Anomaly)(nil),                  // 97: triflow.anomaly.v1.Anomaly
-	(*durationpb.Duration)(nil),         // 98: google.protobuf.Duration
+	(*Difference)(nil),                  // 98: triflow.diagnosis.v1.Difference
+	(*durationpb.Duration)(nil),         // 99: google.protobuf.Duration
+	(*DiffRequest)(nil),                 // 100: triflow.diagnosis.v1.DiffRequest
+	(*ListIdentitiesRequest)(nil),       // 101: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*CreateIdentityLinkRequest)(nil),   // 102: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*DeleteIdentityLinkRequest)(nil),   // 103: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DiffResponse)(nil),                // 104: triflow.diagnosis.v1.DiffResponse
+	(*ListIdentitiesResponse)(nil),      // 105: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*CreateIdentityLinkResponse)(nil),  // 106: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkResponse)(nil),  // 107: triflow.diagnosis.v1.DeleteIdentityLinkResponse
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
@@ -8053,165 +8079,174 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	23,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
 	21,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
 	12,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
-	3,   // 23: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
-	13,  // 24: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
-	13,  // 25: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	13,  // 26: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	20,  // 27: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
-	96,  // 28: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
-	3,   // 29: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
-	3,   // 30: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
-	96,  // 31: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
-	4,   // 32: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
-	3,   // 33: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
-	2,   // 34: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
-	5,   // 35: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	39,  // 36: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
-	39,  // 37: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
-	3,   // 38: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
-	25,  // 39: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	96,  // 40: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 41: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	43,  // 42: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	22,  // 43: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	39,  // 44: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	11,  // 45: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	5,   // 46: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	11,  // 47: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	96,  // 48: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	96,  // 49: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	96,  // 50: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
-	30,  // 51: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	30,  // 52: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
-	30,  // 53: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	96,  // 54: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	53,  // 55: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	98,  // 56: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	41,  // 57: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	96,  // 58: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	6,   // 59: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,   // 60: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	96,  // 61: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	44,  // 62: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	1,   // 63: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	52,  // 64: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 65: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	50,  // 66: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	80,  // 67: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	49,  // 68: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	44,  // 69: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	47,  // 70: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
-	48,  // 71: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
-	46,  // 72: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	80,  // 73: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	98,  // 74: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	98,  // 75: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
-	7,   // 76: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
-	52,  // 77: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 78: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	97,  // 79: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	56,  // 80: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	57,  // 81: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	58,  // 82: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	53,  // 83: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	55,  // 84: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	54,  // 85: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	96,  // 86: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	95,  // 87: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	0,   // 88: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	96,  // 89: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 90: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 91: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	96,  // 92: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	96,  // 93: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
-	11,  // 94: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	96,  // 95: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 96: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 97: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 98: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 99: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	11,  // 100: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 101: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 102: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,   // 103: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	96,  // 104: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	98,  // 105: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	96,  // 106: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	96,  // 107: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
-	8,   // 108: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	71,  // 109: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	96,  // 110: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	96,  // 111: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	9,   // 112: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	80,  // 113: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	81,  // 114: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	79,  // 115: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
-	78,  // 116: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	80,  // 117: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	96,  // 118: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 119: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	96,  // 120: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	78,  // 121: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	96,  // 122: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 123: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	78,  // 124: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	10,  // 125: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	87,  // 126: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	86,  // 127: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	98,  // 128: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	98,  // 129: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	94,  // 130: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	59,  // 131: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	61,  // 132: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	37,  // 133: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	63,  // 134: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	65,  // 135: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	67,  // 136: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	69,  // 137: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	26,  // 138: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	28,  // 139: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	72,  // 140: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	74,  // 141: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	76,  // 142: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	82,  // 143: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	84,  // 144: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	31,  // 145: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	33,  // 146: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	35,  // 147: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	14,  // 148: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
-	16,  // 149: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
-	18,  // 150: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
-	88,  // 151: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	92,  // 152: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	90,  // 153: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	60,  // 154: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	62,  // 155: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	38,  // 156: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	64,  // 157: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	66,  // 158: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	68,  // 159: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	70,  // 160: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	27,  // 161: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	29,  // 162: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	73,  // 163: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	75,  // 164: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	77,  // 165: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	83,  // 166: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	85,  // 167: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	32,  // 168: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	34,  // 169: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	36,  // 170: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	15,  // 171: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
-	17,  // 172: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
-	19,  // 173: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
-	89,  // 174: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	93,  // 175: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	91,  // 176: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	154, // [154:177] is the sub-list for method output_type
-	131, // [131:154] is the sub-list for method input_type
-	131, // [131:131] is the sub-list for extension type_name
-	131, // [131:131] is the sub-list for extension extendee
-	0,   // [0:131] is the sub-list for field type_name
+	98,  // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
+	3,   // 24: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
+	13,  // 25: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
+	13,  // 26: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	13,  // 27: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	20,  // 28: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
+	96,  // 29: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
+	3,   // 30: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
+	3,   // 31: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
+	96,  // 32: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
+	4,   // 33: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
+	3,   // 34: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
+	2,   // 35: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
+	5,   // 36: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	39,  // 37: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
+	39,  // 38: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
+	3,   // 39: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
+	25,  // 40: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
+	96,  // 41: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 42: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	43,  // 43: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	22,  // 44: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	39,  // 45: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	11,  // 46: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	5,   // 47: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	11,  // 48: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	96,  // 49: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	96,  // 50: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	96,  // 51: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	30,  // 52: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	30,  // 53: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	30,  // 54: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	96,  // 55: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	53,  // 56: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	99,  // 57: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	41,  // 58: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	96,  // 59: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	6,   // 60: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,   // 61: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	96,  // 62: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	44,  // 63: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	1,   // 64: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	52,  // 65: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 66: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	50,  // 67: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	80,  // 68: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	49,  // 69: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	44,  // 70: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	47,  // 71: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
+	48,  // 72: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
+	46,  // 73: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
+	80,  // 74: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	99,  // 75: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	99,  // 76: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	7,   // 77: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
+	52,  // 78: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 79: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	97,  // 80: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	56,  // 81: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	57,  // 82: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	58,  // 83: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	53,  // 84: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	55,  // 85: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	54,  // 86: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
+	96,  // 87: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	95,  // 88: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	0,   // 89: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	96,  // 90: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 91: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 92: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	96,  // 93: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	96,  // 94: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	11,  // 95: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	96,  // 96: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 97: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 98: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 99: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 100: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	11,  // 101: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 102: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 103: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,   // 104: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	96,  // 105: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	99,  // 106: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	96,  // 107: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	96,  // 108: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	8,   // 109: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	71,  // 110: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	96,  // 111: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	96,  // 112: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	9,   // 113: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	80,  // 114: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	81,  // 115: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	79,  // 116: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	78,  // 117: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
+	80,  // 118: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	96,  // 119: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	9,   // 120: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	96,  // 121: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	78,  // 122: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	96,  // 123: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	96,  // 124: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	78,  // 125: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	10,  // 126: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	87,  // 127: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	86,  // 128: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	99,  // 129: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	99,  // 130: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	94,  // 131: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	59,  // 132: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	61,  // 133: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	37,  // 134: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	63,  // 135: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	100, // 136: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
+	101, // 137: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
+	102, // 138: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
+	103, // 139: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	65,  // 140: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	67,  // 141: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	69,  // 142: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	26,  // 143: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	28,  // 144: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	72,  // 145: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	74,  // 146: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	76,  // 147: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	82,  // 148: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	84,  // 149: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	31,  // 150: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	33,  // 151: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	35,  // 152: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	14,  // 153: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	16,  // 154: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	18,  // 155: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	88,  // 156: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	92,  // 157: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	90,  // 158: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	60,  // 159: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	62,  // 160: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	38,  // 161: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	64,  // 162: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	104, // 163: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
+	105, // 164: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
+	106, // 165: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
+	107, // 166: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	66,  // 167: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	68,  // 168: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	70,  // 169: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	27,  // 170: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	29,  // 171: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	73,  // 172: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	75,  // 173: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	77,  // 174: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	83,  // 175: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	85,  // 176: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	32,  // 177: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	34,  // 178: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	36,  // 179: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	15,  // 180: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	17,  // 181: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	19,  // 182: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	89,  // 183: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	93,  // 184: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	91,  // 185: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	159, // [159:186] is the sub-list for method output_type
+	132, // [132:159] is the sub-list for method input_type
+	132, // [132:132] is the sub-list for extension type_name
+	132, // [132:132] is the sub-list for extension extendee
+	0,   // [0:132] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -8219,6 +8254,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 	if File_triflow_diagnosis_v1_diagnosis_proto != nil {
 		return
 	}
+	file_triflow_diagnosis_v1_diff_proto_init()
 	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42].OneofWrappers = []any{}
 	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60].OneofWrappers = []any{}
 	type x struct{}

@@ -25,6 +25,10 @@ const (
 	DiagnosisService_GetIncident_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
 	DiagnosisService_GetIncidentReport_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/GetIncidentReport"
 	DiagnosisService_Diagnose_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
+	DiagnosisService_Diff_FullMethodName                = "/triflow.diagnosis.v1.DiagnosisService/Diff"
+	DiagnosisService_ListIdentities_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/ListIdentities"
+	DiagnosisService_CreateIdentityLink_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/CreateIdentityLink"
+	DiagnosisService_DeleteIdentityLink_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/DeleteIdentityLink"
 	DiagnosisService_SubmitFeedback_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
 	DiagnosisService_AcknowledgeIncident_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
 	DiagnosisService_ResolveIncident_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
@@ -62,6 +66,17 @@ type DiagnosisServiceClient interface {
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(ctx context.Context, in *DiagnoseRequest, opts ...grpc.CallOption) (*DiagnoseResponse, error)
+	// Diff lists what differs between a period and the healthy time before it, whether or not the period
+	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
+	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
+	Diff(ctx context.Context, in *DiffRequest, opts ...grpc.CallOption) (*DiffResponse, error)
+	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
+	ListIdentities(ctx context.Context, in *ListIdentitiesRequest, opts ...grpc.CallOption) (*ListIdentitiesResponse, error)
+	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
+	// name. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 1000 links.
+	CreateIdentityLink(ctx context.Context, in *CreateIdentityLinkRequest, opts ...grpc.CallOption) (*CreateIdentityLinkResponse, error)
+	// DeleteIdentityLink removes a declared or learned link. Errors: NOT_FOUND.
+	DeleteIdentityLink(ctx context.Context, in *DeleteIdentityLinkRequest, opts ...grpc.CallOption) (*DeleteIdentityLinkResponse, error)
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(ctx context.Context, in *SubmitFeedbackRequest, opts ...grpc.CallOption) (*SubmitFeedbackResponse, error)
@@ -161,6 +176,46 @@ func (c *diagnosisServiceClient) Diagnose(ctx context.Context, in *DiagnoseReque
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DiagnoseResponse)
 	err := c.cc.Invoke(ctx, DiagnosisService_Diagnose_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) Diff(ctx context.Context, in *DiffRequest, opts ...grpc.CallOption) (*DiffResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiffResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_Diff_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) ListIdentities(ctx context.Context, in *ListIdentitiesRequest, opts ...grpc.CallOption) (*ListIdentitiesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListIdentitiesResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ListIdentities_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) CreateIdentityLink(ctx context.Context, in *CreateIdentityLinkRequest, opts ...grpc.CallOption) (*CreateIdentityLinkResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateIdentityLinkResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_CreateIdentityLink_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) DeleteIdentityLink(ctx context.Context, in *DeleteIdentityLinkRequest, opts ...grpc.CallOption) (*DeleteIdentityLinkResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteIdentityLinkResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_DeleteIdentityLink_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -373,6 +428,17 @@ type DiagnosisServiceServer interface {
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseResponse, error)
+	// Diff lists what differs between a period and the healthy time before it, whether or not the period
+	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
+	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
+	Diff(context.Context, *DiffRequest) (*DiffResponse, error)
+	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
+	ListIdentities(context.Context, *ListIdentitiesRequest) (*ListIdentitiesResponse, error)
+	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
+	// name. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 1000 links.
+	CreateIdentityLink(context.Context, *CreateIdentityLinkRequest) (*CreateIdentityLinkResponse, error)
+	// DeleteIdentityLink removes a declared or learned link. Errors: NOT_FOUND.
+	DeleteIdentityLink(context.Context, *DeleteIdentityLinkRequest) (*DeleteIdentityLinkResponse, error)
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error)
@@ -449,6 +515,18 @@ func (UnimplementedDiagnosisServiceServer) GetIncidentReport(context.Context, *G
 }
 func (UnimplementedDiagnosisServiceServer) Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Diagnose not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) Diff(context.Context, *DiffRequest) (*DiffResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Diff not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ListIdentities(context.Context, *ListIdentitiesRequest) (*ListIdentitiesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListIdentities not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) CreateIdentityLink(context.Context, *CreateIdentityLinkRequest) (*CreateIdentityLinkResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateIdentityLink not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) DeleteIdentityLink(context.Context, *DeleteIdentityLinkRequest) (*DeleteIdentityLinkResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteIdentityLink not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SubmitFeedback not implemented")
@@ -596,6 +674,78 @@ func _DiagnosisService_Diagnose_Handler(srv interface{}, ctx context.Context, de
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DiagnosisServiceServer).Diagnose(ctx, req.(*DiagnoseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_Diff_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DiffRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).Diff(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_Diff_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).Diff(ctx, req.(*DiffRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_ListIdentities_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListIdentitiesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ListIdentities(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ListIdentities_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ListIdentities(ctx, req.(*ListIdentitiesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_CreateIdentityLink_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateIdentityLinkRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).CreateIdentityLink(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_CreateIdentityLink_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).CreateIdentityLink(ctx, req.(*CreateIdentityLinkRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_DeleteIdentityLink_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteIdentityLinkRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).DeleteIdentityLink(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_DeleteIdentityLink_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).DeleteIdentityLink(ctx, req.(*DeleteIdentityLinkRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -964,6 +1114,22 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Diagnose",
 			Handler:    _DiagnosisService_Diagnose_Handler,
+		},
+		{
+			MethodName: "Diff",
+			Handler:    _DiagnosisService_Diff_Handler,
+		},
+		{
+			MethodName: "ListIdentities",
+			Handler:    _DiagnosisService_ListIdentities_Handler,
+		},
+		{
+			MethodName: "CreateIdentityLink",
+			Handler:    _DiagnosisService_CreateIdentityLink_Handler,
+		},
+		{
+			MethodName: "DeleteIdentityLink",
+			Handler:    _DiagnosisService_DeleteIdentityLink_Handler,
 		},
 		{
 			MethodName: "SubmitFeedback",

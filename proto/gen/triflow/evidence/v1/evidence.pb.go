@@ -828,6 +828,283 @@ func (x *Durations) GetCounts() []float64 {
 	return nil
 }
 
+// ReadSummaryRequest selects windows.
+type ReadSummaryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In increasing order, without overlaps.
+	Ranges []*Range `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	// Unfinished traces are counted only up to this time in Unix milliseconds.
+	Settled       int64 `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadSummaryRequest) Reset() {
+	*x = ReadSummaryRequest{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadSummaryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadSummaryRequest) ProtoMessage() {}
+
+func (x *ReadSummaryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadSummaryRequest.ProtoReflect.Descriptor instead.
+func (*ReadSummaryRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReadSummaryRequest) GetRanges() []*Range {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *ReadSummaryRequest) GetSettled() int64 {
+	if x != nil {
+		return x.Settled
+	}
+	return 0
+}
+
+// ReadSummaryResponse contains the rows.
+type ReadSummaryResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the encoding of the Go package pkg/facts/summary.
+	Rows []byte `protobuf:"bytes,1,opt,name=rows,proto3" json:"rows,omitempty"`
+	// Whether some stored rows could not be read.
+	Incomplete    bool `protobuf:"varint,2,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadSummaryResponse) Reset() {
+	*x = ReadSummaryResponse{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadSummaryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadSummaryResponse) ProtoMessage() {}
+
+func (x *ReadSummaryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadSummaryResponse.ProtoReflect.Descriptor instead.
+func (*ReadSummaryResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReadSummaryResponse) GetRows() []byte {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *ReadSummaryResponse) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+// ReadSummaryTotalsRequest selects windows.
+type ReadSummaryTotalsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ranges        []*Range               `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadSummaryTotalsRequest) Reset() {
+	*x = ReadSummaryTotalsRequest{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadSummaryTotalsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadSummaryTotalsRequest) ProtoMessage() {}
+
+func (x *ReadSummaryTotalsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadSummaryTotalsRequest.ProtoReflect.Descriptor instead.
+func (*ReadSummaryTotalsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ReadSummaryTotalsRequest) GetRanges() []*Range {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+// ReadSummaryTotalsResponse lists windows in the order of the ranges.
+type ReadSummaryTotalsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Windows       []*SummaryTotals       `protobuf:"bytes,1,rep,name=windows,proto3" json:"windows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadSummaryTotalsResponse) Reset() {
+	*x = ReadSummaryTotalsResponse{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadSummaryTotalsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadSummaryTotalsResponse) ProtoMessage() {}
+
+func (x *ReadSummaryTotalsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadSummaryTotalsResponse.ProtoReflect.Descriptor instead.
+func (*ReadSummaryTotalsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ReadSummaryTotalsResponse) GetWindows() []*SummaryTotals {
+	if x != nil {
+		return x.Windows
+	}
+	return nil
+}
+
+// SummaryTotals holds the fields of the Go type summary.Totals.
+type SummaryTotals struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Window        int64                  `protobuf:"varint,1,opt,name=window,proto3" json:"window,omitempty"`
+	Entries       float64                `protobuf:"fixed64,2,opt,name=entries,proto3" json:"entries,omitempty"`
+	EntrySeconds  float64                `protobuf:"fixed64,3,opt,name=entry_seconds,json=entrySeconds,proto3" json:"entry_seconds,omitempty"`
+	Errors        float64                `protobuf:"fixed64,4,opt,name=errors,proto3" json:"errors,omitempty"`
+	Stalled       float64                `protobuf:"fixed64,5,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SummaryTotals) Reset() {
+	*x = SummaryTotals{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SummaryTotals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SummaryTotals) ProtoMessage() {}
+
+func (x *SummaryTotals) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SummaryTotals.ProtoReflect.Descriptor instead.
+func (*SummaryTotals) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SummaryTotals) GetWindow() int64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *SummaryTotals) GetEntries() float64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *SummaryTotals) GetEntrySeconds() float64 {
+	if x != nil {
+		return x.EntrySeconds
+	}
+	return 0
+}
+
+func (x *SummaryTotals) GetErrors() float64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *SummaryTotals) GetStalled() float64 {
+	if x != nil {
+		return x.Stalled
+	}
+	return 0
+}
+
 // ListMetricsRequest is empty.
 type ListMetricsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -837,7 +1114,7 @@ type ListMetricsRequest struct {
 
 func (x *ListMetricsRequest) Reset() {
 	*x = ListMetricsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +1126,7 @@ func (x *ListMetricsRequest) String() string {
 func (*ListMetricsRequest) ProtoMessage() {}
 
 func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +1139,7 @@ func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{6}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
 }
 
 // ListMetricsResponse lists metrics in any order.
@@ -875,7 +1152,7 @@ type ListMetricsResponse struct {
 
 func (x *ListMetricsResponse) Reset() {
 	*x = ListMetricsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1164,7 @@ func (x *ListMetricsResponse) String() string {
 func (*ListMetricsResponse) ProtoMessage() {}
 
 func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1177,7 @@ func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{7}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListMetricsResponse) GetMetrics() []*Metric {
@@ -925,7 +1202,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1214,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1227,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{8}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Metric) GetName() string {
@@ -993,7 +1270,7 @@ type ListUpdatesRequest struct {
 
 func (x *ListUpdatesRequest) Reset() {
 	*x = ListUpdatesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1282,7 @@ func (x *ListUpdatesRequest) String() string {
 func (*ListUpdatesRequest) ProtoMessage() {}
 
 func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1295,7 @@ func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*ListUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{9}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListUpdatesRequest) GetAfterRevision() uint64 {
@@ -1049,7 +1326,7 @@ type ListUpdatesResponse struct {
 
 func (x *ListUpdatesResponse) Reset() {
 	*x = ListUpdatesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1338,7 @@ func (x *ListUpdatesResponse) String() string {
 func (*ListUpdatesResponse) ProtoMessage() {}
 
 func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1351,7 @@ func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*ListUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListUpdatesResponse) GetUpdates() []*Update {
@@ -1112,7 +1389,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1401,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1414,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Update) GetTenant() string {
@@ -1178,7 +1455,7 @@ type ReportStoredTracesRequest struct {
 
 func (x *ReportStoredTracesRequest) Reset() {
 	*x = ReportStoredTracesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1467,7 @@ func (x *ReportStoredTracesRequest) String() string {
 func (*ReportStoredTracesRequest) ProtoMessage() {}
 
 func (x *ReportStoredTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1480,7 @@ func (x *ReportStoredTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStoredTracesRequest.ProtoReflect.Descriptor instead.
 func (*ReportStoredTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportStoredTracesRequest) GetRanges() []*Range {
@@ -1222,7 +1499,7 @@ type ReportStoredTracesResponse struct {
 
 func (x *ReportStoredTracesResponse) Reset() {
 	*x = ReportStoredTracesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1234,7 +1511,7 @@ func (x *ReportStoredTracesResponse) String() string {
 func (*ReportStoredTracesResponse) ProtoMessage() {}
 
 func (x *ReportStoredTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1247,7 +1524,7 @@ func (x *ReportStoredTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStoredTracesResponse.ProtoReflect.Descriptor instead.
 func (*ReportStoredTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
 }
 
 // SampleTracesRequest selects the traces that start in a range.
@@ -1269,7 +1546,7 @@ type SampleTracesRequest struct {
 
 func (x *SampleTracesRequest) Reset() {
 	*x = SampleTracesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1558,7 @@ func (x *SampleTracesRequest) String() string {
 func (*SampleTracesRequest) ProtoMessage() {}
 
 func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1571,7 @@ func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesRequest.ProtoReflect.Descriptor instead.
 func (*SampleTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SampleTracesRequest) GetRange() *Range {
@@ -1346,7 +1623,7 @@ type SampleTracesResponse struct {
 
 func (x *SampleTracesResponse) Reset() {
 	*x = SampleTracesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1635,7 @@ func (x *SampleTracesResponse) String() string {
 func (*SampleTracesResponse) ProtoMessage() {}
 
 func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1648,7 @@ func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesResponse.ProtoReflect.Descriptor instead.
 func (*SampleTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SampleTracesResponse) GetTraces() []*Trace {
@@ -1410,7 +1687,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1699,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1712,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Trace) GetId() []byte {
@@ -1513,7 +1790,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1802,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1815,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Span) GetId() uint64 {
@@ -1716,7 +1993,7 @@ type Attribute struct {
 
 func (x *Attribute) Reset() {
 	*x = Attribute{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +2005,7 @@ func (x *Attribute) String() string {
 func (*Attribute) ProtoMessage() {}
 
 func (x *Attribute) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +2018,7 @@ func (x *Attribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attribute.ProtoReflect.Descriptor instead.
 func (*Attribute) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Attribute) GetKey() string {
@@ -1780,7 +2057,7 @@ type ReadTraceLogsRequest struct {
 
 func (x *ReadTraceLogsRequest) Reset() {
 	*x = ReadTraceLogsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +2069,7 @@ func (x *ReadTraceLogsRequest) String() string {
 func (*ReadTraceLogsRequest) ProtoMessage() {}
 
 func (x *ReadTraceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +2082,7 @@ func (x *ReadTraceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTraceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadTraceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadTraceLogsRequest) GetRange() *Range {
@@ -1848,7 +2125,7 @@ type ReadTraceLogsResponse struct {
 
 func (x *ReadTraceLogsResponse) Reset() {
 	*x = ReadTraceLogsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1860,7 +2137,7 @@ func (x *ReadTraceLogsResponse) String() string {
 func (*ReadTraceLogsResponse) ProtoMessage() {}
 
 func (x *ReadTraceLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1873,7 +2150,7 @@ func (x *ReadTraceLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTraceLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadTraceLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadTraceLogsResponse) GetTraces() []*TraceLogs {
@@ -1901,7 +2178,7 @@ type TraceLogs struct {
 
 func (x *TraceLogs) Reset() {
 	*x = TraceLogs{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2190,7 @@ func (x *TraceLogs) String() string {
 func (*TraceLogs) ProtoMessage() {}
 
 func (x *TraceLogs) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2203,7 @@ func (x *TraceLogs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceLogs.ProtoReflect.Descriptor instead.
 func (*TraceLogs) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TraceLogs) GetTraceId() []byte {
@@ -1956,7 +2233,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2245,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2258,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Log) GetTemplateId() string {
@@ -2015,7 +2292,7 @@ type ListKubernetesEventsRequest struct {
 
 func (x *ListKubernetesEventsRequest) Reset() {
 	*x = ListKubernetesEventsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2304,7 @@ func (x *ListKubernetesEventsRequest) String() string {
 func (*ListKubernetesEventsRequest) ProtoMessage() {}
 
 func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2317,7 @@ func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListKubernetesEventsRequest) GetRange() *Range {
@@ -2065,7 +2342,7 @@ type ListKubernetesEventsResponse struct {
 
 func (x *ListKubernetesEventsResponse) Reset() {
 	*x = ListKubernetesEventsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2077,7 +2354,7 @@ func (x *ListKubernetesEventsResponse) String() string {
 func (*ListKubernetesEventsResponse) ProtoMessage() {}
 
 func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2367,7 @@ func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListKubernetesEventsResponse) GetEvents() []*KubernetesEvent {
@@ -2141,7 +2418,7 @@ type KubernetesReport struct {
 
 func (x *KubernetesReport) Reset() {
 	*x = KubernetesReport{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2430,7 @@ func (x *KubernetesReport) String() string {
 func (*KubernetesReport) ProtoMessage() {}
 
 func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2443,7 @@ func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesReport.ProtoReflect.Descriptor instead.
 func (*KubernetesReport) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KubernetesReport) GetData() []byte {
@@ -2203,7 +2480,7 @@ type KubernetesEvent struct {
 
 func (x *KubernetesEvent) Reset() {
 	*x = KubernetesEvent{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2492,7 @@ func (x *KubernetesEvent) String() string {
 func (*KubernetesEvent) ProtoMessage() {}
 
 func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2505,7 @@ func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesEvent.ProtoReflect.Descriptor instead.
 func (*KubernetesEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *KubernetesEvent) GetTime() int64 {
@@ -2364,7 +2641,25 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x0e_initial_total\"=\n" +
 	"\tDurations\x12\x18\n" +
 	"\aindexes\x18\x01 \x03(\x11R\aindexes\x12\x16\n" +
-	"\x06counts\x18\x02 \x03(\x01R\x06counts\"\x14\n" +
+	"\x06counts\x18\x02 \x03(\x01R\x06counts\"b\n" +
+	"\x12ReadSummaryRequest\x122\n" +
+	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\x12\x18\n" +
+	"\asettled\x18\x02 \x01(\x03R\asettled\"I\n" +
+	"\x13ReadSummaryResponse\x12\x12\n" +
+	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x02 \x01(\bR\n" +
+	"incomplete\"N\n" +
+	"\x18ReadSummaryTotalsRequest\x122\n" +
+	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\"Y\n" +
+	"\x19ReadSummaryTotalsResponse\x12<\n" +
+	"\awindows\x18\x01 \x03(\v2\".triflow.evidence.v1.SummaryTotalsR\awindows\"\x98\x01\n" +
+	"\rSummaryTotals\x12\x16\n" +
+	"\x06window\x18\x01 \x01(\x03R\x06window\x12\x18\n" +
+	"\aentries\x18\x02 \x01(\x01R\aentries\x12#\n" +
+	"\rentry_seconds\x18\x03 \x01(\x01R\fentrySeconds\x12\x16\n" +
+	"\x06errors\x18\x04 \x01(\x01R\x06errors\x12\x18\n" +
+	"\astalled\x18\x05 \x01(\x01R\astalled\"\x14\n" +
 	"\x12ListMetricsRequest\"L\n" +
 	"\x13ListMetricsResponse\x125\n" +
 	"\ametrics\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.MetricR\ametrics\"{\n" +
@@ -2483,10 +2778,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x15SPAN_VIEW_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11SPAN_VIEW_ENTRIES\x10\x01\x12\x14\n" +
 	"\x10SPAN_VIEW_LEDGER\x10\x02\x12\x16\n" +
-	"\x12SPAN_VIEW_SERVICES\x10\x032\xb1\x03\n" +
+	"\x12SPAN_VIEW_SERVICES\x10\x032\x87\x05\n" +
 	"\x15SeriesEvidenceService\x12]\n" +
 	"\n" +
 	"ReadSeries\x12&.triflow.evidence.v1.ReadSeriesRequest\x1a'.triflow.evidence.v1.ReadSeriesResponse\x12`\n" +
+	"\vReadSummary\x12'.triflow.evidence.v1.ReadSummaryRequest\x1a(.triflow.evidence.v1.ReadSummaryResponse\x12r\n" +
+	"\x11ReadSummaryTotals\x12-.triflow.evidence.v1.ReadSummaryTotalsRequest\x1a..triflow.evidence.v1.ReadSummaryTotalsResponse\x12`\n" +
 	"\vListMetrics\x12'.triflow.evidence.v1.ListMetricsRequest\x1a(.triflow.evidence.v1.ListMetricsResponse\x12`\n" +
 	"\vListUpdates\x12'.triflow.evidence.v1.ListUpdatesRequest\x1a(.triflow.evidence.v1.ListUpdatesResponse\x12u\n" +
 	"\x12ReportStoredTraces\x12..triflow.evidence.v1.ReportStoredTracesRequest\x1a/.triflow.evidence.v1.ReportStoredTracesResponse2{\n" +
@@ -2510,7 +2807,7 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
 	(SpanView)(0),                        // 1: triflow.evidence.v1.SpanView
@@ -2520,28 +2817,33 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*Resource)(nil),                     // 5: triflow.evidence.v1.Resource
 	(*Series)(nil),                       // 6: triflow.evidence.v1.Series
 	(*Durations)(nil),                    // 7: triflow.evidence.v1.Durations
-	(*ListMetricsRequest)(nil),           // 8: triflow.evidence.v1.ListMetricsRequest
-	(*ListMetricsResponse)(nil),          // 9: triflow.evidence.v1.ListMetricsResponse
-	(*Metric)(nil),                       // 10: triflow.evidence.v1.Metric
-	(*ListUpdatesRequest)(nil),           // 11: triflow.evidence.v1.ListUpdatesRequest
-	(*ListUpdatesResponse)(nil),          // 12: triflow.evidence.v1.ListUpdatesResponse
-	(*Update)(nil),                       // 13: triflow.evidence.v1.Update
-	(*ReportStoredTracesRequest)(nil),    // 14: triflow.evidence.v1.ReportStoredTracesRequest
-	(*ReportStoredTracesResponse)(nil),   // 15: triflow.evidence.v1.ReportStoredTracesResponse
-	(*SampleTracesRequest)(nil),          // 16: triflow.evidence.v1.SampleTracesRequest
-	(*SampleTracesResponse)(nil),         // 17: triflow.evidence.v1.SampleTracesResponse
-	(*Trace)(nil),                        // 18: triflow.evidence.v1.Trace
-	(*Span)(nil),                         // 19: triflow.evidence.v1.Span
-	(*Attribute)(nil),                    // 20: triflow.evidence.v1.Attribute
-	(*ReadTraceLogsRequest)(nil),         // 21: triflow.evidence.v1.ReadTraceLogsRequest
-	(*ReadTraceLogsResponse)(nil),        // 22: triflow.evidence.v1.ReadTraceLogsResponse
-	(*TraceLogs)(nil),                    // 23: triflow.evidence.v1.TraceLogs
-	(*Log)(nil),                          // 24: triflow.evidence.v1.Log
-	(*ListKubernetesEventsRequest)(nil),  // 25: triflow.evidence.v1.ListKubernetesEventsRequest
-	(*ListKubernetesEventsResponse)(nil), // 26: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesReport)(nil),             // 27: triflow.evidence.v1.KubernetesReport
-	(*KubernetesEvent)(nil),              // 28: triflow.evidence.v1.KubernetesEvent
-	nil,                                  // 29: triflow.evidence.v1.Series.AttributesEntry
+	(*ReadSummaryRequest)(nil),           // 8: triflow.evidence.v1.ReadSummaryRequest
+	(*ReadSummaryResponse)(nil),          // 9: triflow.evidence.v1.ReadSummaryResponse
+	(*ReadSummaryTotalsRequest)(nil),     // 10: triflow.evidence.v1.ReadSummaryTotalsRequest
+	(*ReadSummaryTotalsResponse)(nil),    // 11: triflow.evidence.v1.ReadSummaryTotalsResponse
+	(*SummaryTotals)(nil),                // 12: triflow.evidence.v1.SummaryTotals
+	(*ListMetricsRequest)(nil),           // 13: triflow.evidence.v1.ListMetricsRequest
+	(*ListMetricsResponse)(nil),          // 14: triflow.evidence.v1.ListMetricsResponse
+	(*Metric)(nil),                       // 15: triflow.evidence.v1.Metric
+	(*ListUpdatesRequest)(nil),           // 16: triflow.evidence.v1.ListUpdatesRequest
+	(*ListUpdatesResponse)(nil),          // 17: triflow.evidence.v1.ListUpdatesResponse
+	(*Update)(nil),                       // 18: triflow.evidence.v1.Update
+	(*ReportStoredTracesRequest)(nil),    // 19: triflow.evidence.v1.ReportStoredTracesRequest
+	(*ReportStoredTracesResponse)(nil),   // 20: triflow.evidence.v1.ReportStoredTracesResponse
+	(*SampleTracesRequest)(nil),          // 21: triflow.evidence.v1.SampleTracesRequest
+	(*SampleTracesResponse)(nil),         // 22: triflow.evidence.v1.SampleTracesResponse
+	(*Trace)(nil),                        // 23: triflow.evidence.v1.Trace
+	(*Span)(nil),                         // 24: triflow.evidence.v1.Span
+	(*Attribute)(nil),                    // 25: triflow.evidence.v1.Attribute
+	(*ReadTraceLogsRequest)(nil),         // 26: triflow.evidence.v1.ReadTraceLogsRequest
+	(*ReadTraceLogsResponse)(nil),        // 27: triflow.evidence.v1.ReadTraceLogsResponse
+	(*TraceLogs)(nil),                    // 28: triflow.evidence.v1.TraceLogs
+	(*Log)(nil),                          // 29: triflow.evidence.v1.Log
+	(*ListKubernetesEventsRequest)(nil),  // 30: triflow.evidence.v1.ListKubernetesEventsRequest
+	(*ListKubernetesEventsResponse)(nil), // 31: triflow.evidence.v1.ListKubernetesEventsResponse
+	(*KubernetesReport)(nil),             // 32: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 33: triflow.evidence.v1.KubernetesEvent
+	nil,                                  // 34: triflow.evidence.v1.Series.AttributesEntry
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
@@ -2550,44 +2852,51 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	6,  // 3: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
 	5,  // 4: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
 	5,  // 5: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	29, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	34, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
 	7,  // 7: triflow.evidence.v1.Series.durations:type_name -> triflow.evidence.v1.Durations
-	10, // 8: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
-	13, // 9: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
-	0,  // 10: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
-	2,  // 11: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
-	2,  // 12: triflow.evidence.v1.ReportStoredTracesRequest.ranges:type_name -> triflow.evidence.v1.Range
-	2,  // 13: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
-	18, // 14: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
-	19, // 15: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
-	20, // 16: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
-	2,  // 17: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
-	2,  // 18: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
-	23, // 19: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
-	24, // 20: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
-	2,  // 21: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	28, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	27, // 23: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	27, // 24: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	3,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	8,  // 26: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	11, // 27: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	14, // 28: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	16, // 29: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	21, // 30: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
-	25, // 31: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	4,  // 32: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	9,  // 33: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	12, // 34: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	15, // 35: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	17, // 36: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	22, // 37: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
-	26, // 38: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	32, // [32:39] is the sub-list for method output_type
-	25, // [25:32] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	2,  // 8: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
+	2,  // 9: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
+	12, // 10: triflow.evidence.v1.ReadSummaryTotalsResponse.windows:type_name -> triflow.evidence.v1.SummaryTotals
+	15, // 11: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
+	18, // 12: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
+	0,  // 13: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
+	2,  // 14: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
+	2,  // 15: triflow.evidence.v1.ReportStoredTracesRequest.ranges:type_name -> triflow.evidence.v1.Range
+	2,  // 16: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
+	23, // 17: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
+	24, // 18: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
+	25, // 19: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
+	2,  // 20: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
+	2,  // 21: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
+	28, // 22: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
+	29, // 23: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
+	2,  // 24: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	33, // 25: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	32, // 26: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	32, // 27: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	3,  // 28: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	8,  // 29: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
+	10, // 30: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
+	13, // 31: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	16, // 32: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	19, // 33: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
+	21, // 34: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	26, // 35: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
+	30, // 36: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	4,  // 37: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	9,  // 38: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
+	11, // 39: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
+	14, // 40: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	17, // 41: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	20, // 42: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
+	22, // 43: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	27, // 44: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
+	31, // 45: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	37, // [37:46] is the sub-list for method output_type
+	28, // [28:37] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2602,7 +2911,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   28,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -24,6 +24,8 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	SeriesEvidenceService_ReadSeries_FullMethodName         = "/triflow.evidence.v1.SeriesEvidenceService/ReadSeries"
+	SeriesEvidenceService_ReadSummary_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummary"
+	SeriesEvidenceService_ReadSummaryTotals_FullMethodName  = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummaryTotals"
 	SeriesEvidenceService_ListMetrics_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ListMetrics"
 	SeriesEvidenceService_ListUpdates_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ListUpdates"
 	SeriesEvidenceService_ReportStoredTraces_FullMethodName = "/triflow.evidence.v1.SeriesEvidenceService/ReportStoredTraces"
@@ -38,6 +40,11 @@ type SeriesEvidenceServiceClient interface {
 	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
 	// the range has too many points.
 	ReadSeries(ctx context.Context, in *ReadSeriesRequest, opts ...grpc.CallOption) (*ReadSeriesResponse, error)
+	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
+	// RESOURCE_EXHAUSTED if there are too many rows.
+	ReadSummary(ctx context.Context, in *ReadSummaryRequest, opts ...grpc.CallOption) (*ReadSummaryResponse, error)
+	// ReadSummaryTotals returns the totals of each window that has summaries.
+	ReadSummaryTotals(ctx context.Context, in *ReadSummaryTotalsRequest, opts ...grpc.CallOption) (*ReadSummaryTotalsResponse, error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(ctx context.Context, in *ListMetricsRequest, opts ...grpc.CallOption) (*ListMetricsResponse, error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -58,6 +65,26 @@ func (c *seriesEvidenceServiceClient) ReadSeries(ctx context.Context, in *ReadSe
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadSeriesResponse)
 	err := c.cc.Invoke(ctx, SeriesEvidenceService_ReadSeries_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *seriesEvidenceServiceClient) ReadSummary(ctx context.Context, in *ReadSummaryRequest, opts ...grpc.CallOption) (*ReadSummaryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadSummaryResponse)
+	err := c.cc.Invoke(ctx, SeriesEvidenceService_ReadSummary_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *seriesEvidenceServiceClient) ReadSummaryTotals(ctx context.Context, in *ReadSummaryTotalsRequest, opts ...grpc.CallOption) (*ReadSummaryTotalsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadSummaryTotalsResponse)
+	err := c.cc.Invoke(ctx, SeriesEvidenceService_ReadSummaryTotals_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +130,11 @@ type SeriesEvidenceServiceServer interface {
 	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
 	// the range has too many points.
 	ReadSeries(context.Context, *ReadSeriesRequest) (*ReadSeriesResponse, error)
+	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
+	// RESOURCE_EXHAUSTED if there are too many rows.
+	ReadSummary(context.Context, *ReadSummaryRequest) (*ReadSummaryResponse, error)
+	// ReadSummaryTotals returns the totals of each window that has summaries.
+	ReadSummaryTotals(context.Context, *ReadSummaryTotalsRequest) (*ReadSummaryTotalsResponse, error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(context.Context, *ListMetricsRequest) (*ListMetricsResponse, error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -121,6 +153,12 @@ type UnimplementedSeriesEvidenceServiceServer struct{}
 
 func (UnimplementedSeriesEvidenceServiceServer) ReadSeries(context.Context, *ReadSeriesRequest) (*ReadSeriesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadSeries not implemented")
+}
+func (UnimplementedSeriesEvidenceServiceServer) ReadSummary(context.Context, *ReadSummaryRequest) (*ReadSummaryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadSummary not implemented")
+}
+func (UnimplementedSeriesEvidenceServiceServer) ReadSummaryTotals(context.Context, *ReadSummaryTotalsRequest) (*ReadSummaryTotalsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadSummaryTotals not implemented")
 }
 func (UnimplementedSeriesEvidenceServiceServer) ListMetrics(context.Context, *ListMetricsRequest) (*ListMetricsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListMetrics not implemented")
@@ -166,6 +204,42 @@ func _SeriesEvidenceService_ReadSeries_Handler(srv interface{}, ctx context.Cont
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(SeriesEvidenceServiceServer).ReadSeries(ctx, req.(*ReadSeriesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SeriesEvidenceService_ReadSummary_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadSummaryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SeriesEvidenceServiceServer).ReadSummary(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SeriesEvidenceService_ReadSummary_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SeriesEvidenceServiceServer).ReadSummary(ctx, req.(*ReadSummaryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SeriesEvidenceService_ReadSummaryTotals_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadSummaryTotalsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SeriesEvidenceServiceServer).ReadSummaryTotals(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SeriesEvidenceService_ReadSummaryTotals_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SeriesEvidenceServiceServer).ReadSummaryTotals(ctx, req.(*ReadSummaryTotalsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -234,6 +308,14 @@ var SeriesEvidenceService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadSeries",
 			Handler:    _SeriesEvidenceService_ReadSeries_Handler,
+		},
+		{
+			MethodName: "ReadSummary",
+			Handler:    _SeriesEvidenceService_ReadSummary_Handler,
+		},
+		{
+			MethodName: "ReadSummaryTotals",
+			Handler:    _SeriesEvidenceService_ReadSummaryTotals_Handler,
 		},
 		{
 			MethodName: "ListMetrics",

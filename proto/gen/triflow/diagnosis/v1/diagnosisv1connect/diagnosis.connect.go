@@ -46,6 +46,17 @@ const (
 	// DiagnosisServiceDiagnoseProcedure is the fully-qualified name of the DiagnosisService's Diagnose
 	// RPC.
 	DiagnosisServiceDiagnoseProcedure = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
+	// DiagnosisServiceDiffProcedure is the fully-qualified name of the DiagnosisService's Diff RPC.
+	DiagnosisServiceDiffProcedure = "/triflow.diagnosis.v1.DiagnosisService/Diff"
+	// DiagnosisServiceListIdentitiesProcedure is the fully-qualified name of the DiagnosisService's
+	// ListIdentities RPC.
+	DiagnosisServiceListIdentitiesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListIdentities"
+	// DiagnosisServiceCreateIdentityLinkProcedure is the fully-qualified name of the DiagnosisService's
+	// CreateIdentityLink RPC.
+	DiagnosisServiceCreateIdentityLinkProcedure = "/triflow.diagnosis.v1.DiagnosisService/CreateIdentityLink"
+	// DiagnosisServiceDeleteIdentityLinkProcedure is the fully-qualified name of the DiagnosisService's
+	// DeleteIdentityLink RPC.
+	DiagnosisServiceDeleteIdentityLinkProcedure = "/triflow.diagnosis.v1.DiagnosisService/DeleteIdentityLink"
 	// DiagnosisServiceSubmitFeedbackProcedure is the fully-qualified name of the DiagnosisService's
 	// SubmitFeedback RPC.
 	DiagnosisServiceSubmitFeedbackProcedure = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
@@ -116,6 +127,17 @@ type DiagnosisServiceClient interface {
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
+	// Diff lists what differs between a period and the healthy time before it, whether or not the period
+	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
+	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
+	Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error)
+	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
+	ListIdentities(context.Context, *connect.Request[v1.ListIdentitiesRequest]) (*connect.Response[v1.ListIdentitiesResponse], error)
+	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
+	// name. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 1000 links.
+	CreateIdentityLink(context.Context, *connect.Request[v1.CreateIdentityLinkRequest]) (*connect.Response[v1.CreateIdentityLinkResponse], error)
+	// DeleteIdentityLink removes a declared or learned link. Errors: NOT_FOUND.
+	DeleteIdentityLink(context.Context, *connect.Request[v1.DeleteIdentityLinkRequest]) (*connect.Response[v1.DeleteIdentityLinkResponse], error)
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
@@ -206,6 +228,30 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			httpClient,
 			baseURL+DiagnosisServiceDiagnoseProcedure,
 			connect.WithSchema(diagnosisServiceMethods.ByName("Diagnose")),
+			connect.WithClientOptions(opts...),
+		),
+		diff: connect.NewClient[v1.DiffRequest, v1.DiffResponse](
+			httpClient,
+			baseURL+DiagnosisServiceDiffProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("Diff")),
+			connect.WithClientOptions(opts...),
+		),
+		listIdentities: connect.NewClient[v1.ListIdentitiesRequest, v1.ListIdentitiesResponse](
+			httpClient,
+			baseURL+DiagnosisServiceListIdentitiesProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ListIdentities")),
+			connect.WithClientOptions(opts...),
+		),
+		createIdentityLink: connect.NewClient[v1.CreateIdentityLinkRequest, v1.CreateIdentityLinkResponse](
+			httpClient,
+			baseURL+DiagnosisServiceCreateIdentityLinkProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("CreateIdentityLink")),
+			connect.WithClientOptions(opts...),
+		),
+		deleteIdentityLink: connect.NewClient[v1.DeleteIdentityLinkRequest, v1.DeleteIdentityLinkResponse](
+			httpClient,
+			baseURL+DiagnosisServiceDeleteIdentityLinkProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("DeleteIdentityLink")),
 			connect.WithClientOptions(opts...),
 		),
 		submitFeedback: connect.NewClient[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse](
@@ -331,6 +377,10 @@ type diagnosisServiceClient struct {
 	getIncident         *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
 	getIncidentReport   *connect.Client[v1.GetIncidentReportRequest, v1.GetIncidentReportResponse]
 	diagnose            *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
+	diff                *connect.Client[v1.DiffRequest, v1.DiffResponse]
+	listIdentities      *connect.Client[v1.ListIdentitiesRequest, v1.ListIdentitiesResponse]
+	createIdentityLink  *connect.Client[v1.CreateIdentityLinkRequest, v1.CreateIdentityLinkResponse]
+	deleteIdentityLink  *connect.Client[v1.DeleteIdentityLinkRequest, v1.DeleteIdentityLinkResponse]
 	submitFeedback      *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
 	acknowledgeIncident *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
 	resolveIncident     *connect.Client[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse]
@@ -370,6 +420,26 @@ func (c *diagnosisServiceClient) GetIncidentReport(ctx context.Context, req *con
 // Diagnose calls triflow.diagnosis.v1.DiagnosisService.Diagnose.
 func (c *diagnosisServiceClient) Diagnose(ctx context.Context, req *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error) {
 	return c.diagnose.CallUnary(ctx, req)
+}
+
+// Diff calls triflow.diagnosis.v1.DiagnosisService.Diff.
+func (c *diagnosisServiceClient) Diff(ctx context.Context, req *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error) {
+	return c.diff.CallUnary(ctx, req)
+}
+
+// ListIdentities calls triflow.diagnosis.v1.DiagnosisService.ListIdentities.
+func (c *diagnosisServiceClient) ListIdentities(ctx context.Context, req *connect.Request[v1.ListIdentitiesRequest]) (*connect.Response[v1.ListIdentitiesResponse], error) {
+	return c.listIdentities.CallUnary(ctx, req)
+}
+
+// CreateIdentityLink calls triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink.
+func (c *diagnosisServiceClient) CreateIdentityLink(ctx context.Context, req *connect.Request[v1.CreateIdentityLinkRequest]) (*connect.Response[v1.CreateIdentityLinkResponse], error) {
+	return c.createIdentityLink.CallUnary(ctx, req)
+}
+
+// DeleteIdentityLink calls triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink.
+func (c *diagnosisServiceClient) DeleteIdentityLink(ctx context.Context, req *connect.Request[v1.DeleteIdentityLinkRequest]) (*connect.Response[v1.DeleteIdentityLinkResponse], error) {
+	return c.deleteIdentityLink.CallUnary(ctx, req)
 }
 
 // SubmitFeedback calls triflow.diagnosis.v1.DiagnosisService.SubmitFeedback.
@@ -479,6 +549,17 @@ type DiagnosisServiceHandler interface {
 	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
 	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
 	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
+	// Diff lists what differs between a period and the healthy time before it, whether or not the period
+	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
+	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
+	Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error)
+	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
+	ListIdentities(context.Context, *connect.Request[v1.ListIdentitiesRequest]) (*connect.Response[v1.ListIdentitiesResponse], error)
+	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
+	// name. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the tenant has 1000 links.
+	CreateIdentityLink(context.Context, *connect.Request[v1.CreateIdentityLinkRequest]) (*connect.Response[v1.CreateIdentityLinkResponse], error)
+	// DeleteIdentityLink removes a declared or learned link. Errors: NOT_FOUND.
+	DeleteIdentityLink(context.Context, *connect.Request[v1.DeleteIdentityLinkRequest]) (*connect.Response[v1.DeleteIdentityLinkResponse], error)
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
@@ -565,6 +646,30 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		DiagnosisServiceDiagnoseProcedure,
 		svc.Diagnose,
 		connect.WithSchema(diagnosisServiceMethods.ByName("Diagnose")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceDiffHandler := connect.NewUnaryHandler(
+		DiagnosisServiceDiffProcedure,
+		svc.Diff,
+		connect.WithSchema(diagnosisServiceMethods.ByName("Diff")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceListIdentitiesHandler := connect.NewUnaryHandler(
+		DiagnosisServiceListIdentitiesProcedure,
+		svc.ListIdentities,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ListIdentities")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceCreateIdentityLinkHandler := connect.NewUnaryHandler(
+		DiagnosisServiceCreateIdentityLinkProcedure,
+		svc.CreateIdentityLink,
+		connect.WithSchema(diagnosisServiceMethods.ByName("CreateIdentityLink")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceDeleteIdentityLinkHandler := connect.NewUnaryHandler(
+		DiagnosisServiceDeleteIdentityLinkProcedure,
+		svc.DeleteIdentityLink,
+		connect.WithSchema(diagnosisServiceMethods.ByName("DeleteIdentityLink")),
 		connect.WithHandlerOptions(opts...),
 	)
 	diagnosisServiceSubmitFeedbackHandler := connect.NewUnaryHandler(
@@ -691,6 +796,14 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceGetIncidentReportHandler.ServeHTTP(w, r)
 		case DiagnosisServiceDiagnoseProcedure:
 			diagnosisServiceDiagnoseHandler.ServeHTTP(w, r)
+		case DiagnosisServiceDiffProcedure:
+			diagnosisServiceDiffHandler.ServeHTTP(w, r)
+		case DiagnosisServiceListIdentitiesProcedure:
+			diagnosisServiceListIdentitiesHandler.ServeHTTP(w, r)
+		case DiagnosisServiceCreateIdentityLinkProcedure:
+			diagnosisServiceCreateIdentityLinkHandler.ServeHTTP(w, r)
+		case DiagnosisServiceDeleteIdentityLinkProcedure:
+			diagnosisServiceDeleteIdentityLinkHandler.ServeHTTP(w, r)
 		case DiagnosisServiceSubmitFeedbackProcedure:
 			diagnosisServiceSubmitFeedbackHandler.ServeHTTP(w, r)
 		case DiagnosisServiceAcknowledgeIncidentProcedure:
@@ -752,6 +865,22 @@ func (UnimplementedDiagnosisServiceHandler) GetIncidentReport(context.Context, *
 
 func (UnimplementedDiagnosisServiceHandler) Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.Diagnose is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.Diff is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ListIdentities(context.Context, *connect.Request[v1.ListIdentitiesRequest]) (*connect.Response[v1.ListIdentitiesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ListIdentities is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) CreateIdentityLink(context.Context, *connect.Request[v1.CreateIdentityLinkRequest]) (*connect.Response[v1.CreateIdentityLinkResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) DeleteIdentityLink(context.Context, *connect.Request[v1.DeleteIdentityLinkRequest]) (*connect.Response[v1.DeleteIdentityLinkResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error) {

@@ -43,6 +43,12 @@ const (
 	// SeriesEvidenceServiceReadSeriesProcedure is the fully-qualified name of the
 	// SeriesEvidenceService's ReadSeries RPC.
 	SeriesEvidenceServiceReadSeriesProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ReadSeries"
+	// SeriesEvidenceServiceReadSummaryProcedure is the fully-qualified name of the
+	// SeriesEvidenceService's ReadSummary RPC.
+	SeriesEvidenceServiceReadSummaryProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummary"
+	// SeriesEvidenceServiceReadSummaryTotalsProcedure is the fully-qualified name of the
+	// SeriesEvidenceService's ReadSummaryTotals RPC.
+	SeriesEvidenceServiceReadSummaryTotalsProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummaryTotals"
 	// SeriesEvidenceServiceListMetricsProcedure is the fully-qualified name of the
 	// SeriesEvidenceService's ListMetrics RPC.
 	SeriesEvidenceServiceListMetricsProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ListMetrics"
@@ -69,6 +75,11 @@ type SeriesEvidenceServiceClient interface {
 	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
 	// the range has too many points.
 	ReadSeries(context.Context, *connect.Request[v1.ReadSeriesRequest]) (*connect.Response[v1.ReadSeriesResponse], error)
+	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
+	// RESOURCE_EXHAUSTED if there are too many rows.
+	ReadSummary(context.Context, *connect.Request[v1.ReadSummaryRequest]) (*connect.Response[v1.ReadSummaryResponse], error)
+	// ReadSummaryTotals returns the totals of each window that has summaries.
+	ReadSummaryTotals(context.Context, *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -92,6 +103,18 @@ func NewSeriesEvidenceServiceClient(httpClient connect.HTTPClient, baseURL strin
 			httpClient,
 			baseURL+SeriesEvidenceServiceReadSeriesProcedure,
 			connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSeries")),
+			connect.WithClientOptions(opts...),
+		),
+		readSummary: connect.NewClient[v1.ReadSummaryRequest, v1.ReadSummaryResponse](
+			httpClient,
+			baseURL+SeriesEvidenceServiceReadSummaryProcedure,
+			connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSummary")),
+			connect.WithClientOptions(opts...),
+		),
+		readSummaryTotals: connect.NewClient[v1.ReadSummaryTotalsRequest, v1.ReadSummaryTotalsResponse](
+			httpClient,
+			baseURL+SeriesEvidenceServiceReadSummaryTotalsProcedure,
+			connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSummaryTotals")),
 			connect.WithClientOptions(opts...),
 		),
 		listMetrics: connect.NewClient[v1.ListMetricsRequest, v1.ListMetricsResponse](
@@ -118,6 +141,8 @@ func NewSeriesEvidenceServiceClient(httpClient connect.HTTPClient, baseURL strin
 // seriesEvidenceServiceClient implements SeriesEvidenceServiceClient.
 type seriesEvidenceServiceClient struct {
 	readSeries         *connect.Client[v1.ReadSeriesRequest, v1.ReadSeriesResponse]
+	readSummary        *connect.Client[v1.ReadSummaryRequest, v1.ReadSummaryResponse]
+	readSummaryTotals  *connect.Client[v1.ReadSummaryTotalsRequest, v1.ReadSummaryTotalsResponse]
 	listMetrics        *connect.Client[v1.ListMetricsRequest, v1.ListMetricsResponse]
 	listUpdates        *connect.Client[v1.ListUpdatesRequest, v1.ListUpdatesResponse]
 	reportStoredTraces *connect.Client[v1.ReportStoredTracesRequest, v1.ReportStoredTracesResponse]
@@ -126,6 +151,16 @@ type seriesEvidenceServiceClient struct {
 // ReadSeries calls triflow.evidence.v1.SeriesEvidenceService.ReadSeries.
 func (c *seriesEvidenceServiceClient) ReadSeries(ctx context.Context, req *connect.Request[v1.ReadSeriesRequest]) (*connect.Response[v1.ReadSeriesResponse], error) {
 	return c.readSeries.CallUnary(ctx, req)
+}
+
+// ReadSummary calls triflow.evidence.v1.SeriesEvidenceService.ReadSummary.
+func (c *seriesEvidenceServiceClient) ReadSummary(ctx context.Context, req *connect.Request[v1.ReadSummaryRequest]) (*connect.Response[v1.ReadSummaryResponse], error) {
+	return c.readSummary.CallUnary(ctx, req)
+}
+
+// ReadSummaryTotals calls triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals.
+func (c *seriesEvidenceServiceClient) ReadSummaryTotals(ctx context.Context, req *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error) {
+	return c.readSummaryTotals.CallUnary(ctx, req)
 }
 
 // ListMetrics calls triflow.evidence.v1.SeriesEvidenceService.ListMetrics.
@@ -149,6 +184,11 @@ type SeriesEvidenceServiceHandler interface {
 	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
 	// the range has too many points.
 	ReadSeries(context.Context, *connect.Request[v1.ReadSeriesRequest]) (*connect.Response[v1.ReadSeriesResponse], error)
+	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
+	// RESOURCE_EXHAUSTED if there are too many rows.
+	ReadSummary(context.Context, *connect.Request[v1.ReadSummaryRequest]) (*connect.Response[v1.ReadSummaryResponse], error)
+	// ReadSummaryTotals returns the totals of each window that has summaries.
+	ReadSummaryTotals(context.Context, *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -168,6 +208,18 @@ func NewSeriesEvidenceServiceHandler(svc SeriesEvidenceServiceHandler, opts ...c
 		SeriesEvidenceServiceReadSeriesProcedure,
 		svc.ReadSeries,
 		connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSeries")),
+		connect.WithHandlerOptions(opts...),
+	)
+	seriesEvidenceServiceReadSummaryHandler := connect.NewUnaryHandler(
+		SeriesEvidenceServiceReadSummaryProcedure,
+		svc.ReadSummary,
+		connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSummary")),
+		connect.WithHandlerOptions(opts...),
+	)
+	seriesEvidenceServiceReadSummaryTotalsHandler := connect.NewUnaryHandler(
+		SeriesEvidenceServiceReadSummaryTotalsProcedure,
+		svc.ReadSummaryTotals,
+		connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSummaryTotals")),
 		connect.WithHandlerOptions(opts...),
 	)
 	seriesEvidenceServiceListMetricsHandler := connect.NewUnaryHandler(
@@ -192,6 +244,10 @@ func NewSeriesEvidenceServiceHandler(svc SeriesEvidenceServiceHandler, opts ...c
 		switch r.URL.Path {
 		case SeriesEvidenceServiceReadSeriesProcedure:
 			seriesEvidenceServiceReadSeriesHandler.ServeHTTP(w, r)
+		case SeriesEvidenceServiceReadSummaryProcedure:
+			seriesEvidenceServiceReadSummaryHandler.ServeHTTP(w, r)
+		case SeriesEvidenceServiceReadSummaryTotalsProcedure:
+			seriesEvidenceServiceReadSummaryTotalsHandler.ServeHTTP(w, r)
 		case SeriesEvidenceServiceListMetricsProcedure:
 			seriesEvidenceServiceListMetricsHandler.ServeHTTP(w, r)
 		case SeriesEvidenceServiceListUpdatesProcedure:
@@ -209,6 +265,14 @@ type UnimplementedSeriesEvidenceServiceHandler struct{}
 
 func (UnimplementedSeriesEvidenceServiceHandler) ReadSeries(context.Context, *connect.Request[v1.ReadSeriesRequest]) (*connect.Response[v1.ReadSeriesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ReadSeries is not implemented"))
+}
+
+func (UnimplementedSeriesEvidenceServiceHandler) ReadSummary(context.Context, *connect.Request[v1.ReadSummaryRequest]) (*connect.Response[v1.ReadSummaryResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ReadSummary is not implemented"))
+}
+
+func (UnimplementedSeriesEvidenceServiceHandler) ReadSummaryTotals(context.Context, *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals is not implemented"))
 }
 
 func (UnimplementedSeriesEvidenceServiceHandler) ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error) {

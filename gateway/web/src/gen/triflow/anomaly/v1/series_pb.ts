@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/series.proto.
  */
 export const file_triflow_anomaly_v1_series: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiPgoWUXVlcnlQcm9tZXRoZXVzUmVxdWVzdBIQCghlbmRwb2ludBgBIAEoCRISCgpwYXJhbWV0ZXJzGAIgASgJIkgKF1F1ZXJ5UHJvbWV0aGV1c1Jlc3BvbnNlEgwKBGRhdGEYASABKAwSEAoId2FybmluZ3MYAiADKAkSDQoFaW5mb3MYAyADKAkikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiigIKD0luY3JlbWVudFNlcmllcxIMCgRuYW1lGAEgASgJEj8KBmxhYmVscxgCIAMoCzIvLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMuTGFiZWxzRW50cnkSMQoKaW5jcmVtZW50cxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnQSEgoKZmlyc3RfdGltZRgFIAEoAxITCgt1cGRhdGVfdGltZRgGIAEoAxIXCg91cGRhdGVfaW50ZXJ2YWwYByABKAMaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUoECAQQBSJgCglJbmNyZW1lbnQSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARI2CgxkaXN0cmlidXRpb24YAyABKAsyIC50cmlmbG93LmFub21hbHkudjEuRGlzdHJpYnV0aW9uIl4KDERpc3RyaWJ1dGlvbhILCgNzdW0YASABKAESEgoKemVyb19jb3VudBgCIAEoARIWCg5idWNrZXRfaW5kZXhlcxgDIAMoERIVCg1idWNrZXRfY291bnRzGAQgAygBIq8BChRBZGRJbmNyZW1lbnRzUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSMAoGc2VyaWVzGAUgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllc1VwZGF0ZRIOCgZibG9ja3MYBiADKAwSLQoIcmVsYWJlbHMYBCADKAsyGy50cmlmbG93LmFub21hbHkudjEuUmVsYWJlbEoECAMQBCKGAQoMU2VyaWVzVXBkYXRlEg4KBmxhYmVscxgBIAEoDBIxCgppbmNyZW1lbnRzGAIgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLkluY3JlbWVudBIzCglleGVtcGxhcnMYAyADKAsyIC50cmlmbG93LmFub21hbHkudjEuU3BhbkV4ZW1wbGFyIk4KDFNwYW5FeGVtcGxhchIQCgh0cmFjZV9pZBgBIAEoDBIPCgdzcGFuX2lkGAIgASgMEg0KBXZhbHVlGAMgASgBEgwKBHRpbWUYBCABKAMiQAoHUmVsYWJlbBIMCgRuYW1lGAEgASgJEg0KBWxhYmVsGAIgASgJEgwKBGZyb20YAyABKAkSCgoCdG8YBCABKAkiFwoVQWRkSW5jcmVtZW50c1Jlc3BvbnNlIrEBChVSZWFkSW5jcmVtZW50c1JlcXVlc3QSEQoJc2VsZWN0b3JzGAEgAygJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBInCgRzdGVwGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIk0KFlJlYWRJbmNyZW1lbnRzUmVzcG9uc2USMwoGc2VyaWVzGAEgAygLMiMudHJpZmxvdy5hbm9tYWx5LnYxLkluY3JlbWVudFNlcmllcyISChBHZXRMZWRnZXJSZXF1ZXN0Is8HChFHZXRMZWRnZXJSZXNwb25zZRIQCghyZWNlaXZlZBgBIAEoBBIOCgZzdG9yZWQYAiABKAQSEgoKZHVwbGljYXRlcxgDIAEoBBJHCglkaXNjYXJkZWQYBCADKAsyNC50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkRW50cnkSSwoLdW5ldmFsdWF0ZWQYBSADKAsyNi50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5ldmFsdWF0ZWRFbnRyeRJlChlkaXNjYXJkZWRfc3Bhbl9pbmNyZW1lbnRzGAYgAygLMkIudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLkRpc2NhcmRlZFNwYW5JbmNyZW1lbnRzRW50cnkSYwoYZGlzY2FyZGVkX2xvZ19pbmNyZW1lbnRzGAcgAygLMkEudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLkRpc2NhcmRlZExvZ0luY3JlbWVudHNFbnRyeRJhChd1bmV2YWx1YXRlZF9zcGFuX3BvaW50cxgIIAMoCzJALnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5VbmV2YWx1YXRlZFNwYW5Qb2ludHNFbnRyeRJfChZ1bmV2YWx1YXRlZF9sb2dfcG9pbnRzGAkgAygLMj8udHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLlVuZXZhbHVhdGVkTG9nUG9pbnRzRW50cnkaMAoORGlzY2FyZGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARoyChBVbmV2YWx1YXRlZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPgocRGlzY2FyZGVkU3BhbkluY3JlbWVudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGj0KG0Rpc2NhcmRlZExvZ0luY3JlbWVudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjwKGlVuZXZhbHVhdGVkU3BhblBvaW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaOwoZVW5ldmFsdWF0ZWRMb2dQb2ludHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBMqQDCg1TZXJpZXNTZXJ2aWNlEmoKD1F1ZXJ5UHJvbWV0aGV1cxIqLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVByb21ldGhldXNSZXF1ZXN0GisudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UHJvbWV0aGV1c1Jlc3BvbnNlEmQKDUFkZEluY3JlbWVudHMSKC50cmlmbG93LmFub21hbHkudjEuQWRkSW5jcmVtZW50c1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuQWRkSW5jcmVtZW50c1Jlc3BvbnNlEmcKDlJlYWRJbmNyZW1lbnRzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlYWRJbmNyZW1lbnRzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZWFkSW5jcmVtZW50c1Jlc3BvbnNlElgKCUdldExlZGdlchIkLnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXF1ZXN0GiUudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlQtIBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgtTZXJpZXNQcm90b1ABWkFnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hbm9tYWx5L3YxO2Fub21hbHl2MaICA1RBWKoCElRyaWZsb3cuQW5vbWFseS5WMcoCElRyaWZsb3dcQW5vbWFseVxWMeICHlRyaWZsb3dcQW5vbWFseVxWMVxHUEJNZXRhZGF0YeoCFFRyaWZsb3c6OkFub21hbHk6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiPgoWUXVlcnlQcm9tZXRoZXVzUmVxdWVzdBIQCghlbmRwb2ludBgBIAEoCRISCgpwYXJhbWV0ZXJzGAIgASgJIkgKF1F1ZXJ5UHJvbWV0aGV1c1Jlc3BvbnNlEgwKBGRhdGEYASABKAwSEAoId2FybmluZ3MYAiADKAkSDQoFaW5mb3MYAyADKAkikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiigIKD0luY3JlbWVudFNlcmllcxIMCgRuYW1lGAEgASgJEj8KBmxhYmVscxgCIAMoCzIvLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMuTGFiZWxzRW50cnkSMQoKaW5jcmVtZW50cxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnQSEgoKZmlyc3RfdGltZRgFIAEoAxITCgt1cGRhdGVfdGltZRgGIAEoAxIXCg91cGRhdGVfaW50ZXJ2YWwYByABKAMaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUoECAQQBSJgCglJbmNyZW1lbnQSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARI2CgxkaXN0cmlidXRpb24YAyABKAsyIC50cmlmbG93LmFub21hbHkudjEuRGlzdHJpYnV0aW9uIl4KDERpc3RyaWJ1dGlvbhILCgNzdW0YASABKAESEgoKemVyb19jb3VudBgCIAEoARIWCg5idWNrZXRfaW5kZXhlcxgDIAMoERIVCg1idWNrZXRfY291bnRzGAQgAygBIv4BChRBZGRJbmNyZW1lbnRzUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSMAoGc2VyaWVzGAUgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllc1VwZGF0ZRIOCgZibG9ja3MYBiADKAwSLQoIcmVsYWJlbHMYBCADKAsyGy50cmlmbG93LmFub21hbHkudjEuUmVsYWJlbBIzCglzdW1tYXJpZXMYByADKAsyIC50cmlmbG93LmFub21hbHkudjEuU3VtbWFyeUJsb2NrEhgKEGRlbGV0ZV9zdW1tYXJpZXMYCCABKAhKBAgDEAQiPwoMU3VtbWFyeUJsb2NrEhEKCXBhcnRpdGlvbhgBIAEoAxIOCgZ3aW5kb3cYAiABKAMSDAoEZGF0YRgDIAEoDCKGAQoMU2VyaWVzVXBkYXRlEg4KBmxhYmVscxgBIAEoDBIxCgppbmNyZW1lbnRzGAIgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLkluY3JlbWVudBIzCglleGVtcGxhcnMYAyADKAsyIC50cmlmbG93LmFub21hbHkudjEuU3BhbkV4ZW1wbGFyIk4KDFNwYW5FeGVtcGxhchIQCgh0cmFjZV9pZBgBIAEoDBIPCgdzcGFuX2lkGAIgASgMEg0KBXZhbHVlGAMgASgBEgwKBHRpbWUYBCABKAMiQAoHUmVsYWJlbBIMCgRuYW1lGAEgASgJEg0KBWxhYmVsGAIgASgJEgwKBGZyb20YAyABKAkSCgoCdG8YBCABKAkiFwoVQWRkSW5jcmVtZW50c1Jlc3BvbnNlIrEBChVSZWFkSW5jcmVtZW50c1JlcXVlc3QSEQoJc2VsZWN0b3JzGAEgAygJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBInCgRzdGVwGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIk0KFlJlYWRJbmNyZW1lbnRzUmVzcG9uc2USMwoGc2VyaWVzGAEgAygLMiMudHJpZmxvdy5hbm9tYWx5LnYxLkluY3JlbWVudFNlcmllcyISChBHZXRMZWRnZXJSZXF1ZXN0Is8HChFHZXRMZWRnZXJSZXNwb25zZRIQCghyZWNlaXZlZBgBIAEoBBIOCgZzdG9yZWQYAiABKAQSEgoKZHVwbGljYXRlcxgDIAEoBBJHCglkaXNjYXJkZWQYBCADKAsyNC50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkRW50cnkSSwoLdW5ldmFsdWF0ZWQYBSADKAsyNi50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5ldmFsdWF0ZWRFbnRyeRJlChlkaXNjYXJkZWRfc3Bhbl9pbmNyZW1lbnRzGAYgAygLMkIudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLkRpc2NhcmRlZFNwYW5JbmNyZW1lbnRzRW50cnkSYwoYZGlzY2FyZGVkX2xvZ19pbmNyZW1lbnRzGAcgAygLMkEudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLkRpc2NhcmRlZExvZ0luY3JlbWVudHNFbnRyeRJhChd1bmV2YWx1YXRlZF9zcGFuX3BvaW50cxgIIAMoCzJALnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5VbmV2YWx1YXRlZFNwYW5Qb2ludHNFbnRyeRJfChZ1bmV2YWx1YXRlZF9sb2dfcG9pbnRzGAkgAygLMj8udHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLlVuZXZhbHVhdGVkTG9nUG9pbnRzRW50cnkaMAoORGlzY2FyZGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARoyChBVbmV2YWx1YXRlZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPgocRGlzY2FyZGVkU3BhbkluY3JlbWVudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGj0KG0Rpc2NhcmRlZExvZ0luY3JlbWVudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjwKGlVuZXZhbHVhdGVkU3BhblBvaW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaOwoZVW5ldmFsdWF0ZWRMb2dQb2ludHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBMqQDCg1TZXJpZXNTZXJ2aWNlEmoKD1F1ZXJ5UHJvbWV0aGV1cxIqLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVByb21ldGhldXNSZXF1ZXN0GisudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UHJvbWV0aGV1c1Jlc3BvbnNlEmQKDUFkZEluY3JlbWVudHMSKC50cmlmbG93LmFub21hbHkudjEuQWRkSW5jcmVtZW50c1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuQWRkSW5jcmVtZW50c1Jlc3BvbnNlEmcKDlJlYWRJbmNyZW1lbnRzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlYWRJbmNyZW1lbnRzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZWFkSW5jcmVtZW50c1Jlc3BvbnNlElgKCUdldExlZGdlchIkLnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXF1ZXN0GiUudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlQtIBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgtTZXJpZXNQcm90b1ABWkFnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hbm9tYWx5L3YxO2Fub21hbHl2MaICA1RBWKoCElRyaWZsb3cuQW5vbWFseS5WMcoCElRyaWZsb3dcQW5vbWFseVxWMeICHlRyaWZsb3dcQW5vbWFseVxWMVxHUEJNZXRhZGF0YeoCFFRyaWZsb3c6OkFub21hbHk6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * QueryPrometheusRequest is a request to the Prometheus HTTP API.
@@ -273,6 +273,18 @@ export type AddIncrementsRequest = Message<"triflow.anomaly.v1.AddIncrementsRequ
    * @generated from field: repeated triflow.anomaly.v1.Relabel relabels = 4;
    */
   relabels: Relabel[];
+
+  /**
+   * @generated from field: repeated triflow.anomaly.v1.SummaryBlock summaries = 7;
+   */
+  summaries: SummaryBlock[];
+
+  /**
+   * Deletes all earlier summaries of the tenant.
+   *
+   * @generated from field: bool delete_summaries = 8;
+   */
+  deleteSummaries: boolean;
 };
 
 /**
@@ -281,6 +293,37 @@ export type AddIncrementsRequest = Message<"triflow.anomaly.v1.AddIncrementsRequ
  */
 export const AddIncrementsRequestSchema: GenMessage<AddIncrementsRequest> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 6);
+
+/**
+ * SummaryBlock holds keys or rows, in the encoding of the Go package pkg/facts/summary.
+ *
+ * @generated from message triflow.anomaly.v1.SummaryBlock
+ */
+export type SummaryBlock = Message<"triflow.anomaly.v1.SummaryBlock"> & {
+  /**
+   * @generated from field: int64 partition = 1;
+   */
+  partition: bigint;
+
+  /**
+   * The end of the window of the rows in Unix ms, or 0 for keys.
+   *
+   * @generated from field: int64 window = 2;
+   */
+  window: bigint;
+
+  /**
+   * @generated from field: bytes data = 3;
+   */
+  data: Uint8Array;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.SummaryBlock.
+ * Use `create(SummaryBlockSchema)` to create a new message.
+ */
+export const SummaryBlockSchema: GenMessage<SummaryBlock> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 7);
 
 /**
  * SeriesUpdate holds changes to one counter or histogram.
@@ -312,7 +355,7 @@ export type SeriesUpdate = Message<"triflow.anomaly.v1.SeriesUpdate"> & {
  * Use `create(SeriesUpdateSchema)` to create a new message.
  */
 export const SeriesUpdateSchema: GenMessage<SeriesUpdate> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 7);
+  messageDesc(file_triflow_anomaly_v1_series, 8);
 
 /**
  * SpanExemplar is a span that a series has counted.
@@ -348,7 +391,7 @@ export type SpanExemplar = Message<"triflow.anomaly.v1.SpanExemplar"> & {
  * Use `create(SpanExemplarSchema)` to create a new message.
  */
 export const SpanExemplarSchema: GenMessage<SpanExemplar> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 8);
+  messageDesc(file_triflow_anomaly_v1_series, 9);
 
 /**
  * Relabel moves the increments of the counters with a name and label value to the counters that have
@@ -383,7 +426,7 @@ export type Relabel = Message<"triflow.anomaly.v1.Relabel"> & {
  * Use `create(RelabelSchema)` to create a new message.
  */
 export const RelabelSchema: GenMessage<Relabel> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 9);
+  messageDesc(file_triflow_anomaly_v1_series, 10);
 
 /**
  * AddIncrementsResponse is empty. Increments that cannot be stored are counted in the ledger.
@@ -398,7 +441,7 @@ export type AddIncrementsResponse = Message<"triflow.anomaly.v1.AddIncrementsRes
  * Use `create(AddIncrementsResponseSchema)` to create a new message.
  */
 export const AddIncrementsResponseSchema: GenMessage<AddIncrementsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 10);
+  messageDesc(file_triflow_anomaly_v1_series, 11);
 
 /**
  * ReadIncrementsRequest selects series and intervals.
@@ -439,7 +482,7 @@ export type ReadIncrementsRequest = Message<"triflow.anomaly.v1.ReadIncrementsRe
  * Use `create(ReadIncrementsRequestSchema)` to create a new message.
  */
 export const ReadIncrementsRequestSchema: GenMessage<ReadIncrementsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 11);
+  messageDesc(file_triflow_anomaly_v1_series, 12);
 
 /**
  * ReadIncrementsResponse lists the series that increased.
@@ -458,7 +501,7 @@ export type ReadIncrementsResponse = Message<"triflow.anomaly.v1.ReadIncrementsR
  * Use `create(ReadIncrementsResponseSchema)` to create a new message.
  */
 export const ReadIncrementsResponseSchema: GenMessage<ReadIncrementsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 12);
+  messageDesc(file_triflow_anomaly_v1_series, 13);
 
 /**
  * GetLedgerRequest has no fields.
@@ -473,7 +516,7 @@ export type GetLedgerRequest = Message<"triflow.anomaly.v1.GetLedgerRequest"> & 
  * Use `create(GetLedgerRequestSchema)` to create a new message.
  */
 export const GetLedgerRequestSchema: GenMessage<GetLedgerRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 13);
+  messageDesc(file_triflow_anomaly_v1_series, 14);
 
 /**
  * GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -544,7 +587,7 @@ export type GetLedgerResponse = Message<"triflow.anomaly.v1.GetLedgerResponse"> 
  * Use `create(GetLedgerResponseSchema)` to create a new message.
  */
 export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 14);
+  messageDesc(file_triflow_anomaly_v1_series, 15);
 
 /**
  * SeriesService evaluates PromQL over OTLP metrics, under their Prometheus names, and over

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/evidence/v1/evidence.proto.
  */
 export const file_triflow_evidence_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyL0AgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB2hpc3RvcnkYAyABKAgSEAoIc2VydmljZXMYBCADKAkSDQoFYWZ0ZXIYBSABKAMSEQoJZXhjbHVzaXZlGAYgASgIEhUKDXN0YXRlX21ldHJpY3MYByADKAkSKwoEdmlldxgIIAEoDjIdLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhblZpZXcSGAoQb21pdHRlZF9zZXJ2aWNlcxgJIAMoCRIVCglzdW1tYXJpemUYCiABKAhCAhgBEhYKDmhlYWx0aF9tZXRyaWNzGAsgAygJEhsKE3BlcmlwaGVyYWxfc2VydmljZXMYDCADKAkSGAoQb3B0aW9uYWxfbWV0cmljcxgNIAMoCSJmChJSZWFkU2VyaWVzUmVzcG9uc2USKwoGc2VyaWVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5TZXJpZXMSEAoId2FybmluZ3MYAiADKAkSEQoJc2VsZWN0aW9uGAMgASgEIsYCCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIMCgRob3N0GAUgASgJEgsKA3BvZBgGIAEoCRIRCgljb250YWluZXIYByABKAkSFAoMY29udGFpbmVyX2lkGAggASgJEhEKCW5hbWVzcGFjZRgJIAEoCRIQCgh3b3JrbG9hZBgKIAEoCRIKCgJpcBgLIAEoCRIPCgdwcm9jZXNzGAwgASgJEhIKCmV4ZWN1dGFibGUYDSABKAkSDgoGdGFyZ2V0GA4gASgJEg8KB2NsdXN0ZXIYDyABKAkSDgoGY29tbWl0GBAgASgJEhUKDXdvcmtsb2FkX2tpbmQYESABKAkSEwoLY3JpdGljYWxpdHkYEiABKAki7AMKBlNlcmllcxIKCgJpZBgBIAEoBhIvCghyZXNvdXJjZRgCIAEoCzIdLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVzb3VyY2USDgoGc2lnbmFsGAMgASgJEhEKCW9wZXJhdGlvbhgEIAEoCRIrCgRwZWVyGAUgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRINCgVhc3luYxgGIAEoCBIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAESCwoDcDUwGA4gAygBEgsKA3A5MBgPIAMoARIaCg1pbml0aWFsX3RvdGFsGBAgASgBSACIAQESMQoJZHVyYXRpb25zGBEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5EdXJhdGlvbnMaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCEAoOX2luaXRpYWxfdG90YWwiLAoJRHVyYXRpb25zEg8KB2luZGV4ZXMYASADKBESDgoGY291bnRzGAIgAygBIhQKEkxpc3RNZXRyaWNzUmVxdWVzdCJDChNMaXN0TWV0cmljc1Jlc3BvbnNlEiwKB21ldHJpY3MYASADKAsyGy50cmlmbG93LmV2aWRlbmNlLnYxLk1ldHJpYyJSCgZNZXRyaWMSDAoEbmFtZRgBIAEoCRIMCgR1bml0GAIgASgJEhQKDGRpc3RyaWJ1dGlvbhgDIAEoCBIWCg5hdHRyaWJ1dGVfa2V5cxgEIAMoCSJBChJMaXN0VXBkYXRlc1JlcXVlc3QSFgoOYWZ0ZXJfcmV2aXNpb24YASABKAQSEwoLYWxsX3RlbmFudHMYAiABKAgiaAoTTGlzdFVwZGF0ZXNSZXNwb25zZRIsCgd1cGRhdGVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5VcGRhdGUSEAoIcmV2aXNpb24YAiABKAQSEQoJd2F0ZXJtYXJrGAMgASgDIoIBCgZVcGRhdGUSDgoGdGVuYW50GAEgASgJEisKBnNvdXJjZRgCIAEoDjIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU291cmNlEikKBXJhbmdlGAMgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRIQCghyZXZpc2lvbhgEIAEoBCJHChlSZXBvcnRTdG9yZWRUcmFjZXNSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2UiHAoaUmVwb3J0U3RvcmVkVHJhY2VzUmVzcG9uc2UiigEKE1NhbXBsZVRyYWNlc1JlcXVlc3QSKQoFcmFuZ2UYASABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg0KBWxpbWl0GAIgASgFEhcKD3dpdGhfYXR0cmlidXRlcxgDIAEoCBIRCgl0cmFjZV9pZHMYBCADKAwSDQoFdW50aWwYBSABKAMiYgoUU2FtcGxlVHJhY2VzUmVzcG9uc2USKgoGdHJhY2VzGAEgAygLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5UcmFjZRIMCgRtb3JlGAIgASgIEhAKCG5leHRfZW5kGAMgASgDIm0KBVRyYWNlEgoKAmlkGAEgASgMEg0KBXN0YXJ0GAIgASgDEg4KBndlaWdodBgDIAEoARIoCgVzcGFucxgEIAMoCzIZLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhbhIPCgdkcm9wcGVkGAUgASgIIpgDCgRTcGFuEgoKAmlkGAEgASgGEg4KBnBhcmVudBgCIAEoERIOCgZlbnRpdHkYAyABKAkSEAoIaW5zdGFuY2UYBCABKAkSDAoEbmFtZRgFIAEoCRIMCgRraW5kGAYgASgFEg8KB2FkZHJlc3MYByABKAkSDgoGY2FsbGVlGAggASgJEg4KBm9mZnNldBgJIAEoAxIQCghkdXJhdGlvbhgKIAEoAxIQCghjcml0aWNhbBgLIAEoAxIPCgdjb25uZWN0GAwgASgIEg4KBmZhaWxlZBgNIAEoCBINCgVlcnJvchgOIAEoCRINCgVxdWVyeRgPIAEoCRINCgVtYXJrcxgQIAEoDRIUCgx1bmlkZW50aWZpZWQYESABKAgSDgoGb3JwaGFuGBIgASgIEjIKCmF0dHJpYnV0ZXMYEyADKAsyHi50cmlmbG93LmV2aWRlbmNlLnYxLkF0dHJpYnV0ZRIOCgZkZW5pZWQYFCABKAgSDQoFZnJhbWUYFSABKAkSDQoFcm91dGUYFiABKAkSCwoDdXJsGBcgASgJIjkKCUF0dHJpYnV0ZRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAkSEAoIcmVzb3VyY2UYAyABKAgimgEKFFJlYWRUcmFjZUxvZ3NSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRIRCgl0cmFjZV9pZHMYAiADKAwSEgoKbWF4X290aGVycxgDIAEoBRIwCgxvdGhlcnNfcmFuZ2UYBCABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIl4KFVJlYWRUcmFjZUxvZ3NSZXNwb25zZRIuCgZ0cmFjZXMYASADKAsyHi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlTG9ncxIVCg1vdGhlcnNfd2VpZ2h0GAIgASgBIkUKCVRyYWNlTG9ncxIQCgh0cmFjZV9pZBgBIAEoDBImCgRsb2dzGAIgAygLMhgudHJpZmxvdy5ldmlkZW5jZS52MS5Mb2ciQwoDTG9nEhMKC3RlbXBsYXRlX2lkGAEgASgJEg8KB3NwYW5faWQYAiABKAYSFgoOdGltZV91bml4X25hbm8YAyABKAMiSAobTGlzdEt1YmVybmV0ZXNFdmVudHNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSLuAQocTGlzdEt1YmVybmV0ZXNFdmVudHNSZXNwb25zZRI0CgZldmVudHMYASADKAsyJC50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNFdmVudBIRCgl0cnVuY2F0ZWQYAiABKAgSNAoFZWRpdHMYAyADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSNwoIcHJvYmxlbXMYBCADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSFgoOaW52YWxpZF9yZXBvcnQYBSABKAkiMQoQS3ViZXJuZXRlc1JlcG9ydBIMCgRkYXRhGAEgASgMEg8KB2NsdXN0ZXIYAiABKAkijwEKD0t1YmVybmV0ZXNFdmVudBIMCgR0aW1lGAEgASgDEgwKBGtpbmQYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEgwKBG5hbWUYBCABKAkSDgoGcmVhc29uGAUgASgJEg8KB21lc3NhZ2UYBiABKAkSDwoHd2FybmluZxgHIAEoCBINCgVjb3VudBgIIAEoAypxCgZTb3VyY2USFgoSU09VUkNFX1VOU1BFQ0lGSUVEEAASEAoMU09VUkNFX1NQQU5TEAESEgoOU09VUkNFX01FVFJJQ1MQAhIPCgtTT1VSQ0VfTE9HUxADEhgKFFNPVVJDRV9TVE9SRURfVFJBQ0VTEAQqagoIU3BhblZpZXcSGQoVU1BBTl9WSUVXX1VOU1BFQ0lGSUVEEAASFQoRU1BBTl9WSUVXX0VOVFJJRVMQARIUChBTUEFOX1ZJRVdfTEVER0VSEAISFgoSU1BBTl9WSUVXX1NFUlZJQ0VTEAMysQMKFVNlcmllc0V2aWRlbmNlU2VydmljZRJdCgpSZWFkU2VyaWVzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1Jlc3BvbnNlEmAKC0xpc3RNZXRyaWNzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RNZXRyaWNzUmVzcG9uc2USYAoLTGlzdFVwZGF0ZXMSJy50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVxdWVzdBooLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdFVwZGF0ZXNSZXNwb25zZRJ1ChJSZXBvcnRTdG9yZWRUcmFjZXMSLi50cmlmbG93LmV2aWRlbmNlLnYxLlJlcG9ydFN0b3JlZFRyYWNlc1JlcXVlc3QaLy50cmlmbG93LmV2aWRlbmNlLnYxLlJlcG9ydFN0b3JlZFRyYWNlc1Jlc3BvbnNlMnsKFFRyYWNlRXZpZGVuY2VTZXJ2aWNlEmMKDFNhbXBsZVRyYWNlcxIoLnRyaWZsb3cuZXZpZGVuY2UudjEuU2FtcGxlVHJhY2VzUmVxdWVzdBopLnRyaWZsb3cuZXZpZGVuY2UudjEuU2FtcGxlVHJhY2VzUmVzcG9uc2Uy+QEKEkxvZ0V2aWRlbmNlU2VydmljZRJmCg1SZWFkVHJhY2VMb2dzEikudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkVHJhY2VMb2dzUmVxdWVzdBoqLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFRyYWNlTG9nc1Jlc3BvbnNlEnsKFExpc3RLdWJlcm5ldGVzRXZlbnRzEjAudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QaMS50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2VC2wEKF2NvbS50cmlmbG93LmV2aWRlbmNlLnYxQg1FdmlkZW5jZVByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2V2aWRlbmNlL3YxO2V2aWRlbmNldjGiAgNURViqAhNUcmlmbG93LkV2aWRlbmNlLlYxygITVHJpZmxvd1xFdmlkZW5jZVxWMeICH1RyaWZsb3dcRXZpZGVuY2VcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpFdmlkZW5jZTo6VjFiBnByb3RvMw");
+  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyL0AgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB2hpc3RvcnkYAyABKAgSEAoIc2VydmljZXMYBCADKAkSDQoFYWZ0ZXIYBSABKAMSEQoJZXhjbHVzaXZlGAYgASgIEhUKDXN0YXRlX21ldHJpY3MYByADKAkSKwoEdmlldxgIIAEoDjIdLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhblZpZXcSGAoQb21pdHRlZF9zZXJ2aWNlcxgJIAMoCRIVCglzdW1tYXJpemUYCiABKAhCAhgBEhYKDmhlYWx0aF9tZXRyaWNzGAsgAygJEhsKE3BlcmlwaGVyYWxfc2VydmljZXMYDCADKAkSGAoQb3B0aW9uYWxfbWV0cmljcxgNIAMoCSJmChJSZWFkU2VyaWVzUmVzcG9uc2USKwoGc2VyaWVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5TZXJpZXMSEAoId2FybmluZ3MYAiADKAkSEQoJc2VsZWN0aW9uGAMgASgEIsYCCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIMCgRob3N0GAUgASgJEgsKA3BvZBgGIAEoCRIRCgljb250YWluZXIYByABKAkSFAoMY29udGFpbmVyX2lkGAggASgJEhEKCW5hbWVzcGFjZRgJIAEoCRIQCgh3b3JrbG9hZBgKIAEoCRIKCgJpcBgLIAEoCRIPCgdwcm9jZXNzGAwgASgJEhIKCmV4ZWN1dGFibGUYDSABKAkSDgoGdGFyZ2V0GA4gASgJEg8KB2NsdXN0ZXIYDyABKAkSDgoGY29tbWl0GBAgASgJEhUKDXdvcmtsb2FkX2tpbmQYESABKAkSEwoLY3JpdGljYWxpdHkYEiABKAki7AMKBlNlcmllcxIKCgJpZBgBIAEoBhIvCghyZXNvdXJjZRgCIAEoCzIdLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVzb3VyY2USDgoGc2lnbmFsGAMgASgJEhEKCW9wZXJhdGlvbhgEIAEoCRIrCgRwZWVyGAUgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRINCgVhc3luYxgGIAEoCBIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAESCwoDcDUwGA4gAygBEgsKA3A5MBgPIAMoARIaCg1pbml0aWFsX3RvdGFsGBAgASgBSACIAQESMQoJZHVyYXRpb25zGBEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5EdXJhdGlvbnMaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCEAoOX2luaXRpYWxfdG90YWwiLAoJRHVyYXRpb25zEg8KB2luZGV4ZXMYASADKBESDgoGY291bnRzGAIgAygBIlEKElJlYWRTdW1tYXJ5UmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB3NldHRsZWQYAiABKAMiNwoTUmVhZFN1bW1hcnlSZXNwb25zZRIMCgRyb3dzGAEgASgMEhIKCmluY29tcGxldGUYAiABKAgiRgoYUmVhZFN1bW1hcnlUb3RhbHNSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2UiUAoZUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZRIzCgd3aW5kb3dzGAEgAygLMiIudHJpZmxvdy5ldmlkZW5jZS52MS5TdW1tYXJ5VG90YWxzImgKDVN1bW1hcnlUb3RhbHMSDgoGd2luZG93GAEgASgDEg8KB2VudHJpZXMYAiABKAESFQoNZW50cnlfc2Vjb25kcxgDIAEoARIOCgZlcnJvcnMYBCABKAESDwoHc3RhbGxlZBgFIAEoASIUChJMaXN0TWV0cmljc1JlcXVlc3QiQwoTTGlzdE1ldHJpY3NSZXNwb25zZRIsCgdtZXRyaWNzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5NZXRyaWMiUgoGTWV0cmljEgwKBG5hbWUYASABKAkSDAoEdW5pdBgCIAEoCRIUCgxkaXN0cmlidXRpb24YAyABKAgSFgoOYXR0cmlidXRlX2tleXMYBCADKAkiQQoSTGlzdFVwZGF0ZXNSZXF1ZXN0EhYKDmFmdGVyX3JldmlzaW9uGAEgASgEEhMKC2FsbF90ZW5hbnRzGAIgASgIImgKE0xpc3RVcGRhdGVzUmVzcG9uc2USLAoHdXBkYXRlcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuVXBkYXRlEhAKCHJldmlzaW9uGAIgASgEEhEKCXdhdGVybWFyaxgDIAEoAyKCAQoGVXBkYXRlEg4KBnRlbmFudBgBIAEoCRIrCgZzb3VyY2UYAiABKA4yGy50cmlmbG93LmV2aWRlbmNlLnYxLlNvdXJjZRIpCgVyYW5nZRgDIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USEAoIcmV2aXNpb24YBCABKAQiRwoZUmVwb3J0U3RvcmVkVHJhY2VzUmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIhwKGlJlcG9ydFN0b3JlZFRyYWNlc1Jlc3BvbnNlIooBChNTYW1wbGVUcmFjZXNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRINCgVsaW1pdBgCIAEoBRIXCg93aXRoX2F0dHJpYnV0ZXMYAyABKAgSEQoJdHJhY2VfaWRzGAQgAygMEg0KBXVudGlsGAUgASgDImIKFFNhbXBsZVRyYWNlc1Jlc3BvbnNlEioKBnRyYWNlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuVHJhY2USDAoEbW9yZRgCIAEoCBIQCghuZXh0X2VuZBgDIAEoAyJtCgVUcmFjZRIKCgJpZBgBIAEoDBINCgVzdGFydBgCIAEoAxIOCgZ3ZWlnaHQYAyABKAESKAoFc3BhbnMYBCADKAsyGS50cmlmbG93LmV2aWRlbmNlLnYxLlNwYW4SDwoHZHJvcHBlZBgFIAEoCCKYAwoEU3BhbhIKCgJpZBgBIAEoBhIOCgZwYXJlbnQYAiABKBESDgoGZW50aXR5GAMgASgJEhAKCGluc3RhbmNlGAQgASgJEgwKBG5hbWUYBSABKAkSDAoEa2luZBgGIAEoBRIPCgdhZGRyZXNzGAcgASgJEg4KBmNhbGxlZRgIIAEoCRIOCgZvZmZzZXQYCSABKAMSEAoIZHVyYXRpb24YCiABKAMSEAoIY3JpdGljYWwYCyABKAMSDwoHY29ubmVjdBgMIAEoCBIOCgZmYWlsZWQYDSABKAgSDQoFZXJyb3IYDiABKAkSDQoFcXVlcnkYDyABKAkSDQoFbWFya3MYECABKA0SFAoMdW5pZGVudGlmaWVkGBEgASgIEg4KBm9ycGhhbhgSIAEoCBIyCgphdHRyaWJ1dGVzGBMgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5BdHRyaWJ1dGUSDgoGZGVuaWVkGBQgASgIEg0KBWZyYW1lGBUgASgJEg0KBXJvdXRlGBYgASgJEgsKA3VybBgXIAEoCSI5CglBdHRyaWJ1dGUSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJEhAKCHJlc291cmNlGAMgASgIIpoBChRSZWFkVHJhY2VMb2dzUmVxdWVzdBIpCgVyYW5nZRgBIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USEQoJdHJhY2VfaWRzGAIgAygMEhIKCm1heF9vdGhlcnMYAyABKAUSMAoMb3RoZXJzX3JhbmdlGAQgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSJeChVSZWFkVHJhY2VMb2dzUmVzcG9uc2USLgoGdHJhY2VzGAEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5UcmFjZUxvZ3MSFQoNb3RoZXJzX3dlaWdodBgCIAEoASJFCglUcmFjZUxvZ3MSEAoIdHJhY2VfaWQYASABKAwSJgoEbG9ncxgCIAMoCzIYLnRyaWZsb3cuZXZpZGVuY2UudjEuTG9nIkMKA0xvZxITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIPCgdzcGFuX2lkGAIgASgGEhYKDnRpbWVfdW5peF9uYW5vGAMgASgDIkgKG0xpc3RLdWJlcm5ldGVzRXZlbnRzUmVxdWVzdBIpCgVyYW5nZRgBIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2Ui7gEKHExpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2USNAoGZXZlbnRzGAEgAygLMiQudHJpZmxvdy5ldmlkZW5jZS52MS5LdWJlcm5ldGVzRXZlbnQSEQoJdHJ1bmNhdGVkGAIgASgIEjQKBWVkaXRzGAMgAygLMiUudHJpZmxvdy5ldmlkZW5jZS52MS5LdWJlcm5ldGVzUmVwb3J0EjcKCHByb2JsZW1zGAQgAygLMiUudHJpZmxvdy5ldmlkZW5jZS52MS5LdWJlcm5ldGVzUmVwb3J0EhYKDmludmFsaWRfcmVwb3J0GAUgASgJIjEKEEt1YmVybmV0ZXNSZXBvcnQSDAoEZGF0YRgBIAEoDBIPCgdjbHVzdGVyGAIgASgJIo8BCg9LdWJlcm5ldGVzRXZlbnQSDAoEdGltZRgBIAEoAxIMCgRraW5kGAIgASgJEhEKCW5hbWVzcGFjZRgDIAEoCRIMCgRuYW1lGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIPCgdtZXNzYWdlGAYgASgJEg8KB3dhcm5pbmcYByABKAgSDQoFY291bnQYCCABKAMqcQoGU291cmNlEhYKElNPVVJDRV9VTlNQRUNJRklFRBAAEhAKDFNPVVJDRV9TUEFOUxABEhIKDlNPVVJDRV9NRVRSSUNTEAISDwoLU09VUkNFX0xPR1MQAxIYChRTT1VSQ0VfU1RPUkVEX1RSQUNFUxAEKmoKCFNwYW5WaWV3EhkKFVNQQU5fVklFV19VTlNQRUNJRklFRBAAEhUKEVNQQU5fVklFV19FTlRSSUVTEAESFAoQU1BBTl9WSUVXX0xFREdFUhACEhYKElNQQU5fVklFV19TRVJWSUNFUxADMocFChVTZXJpZXNFdmlkZW5jZVNlcnZpY2USXQoKUmVhZFNlcmllcxImLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1JlcXVlc3QaJy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTZXJpZXNSZXNwb25zZRJgCgtSZWFkU3VtbWFyeRInLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVJlc3BvbnNlEnIKEVJlYWRTdW1tYXJ5VG90YWxzEi0udHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVRvdGFsc1JlcXVlc3QaLi50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5VG90YWxzUmVzcG9uc2USYAoLTGlzdE1ldHJpY3MSJy50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RNZXRyaWNzUmVxdWVzdBooLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdE1ldHJpY3NSZXNwb25zZRJgCgtMaXN0VXBkYXRlcxInLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdFVwZGF0ZXNSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0VXBkYXRlc1Jlc3BvbnNlEnUKElJlcG9ydFN0b3JlZFRyYWNlcxIuLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVwb3J0U3RvcmVkVHJhY2VzUmVxdWVzdBovLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVwb3J0U3RvcmVkVHJhY2VzUmVzcG9uc2UyewoUVHJhY2VFdmlkZW5jZVNlcnZpY2USYwoMU2FtcGxlVHJhY2VzEigudHJpZmxvdy5ldmlkZW5jZS52MS5TYW1wbGVUcmFjZXNSZXF1ZXN0GikudHJpZmxvdy5ldmlkZW5jZS52MS5TYW1wbGVUcmFjZXNSZXNwb25zZTL5AQoSTG9nRXZpZGVuY2VTZXJ2aWNlEmYKDVJlYWRUcmFjZUxvZ3MSKS50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRUcmFjZUxvZ3NSZXF1ZXN0GioudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkVHJhY2VMb2dzUmVzcG9uc2USewoUTGlzdEt1YmVybmV0ZXNFdmVudHMSMC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RLdWJlcm5ldGVzRXZlbnRzUmVxdWVzdBoxLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdEt1YmVybmV0ZXNFdmVudHNSZXNwb25zZULbAQoXY29tLnRyaWZsb3cuZXZpZGVuY2UudjFCDUV2aWRlbmNlUHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZXZpZGVuY2UvdjE7ZXZpZGVuY2V2MaICA1RFWKoCE1RyaWZsb3cuRXZpZGVuY2UuVjHKAhNUcmlmbG93XEV2aWRlbmNlXFYx4gIfVHJpZmxvd1xFdmlkZW5jZVxWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OkV2aWRlbmNlOjpWMWIGcHJvdG8z");
 
 /**
  * Range is the event-time range (start, end] in Unix milliseconds.
@@ -422,6 +422,139 @@ export const DurationsSchema: GenMessage<Durations> = /*@__PURE__*/
   messageDesc(file_triflow_evidence_v1_evidence, 5);
 
 /**
+ * ReadSummaryRequest selects windows.
+ *
+ * @generated from message triflow.evidence.v1.ReadSummaryRequest
+ */
+export type ReadSummaryRequest = Message<"triflow.evidence.v1.ReadSummaryRequest"> & {
+  /**
+   * In increasing order, without overlaps.
+   *
+   * @generated from field: repeated triflow.evidence.v1.Range ranges = 1;
+   */
+  ranges: Range[];
+
+  /**
+   * Unfinished traces are counted only up to this time in Unix milliseconds.
+   *
+   * @generated from field: int64 settled = 2;
+   */
+  settled: bigint;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadSummaryRequest.
+ * Use `create(ReadSummaryRequestSchema)` to create a new message.
+ */
+export const ReadSummaryRequestSchema: GenMessage<ReadSummaryRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 6);
+
+/**
+ * ReadSummaryResponse contains the rows.
+ *
+ * @generated from message triflow.evidence.v1.ReadSummaryResponse
+ */
+export type ReadSummaryResponse = Message<"triflow.evidence.v1.ReadSummaryResponse"> & {
+  /**
+   * In the encoding of the Go package pkg/facts/summary.
+   *
+   * @generated from field: bytes rows = 1;
+   */
+  rows: Uint8Array;
+
+  /**
+   * Whether some stored rows could not be read.
+   *
+   * @generated from field: bool incomplete = 2;
+   */
+  incomplete: boolean;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadSummaryResponse.
+ * Use `create(ReadSummaryResponseSchema)` to create a new message.
+ */
+export const ReadSummaryResponseSchema: GenMessage<ReadSummaryResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 7);
+
+/**
+ * ReadSummaryTotalsRequest selects windows.
+ *
+ * @generated from message triflow.evidence.v1.ReadSummaryTotalsRequest
+ */
+export type ReadSummaryTotalsRequest = Message<"triflow.evidence.v1.ReadSummaryTotalsRequest"> & {
+  /**
+   * @generated from field: repeated triflow.evidence.v1.Range ranges = 1;
+   */
+  ranges: Range[];
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadSummaryTotalsRequest.
+ * Use `create(ReadSummaryTotalsRequestSchema)` to create a new message.
+ */
+export const ReadSummaryTotalsRequestSchema: GenMessage<ReadSummaryTotalsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 8);
+
+/**
+ * ReadSummaryTotalsResponse lists windows in the order of the ranges.
+ *
+ * @generated from message triflow.evidence.v1.ReadSummaryTotalsResponse
+ */
+export type ReadSummaryTotalsResponse = Message<"triflow.evidence.v1.ReadSummaryTotalsResponse"> & {
+  /**
+   * @generated from field: repeated triflow.evidence.v1.SummaryTotals windows = 1;
+   */
+  windows: SummaryTotals[];
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadSummaryTotalsResponse.
+ * Use `create(ReadSummaryTotalsResponseSchema)` to create a new message.
+ */
+export const ReadSummaryTotalsResponseSchema: GenMessage<ReadSummaryTotalsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 9);
+
+/**
+ * SummaryTotals holds the fields of the Go type summary.Totals.
+ *
+ * @generated from message triflow.evidence.v1.SummaryTotals
+ */
+export type SummaryTotals = Message<"triflow.evidence.v1.SummaryTotals"> & {
+  /**
+   * @generated from field: int64 window = 1;
+   */
+  window: bigint;
+
+  /**
+   * @generated from field: double entries = 2;
+   */
+  entries: number;
+
+  /**
+   * @generated from field: double entry_seconds = 3;
+   */
+  entrySeconds: number;
+
+  /**
+   * @generated from field: double errors = 4;
+   */
+  errors: number;
+
+  /**
+   * @generated from field: double stalled = 5;
+   */
+  stalled: number;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.SummaryTotals.
+ * Use `create(SummaryTotalsSchema)` to create a new message.
+ */
+export const SummaryTotalsSchema: GenMessage<SummaryTotals> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 10);
+
+/**
  * ListMetricsRequest is empty.
  *
  * @generated from message triflow.evidence.v1.ListMetricsRequest
@@ -434,7 +567,7 @@ export type ListMetricsRequest = Message<"triflow.evidence.v1.ListMetricsRequest
  * Use `create(ListMetricsRequestSchema)` to create a new message.
  */
 export const ListMetricsRequestSchema: GenMessage<ListMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 6);
+  messageDesc(file_triflow_evidence_v1_evidence, 11);
 
 /**
  * ListMetricsResponse lists metrics in any order.
@@ -453,7 +586,7 @@ export type ListMetricsResponse = Message<"triflow.evidence.v1.ListMetricsRespon
  * Use `create(ListMetricsResponseSchema)` to create a new message.
  */
 export const ListMetricsResponseSchema: GenMessage<ListMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 7);
+  messageDesc(file_triflow_evidence_v1_evidence, 12);
 
 /**
  * Metric describes an OTLP metric.
@@ -491,7 +624,7 @@ export type Metric = Message<"triflow.evidence.v1.Metric"> & {
  * Use `create(MetricSchema)` to create a new message.
  */
 export const MetricSchema: GenMessage<Metric> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 8);
+  messageDesc(file_triflow_evidence_v1_evidence, 13);
 
 /**
  * ListUpdatesRequest selects updates.
@@ -517,7 +650,7 @@ export type ListUpdatesRequest = Message<"triflow.evidence.v1.ListUpdatesRequest
  * Use `create(ListUpdatesRequestSchema)` to create a new message.
  */
 export const ListUpdatesRequestSchema: GenMessage<ListUpdatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 9);
+  messageDesc(file_triflow_evidence_v1_evidence, 14);
 
 /**
  * ListUpdatesResponse covers every matching write. Ranges may overlap and include unchanged time.
@@ -550,7 +683,7 @@ export type ListUpdatesResponse = Message<"triflow.evidence.v1.ListUpdatesRespon
  * Use `create(ListUpdatesResponseSchema)` to create a new message.
  */
 export const ListUpdatesResponseSchema: GenMessage<ListUpdatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 10);
+  messageDesc(file_triflow_evidence_v1_evidence, 15);
 
 /**
  * Update is a range that received data.
@@ -586,7 +719,7 @@ export type Update = Message<"triflow.evidence.v1.Update"> & {
  * Use `create(UpdateSchema)` to create a new message.
  */
 export const UpdateSchema: GenMessage<Update> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 11);
+  messageDesc(file_triflow_evidence_v1_evidence, 16);
 
 /**
  * ReportStoredTracesRequest covers the start times of newly stored traces.
@@ -605,7 +738,7 @@ export type ReportStoredTracesRequest = Message<"triflow.evidence.v1.ReportStore
  * Use `create(ReportStoredTracesRequestSchema)` to create a new message.
  */
 export const ReportStoredTracesRequestSchema: GenMessage<ReportStoredTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 12);
+  messageDesc(file_triflow_evidence_v1_evidence, 17);
 
 /**
  * ReportStoredTracesResponse is empty.
@@ -620,7 +753,7 @@ export type ReportStoredTracesResponse = Message<"triflow.evidence.v1.ReportStor
  * Use `create(ReportStoredTracesResponseSchema)` to create a new message.
  */
 export const ReportStoredTracesResponseSchema: GenMessage<ReportStoredTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 13);
+  messageDesc(file_triflow_evidence_v1_evidence, 18);
 
 /**
  * SampleTracesRequest selects the traces that start in a range.
@@ -668,7 +801,7 @@ export type SampleTracesRequest = Message<"triflow.evidence.v1.SampleTracesReque
  * Use `create(SampleTracesRequestSchema)` to create a new message.
  */
 export const SampleTracesRequestSchema: GenMessage<SampleTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 14);
+  messageDesc(file_triflow_evidence_v1_evidence, 19);
 
 /**
  * SampleTracesResponse contains the sample.
@@ -701,7 +834,7 @@ export type SampleTracesResponse = Message<"triflow.evidence.v1.SampleTracesResp
  * Use `create(SampleTracesResponseSchema)` to create a new message.
  */
 export const SampleTracesResponseSchema: GenMessage<SampleTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 15);
+  messageDesc(file_triflow_evidence_v1_evidence, 20);
 
 /**
  * Trace is a sampled trace.
@@ -742,7 +875,7 @@ export type Trace = Message<"triflow.evidence.v1.Trace"> & {
  * Use `create(TraceSchema)` to create a new message.
  */
 export const TraceSchema: GenMessage<Trace> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 16);
+  messageDesc(file_triflow_evidence_v1_evidence, 21);
 
 /**
  * Span is a span with times in nanoseconds.
@@ -887,7 +1020,7 @@ export type Span = Message<"triflow.evidence.v1.Span"> & {
  * Use `create(SpanSchema)` to create a new message.
  */
 export const SpanSchema: GenMessage<Span> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 17);
+  messageDesc(file_triflow_evidence_v1_evidence, 22);
 
 /**
  * Attribute is an attribute of a span, of its events or of its resource.
@@ -920,7 +1053,7 @@ export type Attribute = Message<"triflow.evidence.v1.Attribute"> & {
  * Use `create(AttributeSchema)` to create a new message.
  */
 export const AttributeSchema: GenMessage<Attribute> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 18);
+  messageDesc(file_triflow_evidence_v1_evidence, 23);
 
 /**
  * ReadTraceLogsRequest selects records with a trace ID.
@@ -957,7 +1090,7 @@ export type ReadTraceLogsRequest = Message<"triflow.evidence.v1.ReadTraceLogsReq
  * Use `create(ReadTraceLogsRequestSchema)` to create a new message.
  */
 export const ReadTraceLogsRequestSchema: GenMessage<ReadTraceLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 19);
+  messageDesc(file_triflow_evidence_v1_evidence, 24);
 
 /**
  * ReadTraceLogsResponse lists the traces that have records.
@@ -983,7 +1116,7 @@ export type ReadTraceLogsResponse = Message<"triflow.evidence.v1.ReadTraceLogsRe
  * Use `create(ReadTraceLogsResponseSchema)` to create a new message.
  */
 export const ReadTraceLogsResponseSchema: GenMessage<ReadTraceLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 20);
+  messageDesc(file_triflow_evidence_v1_evidence, 25);
 
 /**
  * TraceLogs holds the first 1000 records of a trace, oldest first.
@@ -1007,7 +1140,7 @@ export type TraceLogs = Message<"triflow.evidence.v1.TraceLogs"> & {
  * Use `create(TraceLogsSchema)` to create a new message.
  */
 export const TraceLogsSchema: GenMessage<TraceLogs> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 21);
+  messageDesc(file_triflow_evidence_v1_evidence, 26);
 
 /**
  * Log is a log record.
@@ -1038,7 +1171,7 @@ export type Log = Message<"triflow.evidence.v1.Log"> & {
  * Use `create(LogSchema)` to create a new message.
  */
 export const LogSchema: GenMessage<Log> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 22);
+  messageDesc(file_triflow_evidence_v1_evidence, 27);
 
 /**
  * ListKubernetesEventsRequest selects events by the time of their log record.
@@ -1057,7 +1190,7 @@ export type ListKubernetesEventsRequest = Message<"triflow.evidence.v1.ListKuber
  * Use `create(ListKubernetesEventsRequestSchema)` to create a new message.
  */
 export const ListKubernetesEventsRequestSchema: GenMessage<ListKubernetesEventsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 23);
+  messageDesc(file_triflow_evidence_v1_evidence, 28);
 
 /**
  * ListKubernetesEventsResponse lists events in any order.
@@ -1098,7 +1231,7 @@ export type ListKubernetesEventsResponse = Message<"triflow.evidence.v1.ListKube
  * Use `create(ListKubernetesEventsResponseSchema)` to create a new message.
  */
 export const ListKubernetesEventsResponseSchema: GenMessage<ListKubernetesEventsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 24);
+  messageDesc(file_triflow_evidence_v1_evidence, 29);
 
 /**
  * KubernetesReport is a report of the watcher.
@@ -1126,7 +1259,7 @@ export type KubernetesReport = Message<"triflow.evidence.v1.KubernetesReport"> &
  * Use `create(KubernetesReportSchema)` to create a new message.
  */
 export const KubernetesReportSchema: GenMessage<KubernetesReport> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 25);
+  messageDesc(file_triflow_evidence_v1_evidence, 30);
 
 /**
  * KubernetesEvent is an event about a pod, node or workload.
@@ -1186,7 +1319,7 @@ export type KubernetesEvent = Message<"triflow.evidence.v1.KubernetesEvent"> & {
  * Use `create(KubernetesEventSchema)` to create a new message.
  */
 export const KubernetesEventSchema: GenMessage<KubernetesEvent> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 26);
+  messageDesc(file_triflow_evidence_v1_evidence, 31);
 
 /**
  * Source is a type of stored telemetry.
@@ -1285,6 +1418,27 @@ export const SeriesEvidenceService: GenService<{
     methodKind: "unary";
     input: typeof ReadSeriesRequestSchema;
     output: typeof ReadSeriesResponseSchema;
+  },
+  /**
+   * ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
+   * RESOURCE_EXHAUSTED if there are too many rows.
+   *
+   * @generated from rpc triflow.evidence.v1.SeriesEvidenceService.ReadSummary
+   */
+  readSummary: {
+    methodKind: "unary";
+    input: typeof ReadSummaryRequestSchema;
+    output: typeof ReadSummaryResponseSchema;
+  },
+  /**
+   * ReadSummaryTotals returns the totals of each window that has summaries.
+   *
+   * @generated from rpc triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals
+   */
+  readSummaryTotals: {
+    methodKind: "unary";
+    input: typeof ReadSummaryTotalsRequestSchema;
+    output: typeof ReadSummaryTotalsResponseSchema;
   },
   /**
    * ListMetrics returns the OTLP metrics that the tenant has sent.
