@@ -125,3 +125,6 @@ func MentionIn(id, text string) (mention Mention) {
 	}
 	return mention
 }
+
+// SameSystem reports whether two names, such as "postgres" and "postgresql", stand for the same database protocol.
+func SameSystem(a, b string) bool { return canonicalSystem(a) == canonicalSystem(b) }

@@ -12,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/internal/testing/incrementstest"
+	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
@@ -31,6 +33,7 @@ type fakeAnomaly struct {
 	mu        sync.Mutex                              // guards all fields
 	series    map[string][]*anomalyv1.IncrementSeries // by tenant
 	sequences map[[2]string]uint64                    // by tenant and source
+	summaries []writtenBlock
 	progress  *anomalyv1.ReportProgressRequest
 	down      bool
 	// loseResponses makes calls fail after they have been applied.
@@ -51,6 +54,11 @@ func (a *fakeAnomaly) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrem
 	name := tenant.FromContext(ctx)
 	if key := [2]string{name, in.GetSource()}; in.GetSequence() > a.sequences[key] {
 		a.sequences[key], a.series[name] = in.GetSequence(), append(a.series[name], incrementstest.Decode(in)...)
+
+		for _, b := range in.GetSummaries() {
+			block := summary.Block{Tenant: name, Partition: b.GetPartition(), Window: b.GetWindow(), Data: b.GetData()}
+			a.summaries = append(a.summaries, writtenBlock{block, xxhash.Sum64String(in.GetSource())})
+		}
 	}
 	if a.loseResponses {
 		return nil, errDown
@@ -115,8 +123,48 @@ func (a *fakeAnomaly) values() map[string]float64 {
 			}
 		}
 	}
+	a.addSummaryValues(all)
 	maps.DeleteFunc(all, func(_ string, v float64) bool { return v == 0 })
 	return all
+}
+
+type writtenBlock struct {
+	summary.Block
+	writer uint64
+}
+
+// addSummaryValues adds the rows of each window. It omits Message.Text, which depends on the order of arrival.
+func (a *fakeAnomaly) addSummaryValues(all map[string]float64) {
+	type tenantWindow struct {
+		tenant string
+		window int64
+	}
+
+	done := map[tenantWindow]bool{}
+
+	for _, first := range a.summaries {
+		w := tenantWindow{first.Tenant, first.Window}
+		if w.window == 0 || done[w] {
+			continue
+		}
+
+		done[w] = true
+		merger := summary.NewMerger(summary.Ranges{{End: w.window}}, w.window)
+
+		for _, b := range a.summaries {
+			if b.Tenant == w.tenant && b.Partition == first.Partition && (b.Window == 0 || b.Window == w.window) {
+				merger.Add(b.writer, b.Block)
+			}
+		}
+
+		rows, _ := merger.Rows()
+		for _, r := range rows {
+			r.Text = ""
+			key := fmt.Sprintf("%s summary%+v @%d", w.tenant, r.Key, w.window)
+			all[key+" count"] += r.Count * 1e9
+			all[key+" sum"] += math.Round(r.Seconds*1e6) * 1e3
+		}
+	}
 }
 
 // publish counts the pushed spans and sends their increments.

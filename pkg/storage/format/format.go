@@ -5,7 +5,7 @@ package format
 import "fmt"
 
 // Current is the format that this version writes. Oldest is the first stable format.
-const Current, Oldest = 8, 5
+const Current, Oldest = 9, 5
 
 // Check returns an error that names the object and a remedy if this version cannot read its format.
 func Check(object string, number int) error {

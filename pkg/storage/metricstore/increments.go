@@ -63,6 +63,7 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 		if x.tenant != nil {
 			x.rows = x.tenant.derived.Begin(x.batch)
 			x.relabel(in.GetRelabels())
+			x.addSummaries(in)
 		}
 
 		w := incrementWriter{transaction: x, spans: updates.Windows{}, logs: updates.Windows{}, ignored: Counts{}}
@@ -74,6 +75,10 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 	})
 	if err != nil {
 		return fmt.Errorf("add increments: %w", err)
+	}
+
+	if in.GetDeleteSummaries() {
+		s.compactSummaries(ctx)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -108,6 +109,13 @@ func (s *Store) fairLimits(tenants []*tenantStore, now time.Time) (sizeLimits, e
 			parts = append(parts, contents)
 			series = append(series, fairshare.Claim{Used: table.Len()})
 		}
+
+		_, summaries, err := s.summaryPartitions(t, now)
+		if err != nil {
+			return sizeLimits{}, err
+		}
+
+		parts = append(parts, summaries)
 	}
 
 	// A part whose recent data exceeds its share displaces the old data of others only on a low disk.
@@ -137,8 +145,9 @@ func (s *Store) trimTables(t *tenantStore, now time.Time, limit pointdb.Size) ([
 
 	points, errPoints := t.points.Trim(cutoff, recent, limit)
 	derived, errDerived := t.derived.Trim(cutoff, recent, limit)
+	summaries, errSummaries := s.trimSummaries(t, now, limit)
 
-	return append(points, derived...), errors.Join(errPoints, errDerived)
+	return slices.Concat(points, derived, summaries), errors.Join(errPoints, errDerived, errSummaries)
 }
 
 // trim expires the idle streams of a tenant and applies retention to its TSDB. It follows trimTables.

@@ -43,6 +43,9 @@ const (
 	keyDescriptor  = 'm' // + Prometheus name
 	keyUpdates     = 'u' // + source
 	keyLogPosition = 'r' // for the empty tenant
+
+	keySummary          = 's' // + partition, window, writer, sequence, index
+	keySummaryPartition = 'w' // + partition
 )
 
 func tenantKey(kind byte, tenant string) []byte {

@@ -20,6 +20,9 @@ type attributes struct {
 
 	proxyEffect proxyEffect
 
+	// These come from keys outside the conventions, and do not affect the peer or the outcome.
+	otherStatement, errorText, upstreamAddress []byte
+
 	// Micrometer describes an HTTP request with the keys status, outcome and uri.
 	micrometerStatus   int
 	hasOutcome, hasURI bool
@@ -83,12 +86,18 @@ func (a *attributes) addOther(key []byte, v otlp.Value) {
 	case ResponseFlagsKey:
 		flags, _ := v.StringBytes()
 		a.proxyEffect = findResponseFlag(flags).Effect
+	case "query": // instrumentedsql, as in Hydra 2.3.0
+		set(&a.otherStatement, v)
+	case "upstream_address": // Envoy 1.40.0
+		set(&a.upstreamAddress, v)
 	case "status":
 		a.micrometerStatus = number(v)
 	case "outcome":
 		a.hasOutcome = true
 	case "uri":
 		a.hasURI = true
+	case "error.message", "lettuce.command.error": // see findings/lettuce-timeout-span-status.sh
+		set(&a.errorText, v)
 	default:
 		a.stream = a.stream || isStreamHeader(key) && isStreamValue(v)
 	}

@@ -30,6 +30,7 @@ type tables struct {
 	BrowserLikeProbes, ConstraintPhrases              []string
 	CancelPhrases, TimeoutPhrases                     []string
 	GRPCCodes                                         []string
+	KeyValueSystems                                   []string
 	GRPCErrors, GRPCCallerErrors                      []int
 	ResponseFlags                                     []responseFlag
 	SystemNames                                       map[string]string

@@ -224,3 +224,6 @@ defaultPorts:
 # Such a job behaves like a nested function call. See findings/temporal-typescript-internal-spans.sh.
 jobPrefixes: ['runworkflow:', 'runactivity:']
 jobStartPrefixes: ['startworkflow:', 'startchildworkflow:', 'signalwithstartworkflow:', 'startactivity:']
+
+# The statements of these systems are commands with keys, which cannot be told from the data of users.
+keyValueSystems: [redis, valkey, memcached, etcd]

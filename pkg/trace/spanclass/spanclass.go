@@ -78,6 +78,15 @@ type Class struct {
 	Message uint32
 	// Peer is the target of a call or connection, or the source of a message.
 	Peer Peer
+	// Target is the statement of a query if IsQuery is set, and otherwise the URL path of a request, if any.
+	Target []byte
+	// Socket is the network address of a call whose Peer has none.
+	Socket  []byte
+	IsQuery bool
+	// HasErrorText reports that an attribute describes an error, whatever the outcome is.
+	HasErrorText bool
+	// GRPCStatus is the status code of the response, or 0.
+	GRPCStatus uint8
 }
 
 // Failed reports whether the span by itself is an error.
@@ -144,6 +153,7 @@ func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
 	}
 
 	c.HTTPStatus = uint16(a.httpStatus)
+	a.describeTarget(&c)
 
 	switch {
 	case s.Kind == otlp.KindServer:

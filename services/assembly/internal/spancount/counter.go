@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/facts/summary"
 )
 
 // Uncounted holds numbers of spans by tenant and reason.
@@ -48,8 +49,11 @@ type Counter struct {
 	graph   graphBuilder
 	loads   cache[uint64, loadSeries]
 
+	summaryHandles cache[summaryKey, summary.Series]
+
 	// The state of the current round.
 	sums        increments.Accumulator
+	summaries   summary.Accumulator
 	loadWindows map[uint64]*loadWindow
 	changes     Changes
 	consumers   []uint64 // traces that link to a producer that has now arrived
@@ -112,6 +116,7 @@ func (c *Counter) countTrace(first *fragment) {
 
 	key, t := first.trace, &c.current
 	c.traces.get(key, t)
+	t.id = first.id
 	if !c.merge(t, c.removeCopiesInParts(key, t, arrived)) {
 		return
 	}
@@ -128,6 +133,7 @@ func (c *Counter) countTrace(first *fragment) {
 func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 	results := c.graph.build(key, t.spans)
 	c.graph.learnJobs()
+	changed = c.summarize(t, c.graph.place())
 
 	for i := range t.spans {
 		if s := &t.spans[i]; s.end > since && s.counted != results[i] {
@@ -175,7 +181,7 @@ func (c *Counter) Flush(lastSequence uint64) (changes Changes) {
 	c.countBusy()
 	changes, c.changes = c.changes, Changes{Uncounted: Uncounted{}}
 	changes.Facts, c.facts.dirty = c.facts.dirty, make(map[uint64]*Fact)
-	changes.Entries = c.sums.Flush(lastSequence)
+	changes.Entries = increments.AppendSummaries(c.sums.Flush(lastSequence), &c.summaries, lastSequence)
 	return changes
 }
 
@@ -184,6 +190,8 @@ func (c *Counter) Flush(lastSequence uint64) (changes Changes) {
 func (c *Counter) Expire() {
 	c.spareLoadWindows = nil
 	c.loads.expire()
+	c.summaryHandles.expire()
+	c.traces.variants.expire()
 	c.traces.operations.expire()
 	c.traces.edges.expire()
 	c.traces.accounts.expire()

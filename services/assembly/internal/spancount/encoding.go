@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"math"
 
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
@@ -18,6 +20,8 @@ type Journal interface {
 
 // trace holds the counted spans of one trace.
 type trace struct {
+	// id is known only while spans arrive. It is not stored.
+	id    id.Trace
 	spans []span
 	// postings is the contribution to the request ledger that has been added to the series.
 	postings []posting
@@ -38,6 +42,7 @@ type traceStore struct {
 	journal    Journal
 	salt       string
 	operations cache[uint64, operation]
+	variants   cache[uint64, variant]
 	edges      cache[uint64, edge]
 	accounts   cache[uint64, account]
 	buffer     []byte
@@ -61,9 +66,52 @@ func (ts *traceStore) put(key uint64, t *trace, tags []uint64) {
 		b, previousEnd = appendSpan(b, s, previousEnd), s.end
 	}
 
+	b = ts.appendPlacements(b, t.spans)
 	b = ts.appendPostings(b, t.postings)
 	ts.journal.Put(key, b, tags...)
 	ts.buffer = b
+}
+
+func (ts *traceStore) appendPlacements(b []byte, spans []span) []byte {
+	generation := ts.journal.Generation()
+	b = binary.LittleEndian.AppendUint16(b, startOfPlacements)
+
+	for i := range spans {
+		v, p := spans[i].variant, &spans[i].placed
+
+		b = append(b, byte(p.role)<<4|byte(p.outcome), byte(p.flags)<<4|p.measures)
+		b = binary.AppendUvarint(b, p.selfNanos)
+		b = binary.AppendVarint(b, int64(p.request))
+		b = binary.AppendVarint(b, int64(p.callee))
+		b = binary.AppendVarint(b, int64(p.call))
+		b = codec.AppendBool(b, v != nil)
+
+		if v == nil {
+			continue
+		}
+		if v.symbol.generation != generation {
+			v.symbol = ts.putSymbol(&v.variantFields)
+			ts.variants.put(v.symbol.key, v)
+		}
+
+		b = binary.LittleEndian.AppendUint64(b, v.symbol.key)
+	}
+
+	return b
+}
+
+func (ts *traceStore) readPlacements(r *codec.Reader, spans []span) {
+	for i := range spans {
+		first, second := r.Byte(), r.Byte()
+		spans[i].placed = placement{
+			role: summary.Role(first >> 4), outcome: summary.Outcome(first & 0xf), flags: summary.Flags(second >> 4), measures: second & 0xf,
+			selfNanos: r.Uvarint(), request: int32(r.Varint()), callee: int32(r.Varint()), call: int32(r.Varint()),
+		}
+
+		if r.Bool() {
+			spans[i].variant = readSymbol(r, ts.journal, &ts.variants, newVariant)
+		}
+	}
 }
 
 func (ts *traceStore) appendPostings(b []byte, postings []posting) []byte {
@@ -159,6 +207,11 @@ func (ts *traceStore) get(key uint64, t *trace) {
 		if flags == endOfSpans {
 			t.postings = ts.readPostings(&r, t.postings)
 			break
+		}
+
+		if flags == startOfPlacements {
+			ts.readPlacements(&r, t.spans)
+			continue
 		}
 
 		s := ts.readSpan(&r, flags, previousEnd)

@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
@@ -56,6 +57,7 @@ func (b *Batch) Reset() {
 // fragment is a run of spans of one trace.
 type fragment struct {
 	trace   uint64
+	id      id.Trace
 	spans   []span
 	next    *fragment
 	chained bool // another fragment points to this one
@@ -70,6 +72,7 @@ type Extractor struct {
 	byKey    cache[string, operation]
 	byFields cache[operationFields, operation]
 	bad      cache[uint64, badRequests] // by service
+	variants variantTable
 
 	key, graphQL []byte
 	resources    []resource
@@ -94,6 +97,7 @@ func (x *Extractor) Expire() {
 	x.byKey = cache[string, operation]{} // its keys are valid for only one period
 	x.byFields.expire()
 	x.bad.expire()
+	x.variants.expire()
 }
 
 // Extract replaces the contents of b with the spans of r.
@@ -119,9 +123,11 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 				s.start = in.Start
 			}
 		}
-		if s.op = x.operation(r, i, s); in.Links > 0 && s.op.consumes() {
+		if s.op = x.operation(r, i, s); in.Links > 0 && (s.op.consumes() || s.op.PeerKind == spanclass.Database) {
 			s.setLink(r.View, in)
 		}
+
+		s.variant = x.variants.get(r.View, in, &r.Classes[i], s)
 
 		if s.op.isRequest() && x.isInSurge(s, r.Received) {
 			b.Surge = true
@@ -129,7 +135,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 
 		b.Cost += 1 + int(min(s.duration(), maxLoadDuration)/step)
 		if n+1 == len(r.Spans) || r.View.Spans[r.Spans[n+1]].Trace != in.Trace {
-			b.fragments = append(b.fragments, fragment{trace: traceKey(tenant, in.Trace), spans: b.spans[from : n+1]})
+			b.fragments = append(b.fragments, fragment{trace: traceKey(tenant, in.Trace), id: in.Trace, spans: b.spans[from : n+1]})
 			from = n + 1
 		}
 	}

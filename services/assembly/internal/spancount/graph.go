@@ -25,19 +25,20 @@ type graphBuilder struct {
 	// hasProducer reports whether other traces may depend on the last one.
 	hasProducer bool
 
-	key       uint64
-	spans     []span
-	inferred  []span // the copy to which applyInferredKinds sets spans
-	results   []result
-	states    []spanState
-	nodes     []spanclass.Node
-	topDown   []int32 // parents precede their children
-	treeSpans []tree.Span
-	tree      *tree.Tree
-	builder   tree.Builder
-	workload  tree.Workload
-	linked    trace
-	ledger    ledgerBuilder
+	key        uint64
+	spans      []span
+	inferred   []span // the copy to which applyInferredKinds sets spans
+	results    []result
+	placements []placement
+	states     []spanState
+	nodes      []spanclass.Node
+	topDown    []int32 // parents precede their children
+	treeSpans  []tree.Span
+	tree       *tree.Tree
+	builder    tree.Builder
+	workload   tree.Workload
+	linked     trace
+	ledger     ledgerBuilder
 }
 
 type spanState struct {
@@ -53,6 +54,9 @@ type spanState struct {
 	answered bool
 	// receivesMessage marks a span that a message was delivered to.
 	receivesMessage bool
+	// markOrigins sets these. failedCallEnd is the earliest end of a call with an error in a request, or 0.
+	hasErrorBelow bool
+	failedCallEnd uint64
 }
 
 // build returns one result per span. They are valid until the next call.

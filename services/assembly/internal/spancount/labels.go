@@ -21,6 +21,7 @@ func (x *Extractor) describe(r *Request, in *otlp.Span, end uint64, t *traits) o
 		Role: t.Role, Messaging: t.Operation, Outcome: t.Outcome, Purpose: t.Purpose, Canceled: t.Canceled,
 		Handling: t.Handling, LacksProtocol: t.LacksProtocol, IsBatch: t.IsBatch, EmptyBatch: t.emptyBatch,
 		PeerKind: t.Peer.Kind, Peer: string(t.Peer.AppendName(nil)), PeerID: res.ResolvePeer(t.Peer).ID(),
+		Replica: res.Replica(), Address: addressOf(&t.Peer),
 	}
 	if int(in.Kind) < len(spanKinds) {
 		f.Kind = in.Kind
@@ -67,10 +68,11 @@ func (x *Extractor) limit(f *operationFields, at uint64) {
 		}
 	}
 	if len(f.Service) > maxServiceIDBytes || !x.limiter.admit(f.TenantKey, f.ServiceKey, at, x.limits.Services) {
-		overflow(&f.Service, &f.Instance, &f.Version, &f.Name)
+		overflow(&f.Service, &f.Instance, &f.Replica, &f.Version, &f.Name)
 		return
 	}
 	admit("instances", &f.Instance, maxInstances)
+	admit("replicas", &f.Replica, maxInstances)
 	admit("versions", &f.Version, maxVersions)
 	if tree.Kind(f.Kind).Receives() {
 		admit("requests", &f.Name, x.limits.Operations)

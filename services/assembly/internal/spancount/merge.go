@@ -49,12 +49,21 @@ func (x *spanIndex) find(spans []span, s *span) *span {
 // were any.
 func (c *Counter) merge(t *trace, arrived []span) (changed bool) {
 	var index spanIndex
+
+	hasPlacements := true
+
 	for i := range arrived {
 		s := &arrived[i]
 		switch earlier := index.find(t.spans, s); {
 		case earlier == nil:
 			t.spans = append(t.spans, *s)
 		case s.supersedes(earlier):
+			if hasPlacements {
+				c.retractPlacements(t)
+
+				hasPlacements = false
+			}
+
 			c.countSpan(earlier, retract)
 			c.countResult(earlier, retract)
 			*earlier = *s

@@ -23,11 +23,12 @@ const (
 // span holds the fields of a span that metrics depend on.
 type span struct {
 	op         *operation
+	variant    *variant // may be nil
 	id, parent id.Span
 	// start and end are in Unix nanoseconds, with start <= end. Both are 0 if op.Unusable is set.
 	start, end uint64
 	weight     float64
-	// linkTrace and linkSpan are the first link of a span that receives a message.
+	// linkTrace and linkSpan are the first link of a span that receives a message or calls a database.
 	linkTrace uint64
 	linkSpan  id.Span
 	// message is spanclass.Class.Message.
@@ -36,6 +37,8 @@ type span struct {
 	isNew bool
 	// counted is the result that has been added to the series.
 	counted result
+	// placed is the placement that has been added to the summaries.
+	placed placement
 }
 
 // result is the part of a span's contribution that depends on other spans. Durations are in
@@ -72,6 +75,8 @@ const (
 	hasMessage
 	// endOfSpans takes the place of a span in the encoding. The postings of the trace follow it.
 	endOfSpans
+	// startOfPlacements also takes the place of a span. The variant and the placement of each span follow it.
+	startOfPlacements = endOfSpans | 1
 )
 
 func (r *result) marks() spanclass.Marks {
@@ -136,6 +141,8 @@ type operationFields struct {
 	IsBatch                bool `json:",omitempty"`
 	// GraphQL is the result of spanclass.AppendGraphQL, or empty if the service has too many.
 	GraphQL string `json:",omitempty"`
+	// Replica is the result of entity.Resource.Replica, and Address the host and port of the peer.
+	Replica, Address string `json:",omitempty"`
 	// EmptyBatch marks a receive operation that returned no messages.
 	EmptyBatch bool
 	// Overflow is set if a label was replaced.
@@ -153,6 +160,9 @@ type operation struct {
 	childFact, parentFact uint64
 	// asynchronousFact is the key of the fact that the spans are jobs or start them.
 	asynchronousFact uint64
+	// stepKey is a hash of the fields that summaries use.
+	stepKey  uint64
+	hasRoute bool
 	// duration belongs to the Extractor.
 	duration movingMean
 	// The remaining fields belong to the Counter.
@@ -186,6 +196,8 @@ func newOperation(f operationFields) *operation {
 		childFact:        childFact(f.ServiceKey, f.Name, f.Kind),
 		parentFact:       hash(f.ServiceKey, f.Name, spanKinds[f.Kind], "parent"),
 		asynchronousFact: asynchronousFact(f.ServiceKey, f.Name, tree.Kind(f.Kind)),
+		stepKey:          hash(f.ServiceKey, f.Service, f.Replica, f.Version, f.Name, f.PeerID, nodeKinds[f.PeerKind], f.Address),
+		hasRoute:         hasRoute(f.Name),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -101,6 +102,7 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 	}
 
 	c.Outbox, err = t.counts.flush(moves, c.Checkpoint.Sequence)
+	c.Outbox = increments.AppendSummaries(c.Outbox, &t.summaries.sums, c.Checkpoint.Sequence)
 	c.Checkpoint.Sequence += uint64(len(c.Outbox))
 	return c, err
 }
@@ -152,6 +154,7 @@ func (t *Tenant) count(j *job, ledger *logstore.Ledger) {
 			ledger.Uncounted[reasonOutboxFull]++
 		default:
 			t.counts.add(l, template)
+			t.summaries.add(l, template)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -39,6 +40,8 @@ type line struct {
 	drain.Line
 	fingerprint fingerprint
 	resource    *entity.Resolved
+	trace       id.Trace
+	reason      []byte // see reasonOf
 	untimed     bool   // the record has no timestamps, so Time is the receive time
 	unusable    string // ledger reason if Time cannot be used for counting
 }
@@ -147,6 +150,8 @@ func groupFrames(lines []line) {
 func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, received time.Time) line {
 	t := logstore.Times{Event: r.Time, Observed: r.Observed}.Resolve(received)
 	l := line{Line: drain.Line{Text: miningText(v, r), Time: t.At, Severity: logstore.SeverityRank(v, r)}, resource: resource}
+	l.trace = r.Trace
+	l.reason = reasonOf(v, r)
 
 	hasValidEvent := r.Time != 0 && !t.BadEvent
 	hasValidObserved := r.Observed != 0 && !t.BadObserved

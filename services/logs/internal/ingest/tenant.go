@@ -43,7 +43,8 @@ type Tenant struct {
 
 	mu         sync.Mutex // guards the fields below; acquired after writeSlot
 	catalog    *catalog
-	counts     *counter            // nil until the next commit
+	counts     *counter // nil until the next commit
+	summaries  *summarizer
 	checkpoint logstore.Checkpoint // as committed
 	others     logstore.Ledger     // sum of the other replicas
 	sent       uint64              // sequence number of the last outbox entry known to be delivered
@@ -73,6 +74,7 @@ func (t *Tenant) restore() error {
 	defer t.mu.Unlock()
 
 	t.counts = nil
+	t.summaries = newSummarizer(t.name)
 	t.catalog, t.checkpoint, t.sent = newCatalog(t.cfg, rec), rec.Checkpoint, rec.Checkpoint.Sequence
 	if pending {
 		t.sent = oldest.Sequence - 1

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
@@ -57,9 +58,15 @@ func (s *Store) createNext() (err error) {
 	w := blockdb.NewBatch(next)
 	defer w.Close()
 
-	for _, kind := range []byte{kindPosition, kindCheckpoint, kindOutbox} {
+	for _, kind := range []byte{kindPosition, kindCheckpoint} {
 		w.Check(blockdb.Scan(db, kind, func(key, value []byte) error { w.Set(key, value); return nil }))
 	}
+
+	w.Check(blockdb.Scan(db, kindOutbox, func(key, value []byte) error {
+		value, err := increments.WithoutSummaries(value)
+		w.Set(key, value)
+		return err
+	}))
 	w.Set([]byte{kindMeta}, (&meta{stored: s.meta.stored}).append(nil))
 	return w.Commit(pebble.Sync)
 }

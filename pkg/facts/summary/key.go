@@ -1,0 +1,158 @@
+package summary
+
+import (
+	"github.com/triflow/triflow/pkg/storage/codec"
+)
+
+// Overflow replaces a value that exceeds a limit.
+const Overflow = "(other)"
+
+// Role is the type of work that a step does. The values of this and the following types are stored.
+type Role uint8
+
+// The roles.
+const (
+	// Internal includes a span that repeats a call which another span describes.
+	Internal Role = iota
+	// Request is the first span of a service for a request, message or job.
+	Request
+	Call
+	// Send is a call that publishes a message.
+	Send
+	// Connect is a wait for a pooled or new connection.
+	Connect
+	Log
+)
+
+// Outcome is how a span ended, or the severity of a log record.
+type Outcome uint8
+
+// The outcomes, from the least severe.
+const (
+	OK Outcome = iota
+	Canceled
+	// Warning is also the outcome of a successful span that records an exception.
+	Warning
+	// Rejected means that the response blames the request, as HTTP 404 does.
+	Rejected
+	Failed
+)
+
+// Measure is what a row counts.
+type Measure uint8
+
+// The measures.
+const (
+	// SelfTime counts each span when it ends, with the time that no child covers. It also counts log records.
+	SelfTime Measure = iota
+	// Duration counts each span with the role Request again, with its whole duration.
+	Duration
+	// Stalled counts a span with at least StallTime of self time again, that long after its start.
+	Stalled
+	// Unfinished counts each trace that lacks a parent span, at the last span that has ended.
+	Unfinished
+)
+
+// Flags describe the position of a span in its trace.
+type Flags uint8
+
+// The flags.
+const (
+	// Entry marks a request that starts a trace or handles a message. It is set only for the measure Duration.
+	Entry Flags = 1 << iota
+	// Origin marks a span with an error that has no error below it. An internal span also has no failed call before it.
+	Origin
+	// Waits marks a span whose duration says nothing about its health, such as a long poll.
+	Waits
+)
+
+// Peer is the target of a call, as the caller describes it.
+type Peer struct {
+	// ID is empty if the span names no target. Kind is a value of entity.Resource.Dependency.
+	ID, Kind string
+	// Address is a host with an optional port.
+	Address string
+}
+
+// Message is an error message or a log line, with its credentials masked.
+type Message struct {
+	// Template is the result of AppendTemplate, or Overflow.
+	Template string
+	// Text is the original. It is set only for the first text of each template in 15 seconds.
+	Text string
+}
+
+// Step holds the properties that a span or a log record has by itself.
+type Step struct {
+	// Service is the ID of the sender, and Replica the result of entity.Resource.Replica.
+	Service, Replica, Version string
+	// Name is a span name, or the ID of a mined log template.
+	Name string
+	// Detail is a statement without its literals, or a path without its identifiers.
+	Detail string
+	Peer   Peer
+	// Status is the status code of an error, such as "503" or "UNAVAILABLE".
+	Status string
+	Message
+}
+
+// Callee is the span that handled a call or a message.
+type Callee struct {
+	Service, Request string
+	// Replica is set only if the call has an IP address.
+	Replica string
+}
+
+// Key identifies a row.
+type Key struct {
+	Step
+	// Request is the name of the request that the span belongs to, or empty if that span is missing.
+	Request string
+	Callee  Callee
+	Role    Role
+	Outcome Outcome
+	Measure Measure
+	Flags   Flags
+}
+
+// textFields returns the strings of k in their stored order.
+func (k *Key) textFields() [15]*string {
+	return [...]*string{
+		&k.Service, &k.Replica, &k.Version, &k.Name, &k.Detail, &k.Peer.ID, &k.Peer.Kind, &k.Peer.Address,
+		&k.Status, &k.Template, &k.Text, &k.Request, &k.Callee.Service, &k.Callee.Request, &k.Callee.Replica,
+	}
+}
+
+func (k *Key) append(b []byte) []byte {
+	b = append(b, byte(k.Role), byte(k.Outcome), byte(k.Measure), byte(k.Flags))
+	for _, field := range k.textFields() {
+		b = codec.AppendBytes(b, *field)
+	}
+
+	return b
+}
+
+// parseKey reverses Key.append. The strings of the result share the memory of encoded.
+func parseKey(encoded string) (k Key, ok bool) {
+	r := codec.Reader{Buf: []byte(encoded)}
+	k.Role = Role(r.Byte())
+	k.Outcome = Outcome(r.Byte())
+	k.Measure = Measure(r.Byte())
+	k.Flags = Flags(r.Byte())
+
+	for _, field := range k.textFields() {
+		length := len(r.Bytes())
+		end := len(encoded) - len(r.Buf)
+		*field = encoded[end-length : end]
+	}
+
+	return k, !r.Failed
+}
+
+// overflow returns the key under which k is counted if its partition has too many keys.
+func (k *Key) overflow() Key {
+	return Key{
+		Step:    Step{Service: k.Service, Name: Overflow},
+		Request: Overflow, Role: k.Role, Outcome: k.Outcome, Measure: k.Measure, Flags: k.Flags,
+	}
+}
