@@ -1,0 +1,102 @@
+package identity
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+)
+
+const app = "app,environment=prod"
+
+func exporterOn(host string) Sender {
+	r := entity.Resource{Service: entity.Service{Name: "postgres"}, Instance: host + ":9187", Target: host, Exporter: "postgresql"}
+	return Sender{r, entity.Metrics}
+}
+
+func logsOn(name, host string) Sender {
+	return Sender{entity.Resource{Service: entity.Service{Name: name}, Instance: host, Host: host}, entity.Logs}
+}
+
+// query returns a call from app to a database. An empty host leaves the database unnamed.
+func query(host string) *summary.Row {
+	r := &summary.Row{Key: summary.Key{Role: summary.Call, Step: summary.Step{Service: app, Name: "query", Peer: summary.Peer{Kind: entity.Database}}}}
+	if host != "" {
+		r.Peer.ID = "postgresql@" + host + ",environment=prod"
+		r.Peer.Address = host + ":5432"
+	}
+
+	return r
+}
+
+func TestStoreExporterAndLogsAreOneEntity(t *testing.T) {
+	orders, users := query("orders"), query("users")
+	senders := []Sender{exporterOn("orders"), exporterOn("users"), logsOn("database", "orders"), logsOn("app", "web-1")}
+	table := New(senders, []*summary.Row{orders, users}, nil)
+
+	require.Len(t, table.Entities(), 3)
+	require.Same(t, table.Callee(&orders.Key), table.Sender("postgres", "orders"))
+	require.Same(t, table.Callee(&orders.Key), table.Sender("database", "orders"))
+	require.Same(t, table.Callee(&users.Key), table.Sender("postgres", "users"))
+	require.Same(t, table.Sender(app, ""), table.Sender("app", "web-1"))
+}
+
+func TestSharedHostJoinsOnlyTheStore(t *testing.T) {
+	table := New([]Sender{logsOn("nginx", "box"), logsOn("postgres", "box")}, []*summary.Row{query("box")}, nil)
+
+	require.Equal(t, "nginx", table.Sender("nginx", "box").Label)
+	require.Equal(t, "postgresql@box", table.Sender("postgres", "box").Label)
+}
+
+func TestUnnamedStore(t *testing.T) {
+	unnamed := query("")
+	both := []Sender{exporterOn("orders"), exporterOn("users")}
+	labelWith := func(senders []Sender, links []Link) string {
+		return New(senders, []*summary.Row{unnamed}, links).Callee(&unnamed.Key).Label
+	}
+
+	require.Equal(t, "the database of app", labelWith(both, nil))
+	require.Equal(t, "postgresql@orders", labelWith(both[:1], nil))
+	require.Equal(t, "postgresql@users", labelWith(both, []Link{{Kind: Dependency, From: "app", To: "postgresql@users"}}))
+
+	t.Run("an error names its address", func(t *testing.T) {
+		connect := &summary.Row{Key: summary.Key{Role: summary.Call, Step: summary.Step{Service: app, Name: "open"}}}
+		connect.Text = "dial tcp users:5432: connection refused"
+
+		table := New(both, []*summary.Row{unnamed, connect}, nil)
+		require.Equal(t, "postgresql@users", table.Callee(&connect.Key).Label)
+		require.Equal(t, "postgresql@users", labelWith(both, table.Learned))
+	})
+
+	t.Run("an error names a store without telemetry", func(t *testing.T) {
+		failed := query("")
+		failed.Peer.ID = "postgresql"
+		failed.Text = `connection to server at "ledger" (10.0.0.7), port 5432 failed`
+
+		require.Equal(t, "postgresql@ledger", New(nil, []*summary.Row{failed}, nil).Callee(&failed.Key).Label)
+	})
+
+	t.Run("an error names a table", func(t *testing.T) {
+		failed := query("")
+		failed.Text = `relation "users" does not exist`
+
+		require.Empty(t, New(both, []*summary.Row{failed}, nil).Learned)
+	})
+}
+
+func TestCyclicAliasesGiveOneEntity(t *testing.T) {
+	links := []Link{{Kind: Alias, From: "a", To: "b", Evidence: "declared"}, {Kind: Alias, From: "b", To: "a", Evidence: "declared"}}
+	require.Len(t, New([]Sender{logsOn("a", "x"), logsOn("b", "y")}, nil, links).Entities(), 1)
+}
+
+func TestForkedWorkersAreOneReplica(t *testing.T) {
+	var senders []Sender
+
+	for _, instance := range []string{"d4c91c0b-0f2f-4f00-8000-000000000001", "d4c91c0b-0f2f-4f00-8000-000000000002", "canary"} {
+		senders = append(senders, Sender{entity.Resource{Service: entity.Service{Name: "web"}, Instance: instance, Host: "web-1"}, entity.Traces})
+	}
+
+	require.Equal(t, map[string]bool{"web-1": true, "canary": true}, New(senders, nil, nil).Entities()[0].Replicas)
+}

@@ -1,0 +1,175 @@
+package identity
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+)
+
+// identifyStores merges the stores without an address into those that have one.
+func (t *Table) identifyStores(rows []*summary.Row, links []Link) {
+	for _, store := range t.unnamedStores() {
+		if target, evidence := t.declaredStore(store, links); target != nil {
+			store.mergeInto(target, evidence)
+		}
+	}
+
+	t.learnFromErrors(rows)
+
+	unnamed := t.unnamedStores()
+	for _, store := range unnamed {
+		target := t.only(store.Service, func(e *Entity) bool { return !e.IsUsed && store.mayBe(e) })
+		if target == nil {
+			continue
+		}
+
+		if !slices.ContainsFunc(unnamed, func(rival *Entity) bool { return rival != store && rival.mayBe(target) }) {
+			store.mergeInto(target, "It is the only store without an address, and this is the only such store without callers.")
+		}
+	}
+}
+
+func (t *Table) unnamedStores() []*Entity {
+	return t.filter(func(e *Entity) bool { return e.user != nil })
+}
+
+// mayBe reports whether nothing contradicts that the unnamed store e is the store named.
+func (e *Entity) mayBe(named *Entity) bool {
+	if named.Kind != entity.Database || named.user != nil || !mayShareScope(e.Service, named.Service) {
+		return false
+	}
+
+	// Without a known system, only its statements have shown that e is a store.
+	if spanclass.DefaultPort(e.system) == 0 {
+		return !spanclass.IsKeyValueSystem(named.system) && e.system != "sqlite"
+	}
+
+	return entity.SameSystem(e.system, named.system)
+}
+
+// declaredStore returns the only declared dependency of the user of an unnamed store that may be this store.
+func (t *Table) declaredStore(store *Entity, links []Link) (found *Entity, evidence string) {
+	for _, l := range links {
+		if l.Kind != Dependency || !entity.MatchService(l.From, store.user.ID()) {
+			continue
+		}
+
+		switch target := t.targetOf(l, store.user); {
+		case target == nil, !store.mayBe(target):
+		case found != nil:
+			return nil, ""
+		default:
+			found = target
+			evidence = l.Evidence
+		}
+	}
+
+	return found, evidence
+}
+
+// learnFromErrors identifies the target of a call without an address by its errors, unless they name several entities.
+func (t *Table) learnFromErrors(rows []*summary.Row) {
+	named := entity.Unique[call, *Entity]{}
+
+	for _, r := range rows {
+		c, callee := t.callOf(&r.Key), t.Callee(&r.Key)
+		isUnnamed := callee == nil || callee.user != nil
+		if r.Text == "" || c.caller == nil || !isUnnamed {
+			continue
+		}
+
+		mentions := t.Mentions(c.caller, r.Text)
+		if len(mentions) == 0 && callee != nil {
+			mentions = t.addMentionedStore(callee, r.Text)
+		}
+
+		for _, e := range mentions {
+			named.Add(c, e)
+		}
+	}
+
+	targets := entity.Unique[*Entity, *Entity]{}
+
+	for c, target := range named {
+		if target != nil {
+			targets.Add(t.storeOf(c, target), target)
+		}
+	}
+
+	for c, target := range named {
+		t.callees[c] = cmp.Or(t.callees[c], target)
+	}
+
+	for _, store := range t.unnamedStores() {
+		if target := targets[store]; target != nil {
+			const evidence = "An error of its calls named the host of this entity."
+
+			store.mergeInto(target, evidence)
+			t.Learned = append(t.Learned, Link{Kind: Alias, From: store.ID(), To: target.ID(), Evidence: evidence})
+		}
+	}
+}
+
+// addressPattern matches a host and its port, with or without its resolved address between them.
+var addressPattern = regexp.MustCompile(`([\w.-]+)(?:/[\d.]*)?"?(?: \([\d.]+\))?(?::|,? port )(\d+)`)
+
+// addMentionedStore adds the store that an error of an unnamed store names, although nothing else knows it. Only the
+// default port of its system tells its address from others.
+func (t *Table) addMentionedStore(unnamed *Entity, text string) []*Entity {
+	port := spanclass.DefaultPort(unnamed.system)
+	caller := entity.Resource{Service: unnamed.user.Service}
+
+	for _, match := range addressPattern.FindAllStringSubmatch(text, -1) {
+		if port != 0 && match[2] == strconv.Itoa(int(port)) {
+			return []*Entity{t.add(entity.Resource{Service: caller.PeerAt(unnamed.system, match[1]), Dependency: entity.Database})}
+		}
+	}
+
+	return nil
+}
+
+// storeOf returns the unnamed store that an error of a call shows to be target, or nil.
+func (t *Table) storeOf(c call, target *Entity) *Entity {
+	if store := t.callees[c]; store != nil {
+		if hasUnknownKind := target.Kind == "" && !target.IsTraced; hasUnknownKind || store.mayBe(target) {
+			return store
+		}
+
+		return nil
+	}
+
+	// An attempt to connect has no statement that would show its store.
+	for other, callee := range t.callees {
+		if other.caller == c.caller && callee == target {
+			return nil
+		}
+	}
+
+	return t.only(c.caller.Service, func(e *Entity) bool { return e.user == c.caller && e.mayBe(target) })
+}
+
+// hostPattern matches a host name that is marked as one: by a port, a resolved address, a URL or a keyword.
+// A bare word would also match the names of tables and users.
+var hostPattern = regexp.MustCompile(`([\w.-]+)(?:(?:/[\d.]*)?:\d{2,5}\b|"? \(\d+\.)|(?:://|\bhost[=: ]+['"]?|\d \()([\w.-]+)`)
+
+// Mentions returns the other entities whose hosts appear in a text of an entity.
+func (t *Table) Mentions(author *Entity, text string) (found []*Entity) {
+	for _, match := range hostPattern.FindAllStringSubmatch(strings.ToLower(text), -1) {
+		host := match[1] + match[2]
+		e := t.only(author.Service, func(e *Entity) bool {
+			return e.isAt(host) || e.Name == host || e.Replicas[host] || e.Aliases[match[0]] != ""
+		})
+
+		if e != nil && e != author && !slices.Contains(found, e) {
+			found = append(found, e)
+		}
+	}
+
+	return found
+}
