@@ -1,0 +1,173 @@
+// Package diff compares a period with its baseline, and states each difference as a counted fact.
+//
+// It is pure, looks at every entity, and knows no fault type, library or wording. An error that is new is
+// quoted, whether or not anything understands it. Each file has one comparison. rank.go orders their facts,
+// and thresholds.go has the tuned numbers. See docs/decisions/0113-facts.md.
+//
+// Times are in Unix milliseconds.
+package diff
+
+import (
+	"cmp"
+
+	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
+)
+
+// Input holds the telemetry of a period and its baseline. Any signal may be missing.
+type Input struct {
+	Period summary.Range
+	// Baseline may be empty. All failures and error logs are then listed.
+	Baseline summary.Ranges
+	// Settled is the time up to which the telemetry has arrived. Later absence is no evidence.
+	Settled int64
+
+	Rows, BaselineRows []*summary.Row
+	// Senders and Metrics cover the time from the start of the baseline to the end of the period.
+	Senders []Sender
+	Metrics []Metric
+	Changes []Change
+	Scope   Scope
+}
+
+// Sender describes when a resource has sent a signal.
+type Sender struct {
+	identity.Sender
+	// Windows lists the windows with items, in increasing order.
+	Windows []int64
+}
+
+// Metric is a series of an OTLP metric.
+type Metric struct {
+	// Service is the ID of the sender.
+	Service, Replica string
+	Name             string
+	Attributes       map[string]string
+	Meaning          *semantics.Meaning
+	// IsRate is true if the values are increases per second, and IsCount if they are numbers of requests per export.
+	IsRate, IsCount bool
+	// Times is in increasing order, and parallel to Values.
+	Times  []int64
+	Values []float64
+}
+
+// Change is a reported deploy, an edit of a Kubernetes object, or a problem that Kubernetes reports.
+type Change struct {
+	Time int64
+	// Names has the names or IDs of the entities that the change may concern, in Namespace if that is set.
+	Names     []string
+	Namespace string
+	Text      string
+}
+
+// Kind is the type of a fact. The values and their figures are documented in the protobuf enum FactKind.
+type Kind int
+
+// The kinds of facts.
+const (
+	KindEntry Kind = iota + 1
+	KindFailure
+	KindTime
+	KindUnfinished
+	KindCount
+	KindLog
+	KindReplica
+	KindChange
+	KindMetric
+	KindUnchanged
+)
+
+// Fact is a counted difference.
+type Fact struct {
+	Kind Kind
+	// Text has one or more sentences. Credentials are masked in the messages that it quotes, but not in names.
+	Text string
+	// Notable is false for context, and for differences that healthy systems often have.
+	Notable bool
+	// Entities begins with the entity that the fact is about. It is empty for a fact about the whole system.
+	Entities []*identity.Entity
+	// Onset is 0 if it is unknown.
+	Onset            int64
+	Figure, Baseline Figure
+	Source           Source
+
+	// harm is the approximate number of requests that the fact accounts for. If it is 0, weight alone ranks
+	// the fact, from 0 to 1.
+	harm, weight float64
+	// quote is the message that the fact quotes. With status and examples, it shows which facts say the same.
+	quote, status string
+	examples      map[id.Trace]bool
+}
+
+// Figure is a measurement. Total is the number of spans among which it was made, or 0.
+type Figure struct{ Value, Total float64 }
+
+// Source locates the telemetry of a fact.
+type Source struct {
+	Service, SpanName, Template, Metric string
+	Traces                              []id.Trace
+}
+
+// comparison holds the state of one call of Compare.
+type comparison struct {
+	*Input
+	table *identity.Table
+	// inScope is nil if all entities are.
+	inScope map[*identity.Entity]bool
+
+	// spans has the rows of the measure SelfTime, and requests the rows of the measure Duration.
+	spans, requests, stalled, unfinished, logs []*row
+	// steps groups the spans.
+	steps groups[step]
+	// durations groups the requests with an error by withoutMeasure.
+	durations groups[summary.Key]
+
+	facts []*Fact
+}
+
+// Compare returns all facts, most important first. table must have been built from the senders and rows of in.
+// It returns a *NoMatchError if in.Scope selects nothing.
+func Compare(in *Input, table *identity.Table) ([]*Fact, error) {
+	c := &comparison{Input: in, table: table}
+	if err := c.selectRows(); err != nil {
+		return nil, err
+	}
+
+	c.steps = groupBy(c.spans, (*row).step)
+	c.durations = groupBy(filter(c.requests, (*row).hasError), withoutMeasure)
+
+	logs := c.unusualLogs()
+	c.compareFailures(logs)
+	c.reportLogs(logs)
+	c.compareStalls()
+	c.reportChanges()
+
+	if c.hasBaseline() {
+		c.compareTimes()
+		c.compareUnfinished()
+		c.compareMessages()
+		c.compareCounts()
+		c.compareReplicas()
+		c.compareMetrics()
+		c.compareEntries()
+		c.reportUnchanged()
+	}
+
+	return rank(c.facts), nil
+}
+
+func (c *comparison) hasBaseline() bool { return len(c.Baseline) > 0 }
+
+// scale converts a count of the baseline to the length of the period.
+func (c *comparison) scale() float64 {
+	return c.Period.Duration().Seconds() / cmp.Or(c.Baseline.Duration().Seconds(), 1)
+}
+
+// settledShare returns the part of the period whose telemetry has arrived.
+func (c *comparison) settledShare() float64 {
+	return min(1, max(0, float64(c.Settled-c.Period.Start)/float64(c.Period.End-c.Period.Start)))
+}
+
+func (c *comparison) add(f *Fact) { c.facts = append(c.facts, f) }

@@ -1,0 +1,353 @@
+package diff
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
+)
+
+// The baseline has ten minutes, and the period the next one.
+const (
+	minute      = int64(60_000)
+	periodStart = 20 * minute
+	periodEnd   = periodStart + minute
+)
+
+// work is a row with steady observations.
+type work struct {
+	summary.Key
+	perMinute float64
+	duration  time.Duration
+}
+
+func (w work) row(minutes float64) *summary.Row {
+	r := &summary.Row{Key: w.Key, Traces: []id.Trace{{byte(w.Outcome)}}}
+	r.Count = w.perMinute * minutes
+	r.Seconds = r.Count * w.duration.Seconds()
+	r.First = periodStart + 5000
+	r.Slots = math.MaxUint64
+	r.Histogram.Scale = summary.Scale
+	r.Histogram.Add(uint64(max(1, w.duration)), r.Count)
+
+	return r
+}
+
+func (w *work) fail(status, text string) {
+	w.Outcome = summary.Failed
+	w.Flags |= summary.Origin
+	w.Status = status
+	w.Message = summary.Message{Template: text, Text: text}
+}
+
+// shop has two routes on two replicas. One queries a database and sends a message to a worker.
+type shop struct {
+	cart, cartOnB, search, read, write, send, job work
+	// added has further rows of the period.
+	added []work
+	Input
+}
+
+func newShop() *shop {
+	span := func(service, request, name string, role summary.Role) work {
+		step := summary.Step{Service: service, Replica: "a", Name: name}
+		return work{Key: summary.Key{Step: step, Request: request, Role: role}, perMinute: 60, duration: 5 * time.Millisecond}
+	}
+
+	s := &shop{
+		cart: span("web", "GET /cart", "GET /cart", summary.Request), search: span("web", "GET /search", "GET /search", summary.Request),
+		read: span("web", "GET /cart", "SELECT", summary.Call), send: span("web", "GET /cart", "enqueue", summary.Send),
+		job: span("worker", "mail", "mail", summary.Request),
+		Input: Input{
+			Period: summary.Range{Start: periodStart, End: periodEnd}, Settled: periodEnd,
+			Baseline: summary.Ranges{{Start: periodStart - 10*minute, End: periodStart}},
+		},
+	}
+	s.cartOnB = s.cart
+	s.cartOnB.Replica = "b"
+	s.read.Peer = summary.Peer{ID: "postgresql@db", Kind: entity.Database, Address: "db:5432"}
+	s.write = s.read
+	s.write.Name = "UPDATE"
+	s.send.Callee = summary.Callee{Service: "worker", Request: "mail"}
+
+	return s
+}
+
+func (s *shop) rows(minutes float64) (rows []*summary.Row) {
+	for _, w := range append([]work{s.cart, s.cartOnB, s.search, s.read, s.write, s.send, s.job}, s.added...) {
+		if w.perMinute == 0 {
+			continue
+		}
+
+		rows = append(rows, w.row(minutes))
+
+		if w.Role == summary.Request {
+			w.Measure = summary.Duration
+			w.Flags |= summary.Entry
+			rows = append(rows, w.row(minutes))
+		}
+	}
+
+	return rows
+}
+
+// sendSpans adds a replica of web that sends spans in each window of a range.
+func (s *shop) sendSpans(replica, version string, start, end int64) {
+	sender := Sender{Sender: identity.Sender{Signal: entity.Traces}}
+	sender.Resource = entity.Resource{Service: entity.Service{Name: "web"}, Instance: replica, Version: version}
+
+	for window := start + 5000; window <= end; window += 5000 {
+		sender.Windows = append(sender.Windows, window)
+	}
+
+	s.Senders = append(s.Senders, sender)
+}
+
+func (s *shop) logError(text string) {
+	w := work{Key: summary.Key{Step: summary.Step{Service: "web", Replica: "a", Name: "1"}, Role: summary.Log}, perMinute: 60}
+	w.fail("", text)
+	s.added = append(s.added, w)
+}
+
+// notable returns the notable facts against a healthy shop.
+func (s *shop) notable() (texts []string, err error) {
+	s.Rows = s.rows(1)
+	if len(s.Baseline) > 0 {
+		s.BaselineRows = newShop().rows(10)
+	}
+
+	facts, err := Compare(&s.Input, identity.New(nil, slices.Concat(s.Rows, s.BaselineRows), nil))
+	for _, f := range facts {
+		if f.Notable {
+			texts = append(texts, f.Text)
+		}
+	}
+
+	return texts, err
+}
+
+func TestFirstFact(t *testing.T) {
+	tests := []struct {
+		name   string
+		change func(*shop)
+		// want is empty if nothing is notable.
+		want string
+	}{
+		{name: "healthy", change: func(*shop) {}},
+		{name: "twice the traffic", change: func(s *shop) { s.search.perMinute *= 2 }},
+		{
+			name: "an error propagates",
+			change: func(s *shop) {
+				s.write.fail("", "database space exceeded")
+				s.cart.fail("500", "")
+				s.cart.Flags = 0
+			},
+			want: `60 of 60 calls from web to postgresql@db (UPDATE) fail after 5.0 ms: "database space exceeded". Before: 0 of 600.`,
+		},
+		{
+			name:   "one replica fails",
+			change: func(s *shop) { s.cartOnB.fail("500", "") },
+			want: "60 of 120 requests to web (GET /cart) fail with status 500 after 5.0 ms. Before: 0 of 1200. " +
+				"60 of them are on replica b; other replicas have 0 of 60.",
+		},
+		{
+			name: "only a linked log has the error",
+			change: func(s *shop) {
+				s.search.fail("500", "")
+				s.logError("index is missing")
+			},
+			want: `60 of 60 requests to web (GET /search) fail with status 500 after 5.0 ms. Before: 0 of 600. In the same traces, web reports "index is missing".`,
+		},
+		{
+			name:   "no span has the error",
+			change: func(s *shop) { s.logError("relay access denied") },
+			want:   `web (replica a) logs 60 errors: "relay access denied". Before: none.`,
+		},
+		{
+			name:   "one statement is slow",
+			change: func(s *shop) { s.write.duration = 2 * time.Second },
+			want:   "Calls from web to postgresql@db (UPDATE) take 2.0 s (mean of 60). Before: 5.0 ms. 60 other calls take 5.0 ms (before: 5.0 ms).",
+		},
+		{
+			name: "all statements are slow",
+			change: func(s *shop) {
+				s.read.duration = 80 * time.Millisecond
+				s.write.duration = 80 * time.Millisecond
+			},
+			want: "Calls from web to postgresql@db take 80 ms (mean of 120). Before: 5.0 ms. 2 of 2 operations are slower.",
+		},
+		{
+			name: "a statement ends after the period",
+			change: func(s *shop) {
+				s.write.Measure = summary.Stalled
+				s.write.duration = 90 * time.Second
+			},
+			want: "Calls from web to postgresql@db (UPDATE) stall in the period, and take 90 s in the end (mean of 60). Before: 5.0 ms.",
+		},
+		{
+			name:   "requests do not end",
+			change: func(s *shop) { s.read.Measure = summary.Unfinished },
+			want:   "60 requests to web (replica a) have begun, but not ended. Before: none. In 60, the last finished spans are calls from web to postgresql@db (SELECT).",
+		},
+		{
+			name:   "calls multiply",
+			change: func(s *shop) { s.read.perMinute = 2340 },
+			want:   "Each request GET /cart makes 20 calls from web to postgresql@db (SELECT, and 1 other operation). Before: 1.",
+		},
+		{
+			name:   "calls change their address",
+			change: func(s *shop) { s.read.Peer.Address = "db:5433" },
+			want:   "60 calls from web to postgresql@db (SELECT) go to the new address db:5433. Before: db:5432.",
+		},
+		{
+			name:   "a route stops",
+			change: func(s *shop) { s.search.perMinute = 0 },
+			want:   "Requests to web (GET /search) have stopped. Before: 60 in the same time.",
+		},
+		{
+			name: "its spans may still arrive",
+			change: func(s *shop) {
+				s.search.perMinute = 0
+				s.Settled = periodStart
+			},
+		},
+		{
+			name:   "messages wait",
+			change: func(s *shop) { s.send.Callee = summary.Callee{} },
+			want:   "60 of 60 messages from web (enqueue) are not handled by worker within 10s. Before: 0 of 600.",
+		},
+		{
+			name: "a replica is silent",
+			change: func(s *shop) {
+				s.sendSpans("a", "", 0, periodEnd)
+				s.sendSpans("b", "", 0, periodStart)
+			},
+			want: "web (replica b) sends no spans for 1m0s (longest pause before: 5s). Another replica still sends spans.",
+		},
+		{
+			name: "a deploy",
+			change: func(s *shop) {
+				s.sendSpans("a", "1", 0, periodStart+minute/2)
+				s.sendSpans("a", "2", periodStart+minute/2, periodEnd)
+			},
+			want: "web changes from version 1 to 2, 30s into the period.",
+		},
+		{
+			name: "a scrape fails",
+			change: func(s *shop) {
+				s.Metrics = []Metric{{
+					Service: "worker", Name: "up", Meaning: semantics.Default().Resolve(semantics.Series{Name: "up"}),
+					Times: []int64{periodStart - minute, periodStart, periodEnd}, Values: []float64{1, 1, 0},
+				}}
+			},
+			want: "Metrics of worker: up goes from 1 to 0.",
+		},
+		{
+			name: "a service without spans gets a series of failures",
+			change: func(s *shop) {
+				s.Metrics = []Metric{{
+					Service: "legacy", Name: "requests", Attributes: map[string]string{"status": "500"}, Meaning: &semantics.Meaning{Failed: true},
+					IsCount: true, Times: []int64{periodEnd}, Values: []float64{40},
+				}}
+			},
+			want: "Metrics of legacy: requests{status=500} goes from 0 to 40 requests per export.",
+		},
+		{
+			name: "the selected store fails",
+			change: func(s *shop) {
+				s.write.fail("", "deadlock")
+				s.Scope.Services = []string{"postgresql@db"}
+			},
+			want: `60 of 60 calls from web to postgresql@db (UPDATE) fail after 5.0 ms: "deadlock". Before: 0 of 600.`,
+		},
+		{
+			name: "most messages exceed the limit",
+			change: func(s *shop) {
+				s.write.fail("", "no such user ada")
+				s.added = []work{s.write}
+				s.added[0].perMinute = 1
+				s.write.Message = summary.Message{Template: summary.Overflow}
+			},
+			want: `61 of 61 calls from web to postgresql@db (UPDATE) fail after 5.0 ms, such as "no such user ada". Before: 0 of 600.`,
+		},
+		{
+			name: "another route fails",
+			change: func(s *shop) {
+				s.write.fail("", "deadlock")
+				s.Scope.Route = "/search"
+			},
+		},
+		{
+			name: "a job of the route fails without a baseline",
+			change: func(s *shop) {
+				s.job.fail("", "no template")
+				s.Scope.Route = "/cart"
+				s.Baseline = nil
+			},
+			want: `60 of 60 requests to worker (mail) fail after 5.0 ms: "no template".`,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := newShop()
+			test.change(s)
+
+			texts, err := s.notable()
+			require.NoError(t, err)
+			require.Equal(t, test.want, append(texts, "")[0])
+		})
+	}
+}
+
+func TestScopeThatMatchesNothingIsAnError(t *testing.T) {
+	for _, scope := range []Scope{{Services: []string{"other"}}, {Route: "/other"}, {Environment: "other"}} {
+		s := newShop()
+		s.Scope = scope
+
+		_, err := s.notable()
+		require.ErrorAs(t, err, new(*NoMatchError))
+	}
+}
+
+func TestBaselineOmitsIncidentsAndUnreportedFaults(t *testing.T) {
+	incident := summary.Range{Start: 18 * minute, End: 25 * minute}
+	unreported := summary.Range{Start: 14 * minute, End: 15 * minute}
+
+	var windows []summary.Totals
+
+	for window := int64(5000); window <= periodStart; window += 5000 {
+		totals := summary.Totals{Window: window, Entries: 50, EntrySeconds: 1, Errors: 1}
+		if unreported.Contains(window) {
+			totals.Errors = 20
+		}
+
+		windows = append(windows, totals)
+	}
+
+	baseline := ChooseBaseline(BaselineCandidates(summary.Range{End: periodStart}, []summary.Range{incident}), windows)
+	margin := sliceTime.Milliseconds()
+
+	require.Equal(t, baselineTime, baseline.Duration())
+	require.Len(t, baseline, 2)
+	require.Equal(t, unreported.Start-margin, baseline[0].End)
+	require.Equal(t, summary.Range{Start: unreported.End + margin, End: incident.Start}, baseline[1])
+}
+
+func TestFailedAndSlowEntriesAreSeparateFacts(t *testing.T) {
+	s := newShop()
+	s.cart.fail("500", "")
+	s.search.duration = time.Second
+
+	texts, err := s.notable()
+	require.NoError(t, err)
+	require.Contains(t, texts, "60 of 120 entry requests to web (GET /cart) have unusual errors, 60 with status 500. Before: 0 of 1200.")
+	require.Contains(t, texts, "Entry requests to web (GET /search) take 1.0 s (mean of 60). Before: 5.0 ms.")
+}

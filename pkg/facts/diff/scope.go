@@ -1,0 +1,217 @@
+package diff
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+)
+
+// NoMatchError means that a condition of a scope selects nothing.
+type NoMatchError struct {
+	Field, Value string
+	// Wider is the scope without that condition.
+	Wider Scope
+}
+
+func (e *NoMatchError) Error() string {
+	return fmt.Sprintf("%s %q matches no telemetry of the period or its baseline", e.Field, e.Value)
+}
+
+// Scope selects a part of the system. The zero value selects all of it.
+//
+// A scope includes the calls to its entities, and what its entities or requests depend on. If these have spans, it also
+// includes the entities without spans that nothing is known to use, such as a database with only an exporter.
+type Scope struct {
+	// Services has names or IDs of entities.
+	Services []string
+	// Route is a span name or a path, with or without its method.
+	Route string
+	// Environment excludes the entities of other environments.
+	Environment string
+}
+
+func (c *comparison) includes(e *identity.Entity) bool { return c.inScope == nil || c.inScope[e] }
+
+// selectRows sets the rows and the entities that are in scope.
+func (c *comparison) selectRows() error {
+	var rows []*row
+
+	for i, r := range slices.Concat(c.Rows, c.BaselineRows) {
+		e := edge{sender: c.table.Sender(r.Service, r.Replica), callee: c.table.Callee(&r.Key)}
+		rows = append(rows, &row{Row: r, edge: e, inBaseline: i >= len(c.Rows)})
+	}
+
+	rows, err := c.applyScope(rows)
+	if err != nil {
+		return err
+	}
+
+	for _, r := range rows {
+		switch {
+		case r.Role == summary.Log:
+			c.logs = append(c.logs, r)
+		case r.Measure == summary.Duration:
+			r.callee = nil
+			c.requests = append(c.requests, r)
+		case r.Measure == summary.Stalled:
+			c.stalled = append(c.stalled, r)
+		case r.Measure == summary.Unfinished:
+			c.unfinished = append(c.unfinished, r)
+		default:
+			c.spans = append(c.spans, r)
+		}
+	}
+
+	return nil
+}
+
+func (c *comparison) applyScope(rows []*row) ([]*row, error) {
+	if len(c.Scope.Services) == 0 && c.Scope.Route == "" && c.Scope.Environment == "" {
+		return rows, nil
+	}
+
+	roots, err := c.scopeRoots()
+	if err != nil {
+		return nil, err
+	}
+
+	c.inScope = map[*identity.Entity]bool{}
+
+	if c.Scope.Route == "" {
+		for e := range roots {
+			c.includeWithDependencies(e)
+		}
+	} else if rows, err = c.applyRoute(rows, roots); err != nil {
+		return nil, err
+	}
+
+	c.includeUnconnected()
+
+	// Only its callers can show that an entity is slow or unreachable if it sends no spans.
+	return filter(rows, func(r *row) bool {
+		callsRoot := roots[r.callee] && c.inScope[r.callee] && r.Measure != summary.Duration && c.inEnvironment(r.sender)
+		return c.inScope[r.sender] || callsRoot
+	}), nil
+}
+
+func (c *comparison) inEnvironment(e *identity.Entity) bool {
+	return c.Scope.Environment == "" || e.Environment == "" || e.Environment == c.Scope.Environment
+}
+
+// scopeRoots returns the entities that match the services and the environment.
+func (c *comparison) scopeRoots() (map[*identity.Entity]bool, error) {
+	all := c.table.Entities()
+
+	wanted := c.Scope.Environment
+	if wanted != "" && !slices.ContainsFunc(all, func(e *identity.Entity) bool { return e.Environment == wanted }) {
+		return nil, &NoMatchError{"environment", wanted, Scope{Services: c.Scope.Services, Route: c.Scope.Route}}
+	}
+
+	if len(c.Scope.Services) > 0 {
+		all = nil
+		for _, name := range c.Scope.Services {
+			all = append(all, c.table.Find(name)...)
+		}
+	}
+
+	roots := map[*identity.Entity]bool{}
+
+	for _, e := range all {
+		if c.inEnvironment(e) {
+			roots[e] = true
+		}
+	}
+
+	if len(roots) == 0 && len(c.Scope.Services) > 0 {
+		return nil, &NoMatchError{"service", strings.Join(c.Scope.Services, ", "), Scope{Route: c.Scope.Route, Environment: wanted}}
+	}
+
+	return roots, nil
+}
+
+func (c *comparison) includeWithDependencies(e *identity.Entity) {
+	if c.inScope[e] || !c.inEnvironment(e) {
+		return
+	}
+
+	c.inScope[e] = true
+
+	for dependency := range e.Dependencies {
+		c.includeWithDependencies(dependency)
+	}
+}
+
+// includeUnconnected adds the entities that may be hidden dependencies of those in scope.
+func (c *comparison) includeUnconnected() {
+	environments := map[string]bool{"": true}
+	namespaces := map[string]bool{"": true}
+
+	hasSpans := false
+
+	for e := range c.inScope {
+		hasSpans = hasSpans || e.IsTraced
+		environments[e.Environment] = true
+		namespaces[e.Namespace] = true
+	}
+
+	for _, e := range c.table.Entities() {
+		isUnconnected := !e.IsTraced && !e.IsUsed
+		if hasSpans && isUnconnected && environments[e.Environment] && namespaces[e.Namespace] {
+			c.inScope[e] = true
+		}
+	}
+}
+
+// applyRoute includes the entities that the route reaches, and removes the spans of other operations.
+func (c *comparison) applyRoute(rows []*row, roots map[*identity.Entity]bool) ([]*row, error) {
+	var pending []operation
+
+	byOperation := map[operation][]*row{}
+
+	for _, r := range rows {
+		byOperation[r.operation()] = append(byOperation[r.operation()], r)
+
+		if r.Measure == summary.Duration && roots[r.sender] && hasRoute(r.step(), c.Scope.Route) {
+			pending = append(pending, r.operation())
+		}
+	}
+
+	if len(pending) == 0 {
+		return nil, &NoMatchError{"route", c.Scope.Route, Scope{Services: c.Scope.Services, Environment: c.Scope.Environment}}
+	}
+
+	reached := map[operation]bool{}
+
+	for ; len(pending) > 0; pending = pending[1:] {
+		op := pending[0]
+		if reached[op] {
+			continue
+		}
+
+		reached[op] = true
+		c.inScope[op.entity] = true
+
+		for _, r := range byOperation[op] {
+			if r.Callee.Service != "" {
+				pending = append(pending, operation{c.table.Sender(r.Callee.Service, ""), r.Callee.Request})
+			}
+		}
+
+		// A declared dependency has no spans that would show which routes use it.
+		for dependency := range op.entity.Dependencies {
+			if !dependency.IsTraced {
+				c.inScope[dependency] = true
+			}
+		}
+	}
+
+	// Logs and the spans of unfinished requests belong to no operation.
+	return filter(rows, func(r *row) bool { return r.Request == "" || reached[r.operation()] }), nil
+}
+
+func hasRoute(s step, route string) bool {
+	return s.name == route || strings.HasSuffix(s.name, " "+route) || s.detail == route || s.title() == route
+}

@@ -1,0 +1,178 @@
+package diff
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/triflow/triflow/internal/truncate"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+)
+
+const (
+	maxQuoteBytes = 320
+	maxNameBytes  = 110
+)
+
+var (
+	// namedGroup matches a parameter of a route that is a regular expression.
+	namedGroup = regexp.MustCompile(`\(\?P<(\w+)>[^()]*\)`)
+	// spacedParameter matches a parameter in the style of printf, into which normalization has put spaces.
+	spacedParameter = regexp.MustCompile(`% (\(\w+\) )?s\b`)
+)
+
+// title returns the span name with the statement or path, without repeating either.
+func (s step) title() string {
+	if isStatement := s.detail != "" && s.detail[0] != '/' && s.detail != summary.Overflow; isStatement {
+		statement := spacedParameter.ReplaceAllString(s.detail, "?")
+		if len(statement) > maxNameBytes {
+			return truncate.Prefix(statement, maxNameBytes) + "..."
+		}
+
+		return statement
+	}
+
+	name := namedGroup.ReplaceAllString(s.name, "{$1}")
+	if s.detail != "" && strings.HasSuffix(name, "*") {
+		name, _, _ = strings.Cut(name, "/")
+	}
+
+	return summary.Shorten(name+" "+s.detail, maxNameBytes)
+}
+
+// subject returns a plural noun phrase such as "calls from cart to redis@cache".
+func (s step) subject() string {
+	target := ""
+	if s.callee != nil {
+		target = " to " + s.callee.Label
+	}
+
+	switch {
+	case s.role == summary.Request && s.callee != nil:
+		return "requests through " + s.sender.Label + target
+	case s.role == summary.Request:
+		return "requests to " + s.sender.Label
+	case s.role == summary.Connect:
+		return "connection waits from " + s.sender.Label + target
+	case s.role == summary.Send, s.callee != nil && s.callee.Kind == entity.Queue:
+		return "messages from " + s.sender.Label + target
+	case s.role == summary.Call, s.callee != nil:
+		return "calls from " + s.sender.Label + target
+	}
+
+	return "internal spans of " + s.sender.Label
+}
+
+// String returns the subject with the title.
+func (s step) String() string {
+	if title := s.title(); title != "" {
+		return s.subject() + " (" + title + ")"
+	}
+
+	return s.subject()
+}
+
+// describe returns the subject of some rows, with the title of the most frequent step.
+func describe(rows []*row) string {
+	steps := groupBy(rows, (*row).step)
+
+	top, _ := steps.largest()
+	if len(steps.keys) == 1 {
+		return top.String()
+	}
+
+	return fmt.Sprintf("%s (%s, and %s)", top.subject(), top.title(), plural(float64(len(steps.keys)-1), "other operation"))
+}
+
+func quote(text string) string {
+	if text == summary.Overflow {
+		return "too many different messages to list"
+	}
+
+	return `"` + summary.Shorten(text, maxQuoteBytes) + `"`
+}
+
+func plural(n float64, noun string) string {
+	if math.Round(n) == 1 {
+		return "1 " + noun
+	}
+
+	return fmt.Sprintf("%.0f %ss", n, noun)
+}
+
+// capitalize is for our own words, which are in ASCII.
+func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+
+func formatSeconds(s float64) string {
+	switch {
+	case s < 0.00995:
+		return fmt.Sprintf("%.1f ms", s*1000)
+	case s < 0.9995:
+		return fmt.Sprintf("%.0f ms", s*1000)
+	case s < 9.95:
+		return fmt.Sprintf("%.1f s", s)
+	}
+
+	return fmt.Sprintf("%.0f s", s)
+}
+
+func formatNumber(f float64) string {
+	if math.Abs(f) >= 100 && math.Abs(f) < 1e12 {
+		return strconv.FormatFloat(f, 'f', 0, 64)
+	}
+
+	return strconv.FormatFloat(f, 'g', 3, 64)
+}
+
+func formatMillis(ms int64) string {
+	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
+}
+
+// when places a time relative to the start of the period.
+func (c *comparison) when(t int64) string {
+	if t == c.Period.Start {
+		return "at the start of the period"
+	}
+	if t < c.Period.Start {
+		return formatMillis(c.Period.Start-t) + " before the period"
+	}
+
+	return formatMillis(t-c.Period.Start) + " into the period"
+}
+
+// words returns the distinct words of a message in lower case.
+func words(text string) map[string]bool {
+	set := map[string]bool{}
+
+	for word := range strings.FieldsFuncSeq(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) }) {
+		if len(word) > 1 {
+			set[word] = true
+		}
+	}
+
+	return set
+}
+
+// covered returns the share of the words of part that whole also has. It is 1 if part has none.
+func covered(part, whole map[string]bool) float64 {
+	missing := 0.0
+
+	for word := range part {
+		if !whole[word] {
+			missing++
+		}
+	}
+
+	return 1 - ratio(missing, float64(len(part)))
+}
+
+// saySame reports whether one message has nearly all words of another.
+func saySame(a, b map[string]bool) bool {
+	const minWords, minShare = 3, 0.8
+	return min(len(a), len(b)) >= minWords && max(covered(a, b), covered(b, a)) >= minShare
+}

@@ -1,0 +1,174 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/facts/summary"
+)
+
+// slowdown compares the durations of some spans with their usual durations.
+type slowdown struct {
+	*group
+	usual *summary.Counts
+	// slow is the number of spans above limit, in seconds.
+	limit, slow float64
+	harm        float64
+}
+
+func measureSlowdown(g *group, usual *summary.Counts) slowdown {
+	s := slowdown{group: g, usual: usual, limit: slowFactor*usual.Quantile(0.9) + slowMarginSeconds}
+	s.slow = countAbove(&g.now, s.limit)
+	s.harm = max(0, s.harmOf(&g.now)-usualVariation*s.harmOf(usual)*ratio(g.now.Count, usual.Count))
+
+	return s
+}
+
+// harmOf converts the added time of the slow spans to requests.
+func (s slowdown) harmOf(counts *summary.Counts) (harm float64) {
+	for seconds, count := range counts.Buckets {
+		if seconds > s.limit {
+			harm += count * min(1, max(0, seconds-s.usual.Mean())/harmfulSeconds)
+		}
+	}
+
+	return harm
+}
+
+func countAbove(counts *summary.Counts, limit float64) (total float64) {
+	for seconds, count := range counts.Buckets {
+		if seconds > limit {
+			total += count
+		}
+	}
+
+	return total
+}
+
+// isNotable excludes the pauses of a busy machine, which delay a few spans of many steps.
+func (s slowdown) isNotable() bool {
+	isTypical := 2*s.slow >= s.now.Count && s.now.ActiveSlots() >= minNotableSlots
+	isLong := countAbove(&s.now, max(s.limit, harmfulSeconds)) >= minNotableCount
+
+	return s.harm >= minNotableCount && s.now.Mean() >= minSlowdown*s.usual.Mean() && (isTypical || isLong)
+}
+
+// compareTimes reports added self time. The time of failed spans is a part of their own facts.
+func (c *comparison) compareTimes() {
+	// The self time of a call includes the work of its callee unless that has a span.
+	type site struct {
+		edge
+		role       summary.Role
+		isAnswered bool
+	}
+
+	timed := filter(c.spans, func(r *row) bool { return r.Outcome != summary.Failed && !r.waits() })
+	served := groupBy(c.requests, (*row).edgeKey)
+
+	for at, all := range groupBy(timed, func(r *row) site { return site{r.edge, r.Role, r.Callee.Service != "" && r.Role != summary.Send} }).all {
+		usual := &all.before
+		if usual.Count < minBaselineCount {
+			usual = &served.get(edge{sender: cmp.Or(at.callee, at.sender)}).before
+		}
+
+		if all.now.Count > 0 && usual.Count >= minBaselineCount {
+			c.compareSteps(all, usual)
+		}
+	}
+}
+
+// compareSteps reports one fact if most spans of an edge are slow, and otherwise its slowest steps. usual applies to
+// the steps that the baseline lacks.
+func (c *comparison) compareSteps(all *group, usual *summary.Counts) {
+	var slowdowns []slowdown
+
+	whole := measureSlowdown(all, usual)
+	whole.slow = 0
+	whole.harm = 0
+
+	for _, g := range groupBy(all.rows, (*row).step).all {
+		reference := &g.before
+		if reference.Count < minBaselineCount && reference.Mean() < usual.Mean() {
+			reference = usual
+		}
+
+		if s := measureSlowdown(g, reference); s.harm > 0 {
+			whole.slow += s.slow
+			whole.harm += s.harm
+			slowdowns = append(slowdowns, s)
+		}
+	}
+
+	if whole.harm < minListedHarm {
+		return
+	}
+
+	slices.SortStableFunc(slowdowns, func(a, b slowdown) int { return cmp.Compare(b.harm, a.harm) })
+
+	if isGeneral := len(slowdowns) > 1 && 2*whole.slow >= all.now.Count && slowdowns[0].harm < dominantShare*whole.harm; isGeneral {
+		fact := c.timeFact(whole, all.rows[0].step().subject())
+		fact.Text += fmt.Sprintf(" %d of %d operations are slower.", len(slowdowns), len(groupBy(all.current(), (*row).step).keys))
+		c.add(fact)
+
+		return
+	}
+
+	for i, s := range slowdowns {
+		if s.harm < minListedHarm {
+			break
+		}
+
+		fact := c.timeFact(s, s.rows[0].step().String())
+		if i == 0 {
+			fact.harm = whole.harm
+			fact.Text += formatControl(all, slowdowns)
+		}
+
+		c.add(fact)
+	}
+}
+
+// formatControl describes the steps of an edge that are not listed as slow.
+func formatControl(all *group, slowdowns []slowdown) string {
+	isListed := map[step]bool{}
+	for _, s := range slowdowns {
+		isListed[s.rows[0].step()] = s.harm >= minListedHarm
+	}
+
+	others := all.where(func(r *row) bool { return !isListed[r.step()] })
+	if min(others.now.Count, others.before.Count) < minBaselineCount || !all.rows[0].isCall() {
+		return ""
+	}
+
+	return fmt.Sprintf(" %.0f other calls take %s (before: %s).", others.now.Count, formatSeconds(others.now.Mean()), formatSeconds(others.before.Mean()))
+}
+
+func (c *comparison) timeFact(s slowdown, subject string) *Fact {
+	top := s.largest()
+	slowCount := func(r *row) float64 { return countAbove(&r.Counts, s.limit) }
+
+	var part string
+
+	switch {
+	case top.Callee.Service != "" && top.Role != summary.Send:
+		part = " outside the spans of " + top.callee.Label
+	case top.callee != nil && top.callee.IsTraced && top.Role == summary.Call:
+		part = " without a span of " + top.callee.Label
+	case top.Role == summary.Request, top.Role == summary.Internal:
+		part = " outside their child spans"
+	}
+
+	text := fmt.Sprintf("%s take %s%s (mean of %.0f).", capitalize(subject), formatSeconds(s.now.Mean()), part, s.now.Count)
+	if s.before.Count > 0 {
+		text += " Before: " + formatSeconds(s.before.Mean()) + "."
+	} else {
+		text += c.formatBefore(Figure{})
+	}
+
+	return &Fact{
+		Kind: KindTime, Text: text + c.concentration(s.current(), c.spansOf(s.rows).current(), slowCount),
+		Notable: s.isNotable(), Entities: top.entities(), Source: s.source(),
+		Figure: Figure{s.now.Mean(), s.now.Count}, Baseline: Figure{s.before.Mean(), s.before.Count}, harm: s.harm, weight: 1,
+	}
+}

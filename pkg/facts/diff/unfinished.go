@@ -1,0 +1,88 @@
+package diff
+
+import (
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+)
+
+// compareStalls reports the spans that stalled in the period but ended after it. They are known only in hindsight.
+func (c *comparison) compareStalls() {
+	for _, g := range groupBy(c.stalled, func(r *row) step { return step{edge: r.edge, role: r.Role} }).all {
+		if !isUnusual(g.now.Count, g.before.Count*c.scale()) {
+			continue
+		}
+
+		spans := c.spansOf(g.current())
+		if ended := countAbove(&spans.now, summary.StallTime.Seconds()); 2*ended >= g.now.Count {
+			continue
+		}
+
+		text := fmt.Sprintf("%s stall in the period, and take %s in the end (mean of %.0f).",
+			capitalize(describe(g.current())), formatSeconds(g.now.Mean()), g.now.Count)
+		if spans.before.Count > 0 {
+			text += " Before: " + formatSeconds(spans.before.Mean()) + "."
+		}
+
+		c.add(&Fact{
+			Kind: KindUnfinished, Text: text + c.concentration(g.current(), append(g.current(), spans.current()...), countOf),
+			Notable: c.hasBaseline(), Entities: g.rows[0].entities(), Onset: g.onset() - summary.StallTime.Milliseconds(), Source: g.source(),
+			Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
+		})
+	}
+}
+
+// compareUnfinished reports the last spans of the requests that have not ended.
+func (c *comparison) compareUnfinished() {
+	for sender, g := range groupBy(c.unfinished, func(r *row) *identity.Entity { return r.sender }).all {
+		if g.now.Count < 2 || !isUnusual(g.now.Count, g.before.Count*c.scale()) {
+			continue
+		}
+
+		last, stopped := groupBy(g.current(), (*row).step).largest()
+		text := fmt.Sprintf("%.0f requests to %s have begun, but not ended.%s In %.0f, the last finished spans are %s.",
+			g.now.Count, replicaOf(g), c.formatUsual(g.before.Count), stopped.now.Count, last)
+
+		entities := []*identity.Entity{sender}
+		if last.callee != nil && last.callee != sender {
+			entities = append(entities, last.callee)
+		}
+
+		c.add(&Fact{
+			Kind: KindUnfinished, Text: text, Notable: g.now.Count >= minNotableCount, Entities: entities, Onset: g.onset(), Source: stopped.source(),
+			Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
+		})
+	}
+}
+
+// compareMessages reports the messages that their usual consumer does not handle in time.
+func (c *comparison) compareMessages() {
+	sent := filter(c.spans, func(r *row) bool { return r.Role == summary.Send && r.Outcome == summary.OK })
+
+	for s, all := range groupBy(sent, (*row).step).all {
+		consumed := all.where(func(r *row) bool { return r.Callee.Service != "" })
+		waiting := all.where(func(r *row) bool { return r.Callee.Service == "" })
+		if consumed.before.Count < minBaselineCount || waiting.now.First > c.Settled {
+			continue
+		}
+
+		// The consumers of the latest messages may not have sent their spans yet.
+		usual := ratio(waiting.before.Count, all.before.Count)
+		excess := waiting.now.Count - (usual+1-c.settledShare())*all.now.Count
+		if excess < 2 || !isUnusual(excess, usual*all.now.Count) {
+			continue
+		}
+
+		consumer := c.table.Sender(consumed.largest().Callee.Service, "")
+		fact := &Fact{
+			Kind: KindUnfinished, Notable: excess >= minNotableCount, Entities: edge{s.sender, consumer}.entities(),
+			Onset: waiting.onset(), Source: waiting.source(), harm: excess, weight: 1,
+			Figure: Figure{waiting.now.Count, all.now.Count}, Baseline: Figure{waiting.before.Count, all.before.Count},
+		}
+		fact.Text = fmt.Sprintf("%.0f of %.0f %s are not handled by %s within %v.%s",
+			waiting.now.Count, all.now.Count, s, consumer.Label, summary.StallTime, c.formatBefore(fact.Baseline))
+
+		c.add(fact)
+	}
+}
