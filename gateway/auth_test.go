@@ -92,7 +92,8 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
-	"AcknowledgeIncident", "AddNote", "ApproveRemediation", "CreateBackup", "CreateMute", "DeleteDocument", "DeleteLogs", "DeleteTraces", "EndMute",
+	"AcknowledgeIncident", "AddNote", "ApproveRemediation", "CreateBackup", "CreateIdentityLink", "CreateMute", "DeleteDocument",
+	"DeleteIdentityLink", "DeleteLogs", "DeleteTraces", "EndMute",
 	"PreviewRules", "RejectRemediation", "ReportChange",
 	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SetDisposition", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateRules",
 	"UpdateShadow", "UpdateStopSwitch", "UpdateVoters",

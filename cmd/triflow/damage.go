@@ -62,6 +62,7 @@ func storeKinds() []storeKind {
 		{pattern: "diagnosis/alerts", check: pebbledb.Check, contents: "received alerts"},
 		{pattern: "diagnosis/changes", check: pebbledb.Check, contents: "reported changes"},
 		{pattern: "diagnosis/records", check: pebbledb.Check, contents: "incidents and feedback", control: true, salvage: true},
+		{pattern: "diagnosis/links", check: pebbledb.Check, contents: "identity links", control: true, salvage: true},
 		{pattern: "diagnosis/mutes", check: pebbledb.Check, contents: "mutes", control: true, salvage: true},
 		{pattern: "diagnosis/rules", check: pebbledb.Check, contents: "the rules for importance and teams", control: true, salvage: true},
 		{pattern: "remediation/plans", check: pebbledb.Check, contents: "plans and the stop switch", control: true, salvage: true},

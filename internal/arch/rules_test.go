@@ -80,13 +80,14 @@ var serviceImports = map[string]map[string][]string{
 	},
 	"diagnosis": {
 		"collect":    nil,
+		"facts":      nil,
 		"checkpoint": nil,
 		"anomalies":  nil,
 		"store":      nil,
 		"source":     {"anomalies", "checkpoint", "collect", "store"},
 		"monitor":    {"anomalies", "checkpoint", "collect", "source", "store"},
-		"alerts":     {"source", "store"},
-		"api":        {"alerts", "anomalies", "monitor", "source", "store"},
+		"alerts":     {"facts", "source", "store"},
+		"api":        {"alerts", "anomalies", "facts", "monitor", "source", "store"},
 	},
 	"remediation": {
 		"api":             {"planner", "store"},
@@ -119,7 +120,7 @@ var serviceImports = map[string]map[string][]string{
 }
 
 // algorithmDirs lists the directories of pkg that contain only algorithm packages.
-var algorithmDirs = []string{"pkg/trace", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/rules", "pkg/instrumentation", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
+var algorithmDirs = []string{"pkg/trace", "pkg/facts", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/rules", "pkg/instrumentation", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
 
 // ioPackages lists the import path prefixes that algorithm packages must not use.
 var ioPackages = []string{

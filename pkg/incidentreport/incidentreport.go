@@ -33,6 +33,7 @@ var source string
 var report = template.Must(template.New("report").Funcs(template.FuncMap{
 	"text": escape, "word": EnumWord, "time": FormatTime, "service": entity.ServiceName, "withoutEvidence": withoutEvidence,
 	"disposition": DispositionPhrase, "nextSteps": NextSteps, "otherErrors": OtherErrors, "messages": Messages,
+	"periods": DescribePeriods, "firstFacts": FirstFacts,
 	"contains": strings.Contains, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
 	"verdict": Verdict, "tieNote": TieNote, "witnesses": Witnesses, "candidates": Candidates,
 	"duration": func(from, to *timestamppb.Timestamp) time.Duration {

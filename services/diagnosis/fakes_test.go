@@ -250,11 +250,16 @@ func (h *harness) advanceClock(d time.Duration) {
 	h.now = h.now.Add(d)
 }
 
+// emptyStore answers each call with an empty response.
+type emptyStore struct{ grpc.ClientConnInterface }
+
+func (emptyStore) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }
+
 func (h *harness) open() {
 	var err error
 	h.Service, err = newService(h.cfg, Deps{
 		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: h.readClock, Dir: h.dir, Anomaly: h,
-		Memory: h.memory, Shared: h.shared, InputEnd: h.inputEnd,
+		Memory: h.memory, Shared: h.shared, InputEnd: h.inputEnd, Stores: NewStores(emptyStore{}, emptyStore{}, emptyStore{}),
 	}, func(*knowledge.Base) source.Collector { return h })
 	require.NoError(h.t, err)
 }

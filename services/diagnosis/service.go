@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -23,6 +24,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -52,14 +54,19 @@ type Deps struct {
 }
 
 // Stores holds the clients of the services that store telemetry.
-type Stores = collect.Clients
+type Stores struct {
+	collect.Clients
+	Increments anomalyv1.SeriesServiceClient
+}
 
 // NewStores returns the clients for the given connections.
 func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
-	return Stores{
+	clients := collect.Clients{
 		Series: evidencev1.NewSeriesEvidenceServiceClient(anomaly), Traces: evidencev1.NewTraceEvidenceServiceClient(assembly),
 		Logs: evidencev1.NewLogEvidenceServiceClient(logs), Templates: logsv1.NewLogsServiceClient(logs),
 	}
+
+	return Stores{Clients: clients, Increments: anomalyv1.NewSeriesServiceClient(anomaly)}
 }
 
 // Service is the diagnosis service. It is safe for concurrent use.
@@ -77,7 +84,7 @@ type Service struct {
 func New(cfg Config, deps Deps) (*Service, error) {
 	var collector *collect.Collector
 	s, err := newService(cfg, deps, func(base *knowledge.Base) source.Collector {
-		collector = collect.New(deps.Stores, base, deps.Now, int(deps.Memory.Share(membudget.Evidence)))
+		collector = collect.New(deps.Stores.Clients, base, deps.Now, int(deps.Memory.Share(membudget.Evidence)))
 		return collector
 	})
 	if err != nil {
@@ -111,12 +118,16 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 
 	db.SetDefaultRules(defaultRules)
 
+	reader := facts.New(facts.Deps{
+		Now: deps.Now, Series: deps.Stores.Series, Increments: deps.Stores.Increments, Logs: deps.Stores.Logs, Store: db,
+		Meanings: base.Metrics, Aliases: base.Aliases,
+	})
 	checkpoints := checkpoint.New(deps.Log, db)
 	inputs := source.New(source.Deps{
 		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Anomaly: deps.Anomaly, Knowledge: base, Files: files,
 	})
 	m, err := monitor.New(monitor.Deps{
-		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Checkpoints: checkpoints,
+		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Facts: reader, Store: db, Checkpoints: checkpoints,
 		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd,
 	})
 	if err != nil {
@@ -128,8 +139,10 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		return nil, errors.Join(err, db.Close())
 	}
 
-	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Store: db}
-	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base})
+	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Facts: reader, Store: db}
+	server := api.NewServer(api.Deps{
+		Now: deps.Now, Source: inputs, Facts: reader, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base,
+	})
 	return &Service{store: db, checkpoints: checkpoints, monitor: m, server: server, diagnoser: diagnoser, gauges: gauges, untrack: func() {}}, nil
 }
 

@@ -85,6 +85,10 @@ var methodProbes = map[string]probe{
 	"DiagnosisService/CreateMute":          {kind: probeWrite, request: `{"service":"other","reason":"test","end_time":"$LATER"}`},
 	"DiagnosisService/EndMute":             {kind: probeWrite, request: `{"id":"$MUTE"}`},
 	"DiagnosisService/GetIncidentReport":   {request: `{"id":"$INCIDENT"}`},
+	"DiagnosisService/Diff":                {request: `{"start_time":"$FAULT","end_time":"$END"}`},
+	"DiagnosisService/ListIdentities":      {request: `{"end_time":"$END"}`},
+	"DiagnosisService/CreateIdentityLink":  {kind: probeWrite, request: `{"link":{"kind":"IDENTITY_LINK_KIND_ALIAS","from":"old","to":"$MARKER"}}`},
+	"DiagnosisService/DeleteIdentityLink":  {kind: probeWrite, request: `{"id":"7d4ce5421bfc70fa"}`}, // the alias from "old"
 	"DiagnosisService/ListMutes":           {},
 	"DiagnosisService/GetRules":            {},
 	"DiagnosisService/PreviewRules":        {request: `{"rules":[{"team":"test"}]}`, want: "$INCIDENT"},

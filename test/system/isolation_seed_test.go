@@ -35,6 +35,9 @@ func (c *tenantClient) seedConfiguration() {
 	require.True(c.t, c.do(http.MethodPost, "/api/v1/mutes", `{"service":"other","reason":"$MARKER","end_time":"`+end+`"}`).ok)
 	c.awaitField("MUTE", "/api/v1/mutes", "id")
 
+	alias := `{"kind":"IDENTITY_LINK_KIND_ALIAS","from":"old","to":"$MARKER"}`
+	require.True(c.t, c.do(http.MethodPost, "/api/v1/identities/links", alias).ok)
+
 	c.awaitField("ETAG_rules", "/api/v1/rules", "etag")
 	require.True(c.t, c.do(http.MethodPut, "/api/v1/rules", `{"rules":[{"service":"other","team":"$MARKER"}],"etag":"$ETAG_rules"}`).ok)
 	c.awaitField("ETAG_rules", "/api/v1/rules", "etag")

@@ -44,6 +44,7 @@ type Diagnoser struct {
 	Log    *slog.Logger
 	Now    func() time.Time
 	Source *source.Source
+	Facts  FactReader
 	Store  *store.Store
 }
 
@@ -98,6 +99,8 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
 			a.Diagnosis, a.Reason = selectFault(found, a.GetServiceId())
 		}
 	}
+
+	d.addFacts(ctx, batch, now)
 
 	return d.Store.MergeAlerts(name, batch, func(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
 		if stored == nil { // deleted during the analysis
@@ -186,10 +189,15 @@ func findEntity(entities []evidence.Entity, labels map[string]string) (id, reaso
 				ids = append(ids, e.ID)
 			}
 		}
+
+		if environment := environmentOf(labels); len(ids) > 1 && environment != "" {
+			ids = slices.DeleteFunc(ids, func(id string) bool { return entity.ParseService(id).Environment != environment })
+		}
+
 		if len(ids) == 1 {
 			return ids[0], ""
 		} else if len(ids) > 1 {
-			return "", "The labels match several entities named " + name + ". Add a namespace or pod label to the rule."
+			return "", "The labels match several entities named " + name + ". Add a namespace, environment or pod label to the rule."
 		}
 	}
 	return "", "The labels match no entity that had telemetry when the alert began. A label such as service, job or deployment must name one, and namespace and cluster must agree."
@@ -209,7 +217,7 @@ func hasName(e evidence.Entity, name string) bool {
 	return false
 }
 
-// MatchIncident returns the ID of the incident that affects the entity of an alert and is nearest to
+// MatchIncident returns the ID of the incident that affects the entity and route of an alert and is nearest to
 // its focus time, or "". An incident that the entity causes takes precedence. It is evaluated for each
 // read, so it follows incidents that open or change later.
 func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
@@ -225,7 +233,7 @@ func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
 
 		gap := max(0, fault.Start.Sub(focus), focus.Sub(fault.End))
 		endedBefore := a.GetEndTime() != nil && a.GetEndTime().AsTime().Before(fault.Start.UTC())
-		if gap > maxIncidentGap || endedBefore || !slices.Contains(e.Services, a.GetServiceId()) {
+		if gap > maxIncidentGap || endedBefore || !concerns(e, a) {
 			continue
 		}
 

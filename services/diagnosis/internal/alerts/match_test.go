@@ -17,3 +17,23 @@ func TestIncidentThatTheEntityCausesTakesPrecedence(t *testing.T) {
 	require.Equal(t, "own", MatchIncident(store.View{Entries: []store.Entry{other, own}}, alert))
 	require.Equal(t, "other", MatchIncident(store.View{Entries: []store.Entry{other}}, alert))
 }
+
+func TestAlertMatchesTheIncidentOfItsRouteAndEnvironment(t *testing.T) {
+	const portal, staging = "portal,environment=prod", "portal,environment=staging"
+
+	entry := func(id, cause, service, operation string) store.Entry {
+		operations := []*diagnosisv1.HarmedOperation{{ServiceId: service, Operation: operation}}
+		return store.Entry{ID: id, Cause: cause, Services: []string{service, cause}, Operations: operations}
+	}
+	view := store.View{Entries: []store.Entry{
+		entry("slots", "scheduler", portal, "GET /slots"), entry("rum", portal, portal, "POST /rum"), entry("staging", staging, staging, "GET /slots"),
+	}}
+	match := func(service, route string) string {
+		return MatchIncident(view, &diagnosisv1.Alert{ServiceId: service, Labels: map[string]string{"http_route": route, "environment": "prod"}})
+	}
+
+	require.Equal(t, "slots", match(portal, "/slots"))
+	require.Equal(t, "slots", match("", "/slots"))
+	require.Equal(t, "slots", match("scheduler", "/internal"))
+	require.Empty(t, match(portal, "/book"))
+}

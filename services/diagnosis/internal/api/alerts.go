@@ -113,7 +113,7 @@ func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsReq
 func (srv *server) addAlerts(name string, i *diagnosisv1.Incident) {
 	view := srv.Store.View(name)
 	attached, _, err := srv.Store.ListAlerts(name, "", store.MaxAlerts, func(a *diagnosisv1.Alert) bool {
-		return slices.Contains(i.GetServiceIds(), a.GetServiceId()) && alerts.MatchIncident(view, a) == i.GetId()
+		return (a.GetServiceId() == "" || slices.Contains(i.GetServiceIds(), a.GetServiceId())) && alerts.MatchIncident(view, a) == i.GetId()
 	})
 	if err != nil {
 		report.Warn(i, "Alerts are missing from the timeline: "+err.Error()+".")

@@ -72,6 +72,9 @@ func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
 }
 
 func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvidenceRequest) (*diagnosisv1.DeleteEvidenceResponse, error) {
+	if err := srv.Facts.DeleteSummaries(ctx); err != nil {
+		return nil, err
+	}
 	if err := srv.Store.Redact(tenant.FromContext(ctx)); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -43,6 +44,7 @@ const (
 type Deps struct {
 	Now       func() time.Time
 	Source    *source.Source
+	Facts     *facts.Reader
 	Store     *store.Store
 	Monitor   *monitor.Monitor
 	Anomaly   anomalies.Client

@@ -192,6 +192,7 @@ func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
 	default:
 		after.Id = before.GetId()
 		after.Anomalies = before.GetAnomalies()
+		after.Difference = before.GetDifference()
 		after.Messages = slices.Clone(before.GetMessages())
 		next.CreateTime = old.GetCreateTime()
 		report.KeepUserInput(after, before)

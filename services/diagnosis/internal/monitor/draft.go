@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,6 +20,14 @@ import (
 
 // maxStored limits the stored incidents that one analysis can change.
 const maxStored = 1000
+
+// factsTimeout limits the time for which the changes of one task wait for their facts.
+const factsTimeout = 10 * time.Second
+
+// FactReader is implemented by facts.Reader.
+type FactReader interface {
+	ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, route string) *diagnosisv1.Difference
+}
 
 // draft holds the changes of one task to the incidents of a tenant. They are stored together, so that users do not see
 // the stops of a replay.
@@ -92,6 +101,8 @@ func (t *taskRun) storedNear(ranges ...evidence.Range) (records []*diagnosisv1.I
 // commit stores the changes with their bundles, and reports whether there were any. Missing anomalies or bundles do
 // not prevent it.
 func (t *taskRun) commit(ctx context.Context) (hasChanged bool, err error) {
+	t.addFacts(ctx)
+
 	var updates []lifecycle.Update
 
 	for _, id := range slices.Sorted(maps.Keys(t.changes)) {
@@ -117,6 +128,38 @@ func (t *taskRun) commit(ctx context.Context) (hasChanged bool, err error) {
 	}
 
 	return true, t.store(ctx, t.view, updates)
+}
+
+func (t *taskRun) addFacts(ctx context.Context) {
+	// Nobody waits for a message about a replay.
+	if !t.isReplay() {
+		var cancel context.CancelFunc
+
+		ctx, cancel = context.WithTimeout(ctx, factsTimeout)
+		defer cancel()
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(t.changes)) {
+		if c := t.changes[id]; c.New != nil {
+			c.New.Incident.Difference = t.deps.Facts.ForIncident(ctx, c.Old.GetIncident(), c.New.GetIncident(), t.routeOf(c.New))
+		}
+	}
+}
+
+// routeOf returns the worst operation of an incident if a concurrent incident affects one of its services, and
+// otherwise "". Its message would otherwise begin with the facts of the other incident.
+func (t *taskRun) routeOf(record *diagnosisv1.IncidentRecord) string {
+	i := record.GetIncident()
+	fault := lifecycle.Known(record).Window.Fault
+	isAffected := func(service string) bool { return slices.Contains(i.GetServiceIds(), service) }
+
+	for _, e := range t.view.Entries {
+		if e.ID != i.GetId() && e.Window.Fault.Overlaps(fault) && slices.ContainsFunc(e.Services, isAffected) {
+			return i.GetImpact().GetOperation()
+		}
+	}
+
+	return ""
 }
 
 func (t *taskRun) storeEvidence(ctx context.Context, c *change) (err error) {

@@ -59,6 +59,7 @@ type Deps struct {
 	Meter       metric.Meter
 	Now         func() time.Time
 	Source      *source.Source
+	Facts       FactReader
 	Store       *store.Store
 	Checkpoints *checkpoint.Store
 	Anomaly     anomalies.Client

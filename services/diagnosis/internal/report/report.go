@@ -361,6 +361,11 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	i.RejectedCauses = nil
 	i.Timeline = nil
 	i.Notes = nil
+
+	if d := i.GetDifference(); len(d.GetFacts()) > incidentreport.MessageFacts {
+		d.OmittedFacts += int32(len(d.GetFacts()) - incidentreport.MessageFacts)
+		d.Facts = d.GetFacts()[:incidentreport.MessageFacts]
+	}
 	if i.GetImpact() != nil {
 		i.Impact.Chart = nil
 	}
@@ -373,6 +378,10 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 
 // Redact removes everything from i that may quote a span or log record.
 func Redact(i *diagnosisv1.Incident) {
+	if d := i.GetDifference(); d != nil {
+		i.Difference = &diagnosisv1.Difference{Period: d.GetPeriod(), Summary: "The facts were deleted with the telemetry."}
+	}
+
 	// The steps about edits quote their values, which the watcher has sent as logs.
 	hasEdit := slices.ContainsFunc(i.GetChanges(), func(c *diagnosisv1.Change) bool { return c.GetObject() != nil })
 

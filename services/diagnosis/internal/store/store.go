@@ -39,12 +39,13 @@ var (
 // Entry is the part of an incident that is kept in memory.
 type Entry struct {
 	incident.Known
-	ID       string
-	Services []string
-	Cause    string
-	Severity diagnosisv1.Severity
-	Live     bool
-	Updated  time.Time
+	ID         string
+	Services   []string
+	Operations []*diagnosisv1.HarmedOperation
+	Cause      string
+	Severity   diagnosisv1.Severity
+	Live       bool
+	Updated    time.Time
 	// Example is set if the incident has feedback that names an entity with telemetry.
 	Example *faulttype.Example
 	// Outcomes has one element per remediated cause. Feedback replaces them.
@@ -68,6 +69,7 @@ type Store struct {
 	changes   *table.Table[*diagnosisv1.Change]
 	mutes     *table.Table[*diagnosisv1.Mute]
 	rules     *table.Table[*diagnosisv1.RulesRecord]
+	links     *table.Table[*diagnosisv1.IdentityLink]
 	bundles   bundleStore
 	alerts    *table.Table[*diagnosisv1.Alert]
 	limit     int
@@ -110,6 +112,9 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 	if s.rules, err = openRules(shared, dir); err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close())
 	}
+	if s.links, err = openLinks(shared, dir); err != nil {
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close(), s.rules.Close())
+	}
 	if err := s.loadViews(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -138,6 +143,7 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	e := Entry{
 		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
+		Operations: i.GetHarmedOperations(),
 	}
 
 	switch f := i.GetFeedback(); {
@@ -167,7 +173,7 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []faulttype.Outcome) {
 
 // Close closes the store, which must not be used afterward.
 func (s *Store) Close() error {
-	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.rules.Close(), s.bundles.close(), s.alerts.Close())
+	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.rules.Close(), s.links.Close(), s.bundles.close(), s.alerts.Close())
 }
 
 // Tenants returns the sorted tenants that have incidents.

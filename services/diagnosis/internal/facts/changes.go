@@ -1,0 +1,98 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/security/redact"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// maxChanges limits the changes of one comparison. The latest are kept.
+const maxChanges = 500
+
+// readChanges reads what users and Kubernetes have reported. A repeated report counts once, at its first time.
+func (in *reading) readChanges(ctx context.Context) error {
+	r := summary.Range{Start: max(0, in.Period.Start-diff.ChangeLookback.Milliseconds()), End: in.Period.End}
+
+	reported, storeErr := in.Store.ChangesIn(in.tenant, r)
+	events, logsErr := in.Logs.ListKubernetesEvents(ctx, &evidencev1.ListKubernetesEventsRequest{Range: &evidencev1.Range{Start: r.Start, End: r.End}})
+	all := kubernetesChanges(events)
+
+	for _, c := range reported {
+		text := "A change of " + entity.ServiceName(c.GetServiceId()) + " was reported"
+		if c.GetVersion() != "" {
+			text += ", to version " + c.GetVersion()
+		}
+		if c.GetDescription() != "" {
+			text += ": " + c.GetDescription()
+		}
+
+		all = append(all, diff.Change{Time: c.GetTime().AsTime().UnixMilli(), Names: []string{c.GetServiceId()}, Text: text})
+	}
+
+	slices.SortStableFunc(all, func(a, b diff.Change) int { return cmp.Compare(a.Time, b.Time) })
+
+	seen := map[string]bool{}
+
+	for _, c := range all[max(0, len(all)-maxChanges):] {
+		if key := c.Namespace + "/" + c.Text; !seen[key] {
+			seen[key] = true
+			c.Text = redact.Message(c.Text)
+			in.Changes = append(in.Changes, c)
+		}
+	}
+
+	if events.GetTruncated() || len(all) > maxChanges {
+		in.warn("There are too many changes and Kubernetes events to list all of them.")
+	}
+
+	return errors.Join(storeErr, logsErr)
+}
+
+// kubernetesChanges skips invalid reports, which the logs service has already removed.
+func kubernetesChanges(in *evidencev1.ListKubernetesEventsResponse) (all []diff.Change) {
+	for _, report := range in.GetEdits() {
+		if e, err := kube.ParseEdit(report.GetData()); err == nil {
+			// An older watcher may have masked less.
+			for i, field := range e.Fields {
+				e.Fields[i] = redact.Change(field)
+			}
+
+			all = append(all, diff.Change{Time: e.Time.UnixMilli(), Names: namesOf(e.Targets), Namespace: e.Object.Namespace, Text: e.String()})
+		}
+	}
+
+	for _, report := range in.GetProblems() {
+		if p, err := kube.ParseProblem(report.GetData()); err == nil && !p.Resolved {
+			text := fmt.Sprintf("Kubernetes has a problem with %s: %s", p.Object, p.Message)
+			all = append(all, diff.Change{Time: p.Time.UnixMilli(), Names: namesOf(p.Targets), Namespace: p.Object.Namespace, Text: text})
+		}
+	}
+
+	for _, e := range in.GetEvents() {
+		if e.GetWarning() {
+			all = append(all, diff.Change{
+				Time: e.GetTime(), Names: []string{e.GetName(), entity.WorkloadName(e.GetName())}, Namespace: e.GetNamespace(),
+				Text: fmt.Sprintf("Kubernetes reports %s for %s %s: %s", e.GetReason(), e.GetKind(), e.GetName(), e.GetMessage()),
+			})
+		}
+	}
+
+	return all
+}
+
+func namesOf(targets []kube.Target) (names []string) {
+	for _, t := range targets {
+		names = append(append(names, t.Name), t.Services...)
+	}
+
+	return names
+}

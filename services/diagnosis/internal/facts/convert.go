@@ -1,0 +1,85 @@
+package facts
+
+import (
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/security/redact"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+func (in *reading) toProto(facts []*diff.Fact, limit int) *diagnosisv1.Difference {
+	out := &diagnosisv1.Difference{
+		Period: periodToProto(in.Period), Summary: in.summarize(facts), OmittedFacts: int32(max(0, len(facts)-limit)), Warnings: in.warnings,
+	}
+	if in.endsEarly {
+		out.Summary = "There is no telemetry after " + formatTime(in.Period.End) + ". Until then: " + out.GetSummary()
+	}
+
+	for _, r := range in.Baseline {
+		out.Baseline = append(out.Baseline, periodToProto(r))
+	}
+
+	for _, f := range facts[:min(len(facts), limit)] {
+		out.Facts = append(out.Facts, factToProto(f))
+	}
+
+	return out
+}
+
+func (in *reading) summarize(facts []*diff.Fact) string {
+	notable := 0
+
+	for _, f := range facts {
+		if f.Notable {
+			notable++
+		}
+	}
+
+	switch {
+	case len(in.Baseline) == 0 && len(facts) == 0:
+		return "There is no baseline, and the period has no failures or error logs."
+	case len(in.Baseline) == 0:
+		return "There is no baseline, so all failures and error logs are listed."
+	case notable == 0:
+		return "Nothing notable differs."
+	case notable == 1:
+		return "1 notable difference."
+	}
+
+	return fmt.Sprintf("%d notable differences.", notable)
+}
+
+func factToProto(f *diff.Fact) *diagnosisv1.Fact {
+	out := &diagnosisv1.Fact{
+		Kind: diagnosisv1.FactKind(f.Kind), Text: redact.Telemetry(f.Text), Notable: f.Notable,
+		Figure:         &diagnosisv1.Figure{Value: f.Figure.Value, Total: f.Figure.Total},
+		BaselineFigure: &diagnosisv1.Figure{Value: f.Baseline.Value, Total: f.Baseline.Total},
+		Source: &diagnosisv1.FactSource{
+			ServiceId: f.Source.Service, SpanName: redact.Telemetry(f.Source.SpanName), TemplateId: f.Source.Template, Metric: f.Source.Metric,
+		},
+	}
+	if f.Onset != 0 {
+		out.OnsetTime = timestamp(f.Onset)
+	}
+
+	for _, e := range f.Entities {
+		out.EntityIds = append(out.EntityIds, e.ID())
+	}
+
+	for _, t := range f.Source.Traces {
+		out.Source.TraceIds = append(out.Source.TraceIds, t.String())
+	}
+
+	return out
+}
+
+func periodToProto(r summary.Range) *diagnosisv1.Period {
+	return &diagnosisv1.Period{StartTime: timestamp(r.Start), EndTime: timestamp(r.End)}
+}
+
+func timestamp(ms int64) *timestamppb.Timestamp { return timestamppb.New(time.UnixMilli(ms)) }

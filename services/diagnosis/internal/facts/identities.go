@@ -1,0 +1,104 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// identityPeriod is the telemetry from which Identities builds the table.
+const identityPeriod = 15 * time.Minute
+
+// Identities returns the identity table at a time, or at the latest telemetry if that time is zero.
+func (r *Reader) Identities(ctx context.Context, end time.Time) (all []*diagnosisv1.Identity, err error) {
+	err = r.run(ctx, func(ctx context.Context, in *reading) error {
+		table, err := in.readTable(ctx, end)
+		if err != nil {
+			return err
+		}
+
+		for _, e := range table.Entities() {
+			all = append(all, identityToProto(e))
+		}
+		return nil
+	})
+
+	slices.SortFunc(all, func(a, b *diagnosisv1.Identity) int { return cmp.Compare(a.GetId(), b.GetId()) })
+
+	return all, err
+}
+
+func (in *reading) readTable(ctx context.Context, end time.Time) (*identity.Table, error) {
+	stored, err := in.readExtent(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	end = cmp.Or(end, time.UnixMilli(in.hull(stored).End))
+	in.Period = align(summary.Range{Start: end.Add(-identityPeriod).UnixMilli(), End: end.UnixMilli()})
+
+	if in.Rows, err = in.readRows(ctx, summary.Ranges{in.Period}); err != nil {
+		return nil, err
+	}
+	if err := in.readSenders(ctx); err != nil {
+		return nil, err
+	}
+
+	return in.identify()
+}
+
+func (in *reading) identify() (*identity.Table, error) {
+	stored, err := in.Store.Links(in.tenant)
+	if err != nil {
+		return nil, fmt.Errorf("read identity links: %w", err)
+	}
+
+	var links []identity.Link
+
+	for _, from := range slices.Sorted(maps.Keys(in.Aliases)) {
+		links = append(links, identity.Link{Kind: identity.Alias, From: from, To: in.Aliases[from], Evidence: "Declared in the knowledge base."})
+	}
+
+	for _, l := range stored {
+		links = append(links, identity.Link{Kind: identity.LinkKind(l.GetKind()), From: l.GetFrom(), To: l.GetTo(), Evidence: l.GetEvidence()})
+	}
+
+	var senders []identity.Sender
+	for _, s := range in.Senders {
+		senders = append(senders, s.Sender)
+	}
+
+	return identity.New(senders, slices.Concat(in.Rows, in.BaselineRows), links), nil
+}
+
+func (in *reading) remember(links []identity.Link) error {
+	for _, l := range links {
+		link := &diagnosisv1.IdentityLink{Kind: diagnosisv1.IdentityLinkKind(l.Kind), From: l.From, To: l.To, Evidence: l.Evidence}
+		if err := in.Store.AddLink(in.tenant, link); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func identityToProto(e *identity.Entity) *diagnosisv1.Identity {
+	out := &diagnosisv1.Identity{Id: e.ID(), Name: e.Label, Replicas: slices.Sorted(maps.Keys(e.Replicas))}
+
+	for _, alias := range slices.Sorted(maps.Keys(e.Aliases)) {
+		out.Aliases = append(out.Aliases, &diagnosisv1.Relation{Name: alias, Evidence: e.Aliases[alias]})
+	}
+
+	for _, target := range slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare) {
+		out.Dependencies = append(out.Dependencies, &diagnosisv1.Relation{Name: target.Label, Evidence: e.Dependencies[target]})
+	}
+
+	return out
+}

@@ -1,0 +1,91 @@
+package facts
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/facts/diff"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const (
+	// The facts of an incident cover between minIncidentPeriod and maxIncidentPeriod from its start.
+	minIncidentPeriod = 30 * time.Second
+	maxIncidentPeriod = 5 * time.Minute
+	// refreshGrowth is the factor by which that period must grow or shrink before the facts are counted again.
+	refreshGrowth = 1.5
+)
+
+// ForIncident returns the facts for the next version of an incident. stored is the previous version, or nil. It keeps
+// the stored facts if they are still current, or cannot be replaced. route may be empty. The result is never nil.
+func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, route string) *diagnosisv1.Difference {
+	old := stored.GetDifference()
+	oldStart, oldEnd := old.GetPeriod().GetStartTime().AsTime(), old.GetPeriod().GetEndTime().AsTime()
+	start, last := next.GetStartTime().AsTime(), next.GetLastTime().AsTime()
+
+	// The message about a recurrence must not repeat the facts of the first occurrence.
+	if isReopened := stored.GetEndTime() != nil && next.GetEndTime() == nil; isReopened {
+		start = last.Add(-minIncidentPeriod)
+	} else if oldStart.Sub(start) > time.Minute {
+		start = oldStart
+	}
+
+	length := min(max(last.Sub(start), minIncidentPeriod), maxIncidentPeriod)
+	growth := length.Seconds() / oldEnd.Sub(oldStart).Seconds()
+	hasJustEnded := stored.GetEndTime() == nil && next.GetEndTime() != nil
+
+	isCurrent := start.Sub(oldStart).Abs() <= incidentMargin && growth < refreshGrowth && growth > 1/refreshGrowth
+	if isCurrent && !hasJustEnded {
+		return old
+	}
+
+	found := r.Nearest(ctx, Request{
+		Start: start, End: start.Add(length), Remember: true,
+		Scope: diff.Scope{Services: next.GetServiceIds(), Route: route, Environment: next.GetEnvironment()},
+	})
+	if found.GetPeriod() == nil && old != nil {
+		return old
+	}
+
+	return found
+}
+
+// Nearest is like Diff, but widens a scope that matches nothing. It reports a failure in a result without a period,
+// because an incident or an alert must be stored with or without its facts.
+func (r *Reader) Nearest(ctx context.Context, req Request) (out *diagnosisv1.Difference) {
+	defer func() {
+		if p := recover(); p != nil {
+			out = unavailable(status.Errorf(codes.Internal, "the comparison panicked: %v", p))
+		}
+	}()
+
+	req.mayWiden = true
+
+	out, err := r.Diff(ctx, req)
+	if err != nil {
+		return unavailable(err)
+	}
+
+	return out
+}
+
+func unavailable(err error) *diagnosisv1.Difference {
+	return &diagnosisv1.Difference{Summary: "The facts are unavailable: " + status.Convert(err).Message() + "."}
+}
+
+// DeleteSummaries deletes the summaries of the tenant, which quote its spans and logs.
+func (r *Reader) DeleteSummaries(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	// Each deletion is its own source, so that no sequence has to be stored.
+	source := fmt.Sprintf("deletion-%d", r.deps.Now().UnixNano())
+	_, err := r.deps.Increments.AddIncrements(ctx, &anomalyv1.AddIncrementsRequest{Source: source, Sequence: 1, DeleteSummaries: true})
+
+	return err
+}

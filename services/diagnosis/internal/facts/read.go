@@ -1,0 +1,292 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/triflow/triflow/internal/truncate"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+const (
+	// maxBaselineAge limits the distance of a baseline from its period, and so the series that are read.
+	maxBaselineAge = 2 * time.Hour
+	// minOutage is the time without any telemetry that is left out of a baseline.
+	minOutage = 6 * time.Minute
+	// maxSenderWindows limits the windows that are read for each sender. A longer time has longer windows.
+	maxSenderWindows = 720
+)
+
+// readExtent returns the times with telemetry.
+func (in *reading) readExtent(ctx context.Context) (stored summary.Ranges, err error) {
+	out, err := in.Series.ListUpdates(ctx, &evidencev1.ListUpdatesRequest{})
+	if err != nil {
+		return nil, fmt.Errorf("list updates: %w", err)
+	}
+
+	updates := out.GetUpdates()
+	slices.SortFunc(updates, func(a, b *evidencev1.Update) int {
+		return cmp.Compare(a.GetRange().GetStart(), b.GetRange().GetStart())
+	})
+
+	for _, u := range updates {
+		r := align(summary.Range{Start: u.GetRange().GetStart(), End: u.GetRange().GetEnd()})
+
+		if source := u.GetSource(); source == evidencev1.Source_SOURCE_SPANS || source == evidencev1.Source_SOURCE_LOGS {
+			in.counted = append(in.counted, r)
+		}
+
+		switch last := len(stored) - 1; {
+		case u.GetSource() == evidencev1.Source_SOURCE_STORED_TRACES: // these depend on the sampling policy
+		case last >= 0 && r.Start < stored[last].End+minOutage.Milliseconds():
+			stored[last].End = max(stored[last].End, r.End)
+		default:
+			stored = append(stored, r)
+		}
+	}
+
+	return stored, nil
+}
+
+func (in *reading) chooseBaseline(ctx context.Context, stored summary.Ranges) error {
+	candidates := in.baselineCandidates(stored)
+
+	out, err := in.Series.ReadSummaryTotals(ctx, &evidencev1.ReadSummaryTotalsRequest{Ranges: rangesToProto(candidates)})
+	if err != nil {
+		return fmt.Errorf("read summary totals: %w", err)
+	}
+
+	var windows []summary.Totals
+
+	for _, w := range out.GetWindows() {
+		windows = append(windows, summary.Totals{
+			Window: w.GetWindow(), Entries: w.GetEntries(), EntrySeconds: w.GetEntrySeconds(), Errors: w.GetErrors(), Stalled: w.GetStalled(),
+		})
+	}
+
+	in.Baseline = diff.ChooseBaseline(in.withSummaries(candidates, windows), windows)
+
+	return nil
+}
+
+// withSummaries omits the time before the first summary if it had spans or logs, as after an upgrade or a deletion.
+// Each usual error would otherwise be new.
+func (in *reading) withSummaries(candidates summary.Ranges, windows []summary.Totals) (kept summary.Ranges) {
+	first := in.Period.Start
+	if len(windows) > 0 {
+		first = windows[0].Window - eventtime.Step.Milliseconds()
+	}
+
+	for _, r := range candidates {
+		end := min(r.End, first)
+		if r.Start < end && slices.ContainsFunc(in.counted, func(c summary.Range) bool { return c.Start < end && c.End > r.Start }) {
+			r.Start = end
+		}
+
+		if r.Start < r.End {
+			kept = append(kept, r)
+		}
+	}
+
+	return kept
+}
+
+func (in *reading) baselineCandidates(stored summary.Ranges) summary.Ranges {
+	available := summary.Range{Start: max(in.hull(stored).Start, in.Period.Start-maxBaselineAge.Milliseconds()), End: in.Period.Start}
+
+	var outages []summary.Range
+	for i := 1; i < len(stored); i++ {
+		outages = append(outages, summary.Range{Start: stored[i-1].End, End: stored[i].Start})
+	}
+
+	excluded := slices.Clone(outages)
+	margin := incidentMargin.Milliseconds()
+
+	for _, r := range in.Store.IncidentTimes(in.tenant) {
+		excluded = append(excluded, align(summary.Range{Start: r.Start - margin, End: r.End + margin}))
+	}
+
+	healthy := diff.BaselineCandidates(available, excluded)
+
+	// A large system may always have some incident.
+	if all := diff.BaselineCandidates(available, outages); healthy.Duration() < time.Minute && all.Duration() > 2*time.Minute {
+		in.warn("The baseline overlaps incidents, because there is no recent time without them.")
+		return all
+	}
+
+	return healthy
+}
+
+func (in *reading) readRows(ctx context.Context, ranges summary.Ranges) ([]*summary.Row, error) {
+	out, err := in.Series.ReadSummary(ctx, &evidencev1.ReadSummaryRequest{Ranges: rangesToProto(ranges), Settled: in.Settled})
+	if err != nil {
+		return nil, err
+	}
+	if out.GetIncomplete() {
+		in.warn("Some summaries could not be read, so counts may be too low.")
+	}
+
+	rows, err := summary.DecodeRows(out.GetRows())
+	if slices.ContainsFunc(rows, func(r *summary.Row) bool { return r.Name == summary.Overflow }) {
+		in.warn("There are too many different operations. Some are counted together as " + summary.Overflow + ".")
+	}
+
+	return rows, err
+}
+
+func rangesToProto(ranges summary.Ranges) (out []*evidencev1.Range) {
+	for _, r := range ranges {
+		out = append(out, &evidencev1.Range{Start: r.Start, End: r.End})
+	}
+
+	return out
+}
+
+// whole returns the range from the start of the baseline to the end of the period.
+func (in *reading) whole() summary.Range {
+	if len(in.Baseline) == 0 {
+		return in.Period
+	}
+
+	return summary.Range{Start: in.Baseline[0].Start, End: in.Period.End}
+}
+
+func (in *reading) readSenders(ctx context.Context) error {
+	r := in.whole()
+	step := eventtime.Step + (r.Duration() / maxSenderWindows).Truncate(eventtime.Step)
+
+	out, err := in.Increments.ReadIncrements(ctx, &anomalyv1.ReadIncrementsRequest{
+		Selectors: []string{entity.ItemsSeries}, StartTime: timestamp(r.Start), EndTime: timestamp(r.End), Step: durationpb.New(step),
+	})
+
+	for _, series := range out.GetSeries() {
+		var s diff.Sender
+
+		s.Resource, s.Signal = entity.FromLabels(series.GetLabels())
+		for _, increment := range series.GetIncrements() {
+			s.Windows = append(s.Windows, min(increment.GetTime(), r.End))
+		}
+
+		in.Senders = append(in.Senders, s)
+	}
+
+	return err
+}
+
+func (in *reading) readMetrics(ctx context.Context) error {
+	if len(in.Baseline) == 0 {
+		return nil
+	}
+
+	listed, err := in.Series.ListMetrics(ctx, &evidencev1.ListMetricsRequest{})
+	if err != nil || len(listed.GetMetrics()) == 0 {
+		return err
+	}
+
+	var names []string
+	for _, m := range listed.GetMetrics() {
+		names = append(names, m.GetName())
+	}
+
+	out, err := in.Series.ReadSeries(ctx, &evidencev1.ReadSeriesRequest{
+		Source: evidencev1.Source_SOURCE_METRICS, Range: &evidencev1.Range{Start: in.whole().Start, End: in.Period.End},
+		Services: in.preferredSenders(), StateMetrics: in.Meanings.StateMetrics(names),
+	})
+
+	meanings := map[string]*semantics.Meaning{}
+
+	for _, s := range out.GetSeries() {
+		values := s.GetValues()
+		if s.GetSignal() != "" || len(values) == 0 {
+			continue
+		}
+
+		// Most series are constant. The series of a status code appears with its first request.
+		if mayCountRequests := len(s.GetCounts()) > 0 || s.GetRate() && values[0] > 0; mayCountRequests || slices.Min(values) != slices.Max(values) {
+			in.Metrics = append(in.Metrics, toMetric(s, in.meaningOf(s, meanings)))
+		}
+	}
+
+	if len(out.GetWarnings()) > 0 {
+		in.warn("There are too many metric series to compare all of them. Select a service to compare its metrics first.")
+	}
+
+	return err
+}
+
+// preferredSenders returns the services whose metrics are read first: the selected ones, and the scrape targets.
+func (in *reading) preferredSenders() []string {
+	preferred := slices.Clone(in.Scope.Services)
+
+	for _, s := range in.Senders {
+		if id := s.Service.ID(); s.Target != "" && !slices.Contains(preferred, id) {
+			preferred = append(preferred, id)
+		}
+	}
+
+	return preferred
+}
+
+// meaningOf resolves the series that many senders share once, because a guess takes longer than a comparison.
+func (in *reading) meaningOf(s *evidencev1.Series, known map[string]*semantics.Meaning) *semantics.Meaning {
+	series := semantics.Series{Name: s.GetName(), Unit: s.GetUnit(), Attributes: s.GetAttributes(), Distribution: len(s.GetCounts()) > 0}
+
+	// The name of the sender matters only if the name of the metric may begin with it.
+	service := entity.ServiceName(s.GetResource().GetServiceId())
+	if strings.EqualFold(truncate.Prefix(service, 1), truncate.Prefix(series.Name, 1)) {
+		series.Service = service
+	}
+
+	key := fmt.Sprint(series)
+	if known[key] == nil {
+		known[key] = in.Meanings.Resolve(series)
+	}
+
+	return known[key]
+}
+
+func toMetric(s *evidencev1.Series, meaning *semantics.Meaning) diff.Metric {
+	r := s.GetResource()
+	sender := entity.Resource{
+		Instance: r.GetInstance(), Host: r.GetHost(), Pod: r.GetPod(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Target: r.GetTarget(),
+	}
+	m := diff.Metric{
+		Service: r.GetServiceId(), Replica: sender.Replica(), Name: s.GetName(), Attributes: s.GetAttributes(), Meaning: meaning,
+		IsRate: s.GetRate(), Times: s.GetTimes(), Values: s.GetValues(),
+	}
+
+	switch {
+	case len(s.GetCounts()) > 0 && meaning.Failed: // the number of failures matters more than their duration
+		m.IsCount = true
+		m.Values = s.GetCounts()
+	case len(s.GetCounts()) == 0 && meaning.Counter && !m.IsRate:
+		m.IsRate = true
+		m.Times, m.Values = rates(m.Times, m.Values)
+	}
+
+	return m
+}
+
+// rates converts a counter that was sent as a gauge. It omits the intervals with a reset.
+func rates(times []int64, totals []float64) (ends []int64, perSecond []float64) {
+	for i := 1; i < len(times); i++ {
+		if increase := totals[i] - totals[i-1]; increase >= 0 {
+			ends = append(ends, times[i])
+			perSecond = append(perSecond, 1000*increase/float64(times[i]-times[i-1]))
+		}
+	}
+
+	return ends, perSecond
+}

@@ -1,0 +1,87 @@
+package store
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/storage/table"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const maxLinks = 1000
+
+// ErrTooManyLinks is returned by AddLink.
+var ErrTooManyLinks = fmt.Errorf("a tenant can have at most %d identity links; delete one", maxLinks)
+
+func openLinks(shared *table.Shared, dir string) (*table.Table[*diagnosisv1.IdentityLink], error) {
+	return table.Open(shared, "diagnosis_links", filepath.Join(dir, "links"), maxLinks, func() *diagnosisv1.IdentityLink { return new(diagnosisv1.IdentityLink) })
+}
+
+// Links returns the identity links of a tenant.
+func (s *Store) Links(tenant string) ([]*diagnosisv1.IdentityLink, error) {
+	links, _, err := s.links.List(tenant, "", maxLinks, nil)
+	return links, err
+}
+
+// AddLink sets the ID of a link and stores it. It replaces an equal dependency, or an alias from the same name.
+// It returns ErrTooManyLinks or ErrTooManyTenants.
+func (s *Store) AddLink(tenant string, link *diagnosisv1.IdentityLink) error {
+	key := []string{link.GetFrom()}
+	if link.GetKind() == diagnosisv1.IdentityLinkKind_IDENTITY_LINK_KIND_DEPENDENCY {
+		key = append(key, link.GetTo())
+	}
+
+	link.Id = fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", key)))
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if err := checkTenantLimit(s.links.Tenants(), tenant); err != nil {
+		return err
+	}
+
+	all, err := s.Links(tenant)
+	if err != nil {
+		return err
+	}
+
+	exists := slices.ContainsFunc(all, func(l *diagnosisv1.IdentityLink) bool { return l.GetId() == link.GetId() })
+	if !exists && len(all) >= maxLinks {
+		return ErrTooManyLinks
+	}
+
+	return s.links.Put(tenant, link.GetId(), link)
+}
+
+// DeleteLink removes a link, or returns ErrNotFound.
+func (s *Store) DeleteLink(tenant, id string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if _, err := s.links.Get(tenant, id); err != nil {
+		return err
+	}
+
+	return s.links.Commit(tenant, map[string]*diagnosisv1.IdentityLink{id: nil}, nil)
+}
+
+// IncidentTimes returns the range from the first to the last symptom of each incident.
+func (s *Store) IncidentTimes(tenant string) (ranges []summary.Range) {
+	for _, e := range s.View(tenant).Entries {
+		ranges = append(ranges, summary.Range{Start: int64(e.Window.Fault.Start), End: int64(e.Window.Fault.End)})
+	}
+
+	return ranges
+}
+
+// ChangesIn returns the reported changes in a range.
+func (s *Store) ChangesIn(tenant string, r summary.Range) ([]*diagnosisv1.Change, error) {
+	changes, _, err := s.changes.List(tenant, "", maxChanges, func(c *diagnosisv1.Change) bool {
+		return r.Contains(c.GetTime().AsTime().UnixMilli())
+	})
+
+	return changes, err
+}
