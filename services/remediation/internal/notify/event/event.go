@@ -79,6 +79,11 @@ func (e Event) Masked() Event {
 		}
 	}
 
+	in.Facts = slices.Clone(in.Facts)
+	for i := range in.Facts {
+		texts = append(texts, &in.Facts[i])
+	}
+
 	for _, text := range texts {
 		*text = redact.Message(*text)
 	}
@@ -111,6 +116,8 @@ type Incident struct {
 	Operation    string  `json:"operation,omitempty"`
 	FailureRatio float64 `json:"failureRatio,omitempty"`
 	Cause        Cause   `json:"cause,omitzero"`
+	// Facts has the first three facts.
+	Facts []string `json:"facts,omitempty"`
 	// Fix is the latest fix that awaits approval, is running or has succeeded.
 	Fix         Plan   `json:"fix,omitzero"`
 	Environment string `json:"environment,omitempty"`
@@ -222,6 +229,11 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		Importance:   in.GetImportance(), ImportanceReason: clip(in.GetImportanceReason()), Team: clip(in.GetTeam()),
 		Operations: summarizeOperations(in),
 	}
+
+	for _, text := range incidentreport.FirstFacts(in.GetDifference(), incidentreport.MessageFacts) {
+		out.Facts = append(out.Facts, clip(text))
+	}
+
 	if op := incidentreport.OutrankingOperation(in); op != nil {
 		out.Operation = clip(op.GetOperation())
 		out.Impact = clip(op.GetSummary())

@@ -150,6 +150,13 @@ func (m message) details() []string {
 	lines := []string{
 		labeled("Reopened", in.ReopenReason),
 		labeled("Revert undone", in.UndoneRevert),
+	}
+
+	for _, fact := range in.Facts {
+		lines = append(lines, labeled("Fact", fact))
+	}
+
+	lines = append(lines,
 		labeled("Cause", m.diagnosis()),
 		labeled("How", in.Cause.Hotspot),
 		labeled("Still works", in.Cause.Control),
@@ -163,7 +170,7 @@ func (m message) details() []string {
 		labeled("Plan status", p.Reason),
 		labeled("Importance", in.ImportanceReason),
 		labeled("History", in.History),
-	}
+	)
 
 	for _, warning := range p.Warnings {
 		lines = append(lines, labeled("Warning", warning))
