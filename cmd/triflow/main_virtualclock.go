@@ -51,11 +51,18 @@ func main() {
 // stdioCmd is "triflow all" with the default configuration. It answers one HTTP/1.1 request at a time,
 // and the clock stops between requests. The host of a request is an address in package offline, or
 // "clock".
-type stdioCmd struct{}
+type stdioCmd struct {
+	NoAnalysis bool `help:"Store the telemetry, but do not look for incidents."`
+}
 
 // Run serves until standard input ends.
-func (stdioCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
-	return runInMemory(ctx, settings.Defaults[allCmd](), nil, k.Stderr, func(_ context.Context, client *http.Client) error {
+func (c stdioCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
+	var inputEnd chan struct{}
+	if c.NoAnalysis {
+		inputEnd = make(chan struct{})
+	}
+
+	return runInMemory(ctx, settings.Defaults[allCmd](), inputEnd, k.Stderr, func(_ context.Context, client *http.Client) error {
 		return serveStream(bufio.NewReader(os.Stdin), out, client.Transport)
 	})
 }

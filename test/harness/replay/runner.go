@@ -26,6 +26,8 @@ const processTimeout = 20 * time.Minute
 type Runner struct {
 	// Binary is the path of a build with the tag virtualclock. Diagnose also accepts an ordinary build.
 	Binary string
+	// NoAnalysis keeps the servers from looking for incidents.
+	NoAnalysis bool
 }
 
 // Diagnose returns the output of "triflow diagnose -o json" with further arguments. An error includes

@@ -40,7 +40,7 @@ type Server struct {
 // Serve calls use with a new server, and then stops the server. If ctx is canceled, the process is
 // killed and the calls to the server fail.
 func (r Runner) Serve(ctx context.Context, use func(*Server) error) error {
-	p, err := r.newProcess(ctx, "stdio")
+	p, err := r.newProcess(ctx, "stdio", fmt.Sprintf("--no-analysis=%t", r.NoAnalysis))
 	if err != nil {
 		return err
 	}
@@ -96,6 +96,15 @@ func (s *Server) GetJSON(path string, query url.Values, response any) error {
 		return err
 	}
 	return json.Unmarshal(body, response)
+}
+
+// AwaitStorage advances the clock until all exported telemetry is stored and counted.
+func (s *Server) AwaitStorage() error {
+	if err := s.poll("the telemetry to be stored", s.isStored); err != nil {
+		return err
+	}
+
+	return s.Sleep(publishDelay)
 }
 
 // AwaitAnalysis advances the clock until all exported telemetry is stored and analyzed.
