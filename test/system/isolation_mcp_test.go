@@ -17,6 +17,7 @@ var toolArguments = map[string]string{
 	"list_incidents":      `{"only_open":true}`,
 	"get_incident_report": `{"id":"$INCIDENT"}`,
 	"diagnose":            `{"start":"$FAULT","end":"$END"}`,
+	"diff":                `{"start":"$FAULT","end":"$END"}`,
 	"list_services":       `{"start":"$START","end":"now"}`,
 	"get_service":         `{"service":"api","start":"$START"}`,
 	"list_changes":        `{"start":"now-1d"}`,

@@ -49,6 +49,7 @@ func (a API) Handler(version string) http.Handler {
 	})
 	addTool(s, "list_incidents", "List incidents, latest first.", a.listIncidents)
 	addTool(s, "get_incident_report", "Get the cause, impact, changes, timeline, evidence and remediation plans of an incident.", a.getIncidentReport)
+	addTool(s, "diff", "List what differs between a time range and the healthy time before it: errors, times, calls, logs, replicas, changes and metrics.", a.diff)
 	addTool(s, "diagnose", "Rank the causes of the symptoms in a time range, whether or not it has an incident.", a.diagnose)
 	addTool(s, "list_services", "List services and dependencies with their request rate, errors and latency, most errors first.", a.listServices)
 	addTool(s, "get_service", "Get the operations, callers, dependencies, versions and instances of a service.", a.getService)
