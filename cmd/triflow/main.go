@@ -30,6 +30,7 @@ type commands struct {
 
 	Incidents incidentcmd.Incidents `cmd:"" group:"incidents" help:"List, inspect, acknowledge and resolve incidents."`
 	Diagnose  diagnoseCmd           `cmd:"" group:"incidents" help:"Find root causes in a time range of a server or a backend, or in files."`
+	Diff      diffCmd               `cmd:"" group:"incidents" help:"List what differs between a period and the healthy time before it."`
 	Plans     remediationcmd.Plans  `cmd:"" group:"incidents" help:"Review, approve and reject remediation plans."`
 	Alerts    incidentcmd.Alerts    `cmd:"" group:"incidents" help:"List the alerts of Alertmanager with their diagnoses."`
 	Mutes     incidentcmd.Mutes     `cmd:"" group:"incidents" help:"Hold notifications and plans for a time."`
@@ -62,6 +63,7 @@ type servicesGroup struct {
 	Charges      servicecmd.Charges       `cmd:"" help:"Print the services and dependencies in which requests spend their time and fail."`
 	Statements   servicecmd.Statements    `cmd:"" help:"Print the statements of a database by their total time."`
 	Entities     servicecmd.Entities      `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
+	Identities   incidentcmd.Identities   `cmd:"" help:"Show and declare which names are one entity, and who depends on whom."`
 	Availability incidentcmd.Availability `cmd:"" help:"Print the observed availability of services, or calculate it from an assumed MTBF and MTTR."`
 }
 

@@ -40,5 +40,14 @@ func formatAlerts(alerts []*diagnosisv1.Alert) string {
 		}
 		t.Row(incidentreport.FormatTime(a.GetStartTime()), a.GetName(), state, cli.ServiceLabel(a.GetServiceId()), d.GetId(), d.GetTitle()+a.GetReason())
 	}
-	return t.Format("")
+
+	sections := []string{t.Format("")}
+
+	for _, a := range alerts {
+		if a.GetEndTime() == nil && a.GetDifference() != nil {
+			sections = append(sections, cli.SingleLine(a.GetName())+": "+formatDifference(a.GetDifference(), incidentreport.MessageFacts))
+		}
+	}
+
+	return cli.Join("\n", sections...)
 }

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/testing/testenv"
+)
+
+// queryRecording has four minutes of one request per second, with two queries. Two libraries report the first query, and
+// the second links to the span that prepared it. In the last minute, both are slow, and half of the requests get the
+// status 429 and log the reason. resource has further attributes as alternating keys and values.
+func queryRecording(t *testing.T, resource ...string) string {
+	attributes := func(pairs ...string) string {
+		var all []string
+		for i := 0; i < len(pairs); i += 2 {
+			all = append(all, fmt.Sprintf(`{"key":%q,"value":{"stringValue":%q}}`, pairs[i], pairs[i+1]))
+		}
+		return `"attributes":[` + strings.Join(all, ",") + "]"
+	}
+	call := func(host, statement string) string {
+		return `"kind":3,"parentSpanId":"0000000000000001",` + attributes("db.system", "postgresql", "server.address", host, "db.statement", statement)
+	}
+
+	var lines []string
+
+	sender := `"resource":{` + attributes(append(resource, "service.name", "web")...) + "}"
+
+	for second := range 240 {
+		trace := fmt.Sprintf(`"traceId":"%032x"`, second+1)
+		at := func(millis int) int64 {
+			return recordingStart.UnixNano() + int64(1000*second+millis)*int64(time.Millisecond)
+		}
+		span := func(id int, name string, startMillis, endMillis int, rest string) string {
+			return fmt.Sprintf(`{%s,"spanId":"%016x","name":%q,"startTimeUnixNano":%d,"endTimeUnixNano":%d,%s}`, trace, id, name, at(startMillis), at(endMillis), rest)
+		}
+
+		queryMillis, status := 4, "200"
+		if second >= 180 {
+			queryMillis = 400
+		}
+		if second >= 180 && second%2 == 0 {
+			status = "429"
+			lines = append(lines, fmt.Sprintf(`{"resourceLogs":[{%s,"scopeLogs":[{"logRecords":[{%s,"timeUnixNano":%d,"severityNumber":17,"body":{"stringValue":"request failed"},%s}]}]}]}`,
+				sender, trace, at(1), attributes("err", "quota is used up for password=opensesame")))
+		}
+
+		first := call("users", fmt.Sprint("SELECT name FROM users WHERE id = ", second))
+		spans := []string{
+			span(1, "GET /cart", 0, 10+2*queryMillis, `"kind":2,`+attributes("http.response.status_code", status)),
+			span(2, "SELECT shop", 1, 3+queryMillis, first),
+			span(3, "SELECT", 2, 2+queryMillis, first),
+			span(4, "prepare", 4+queryMillis, 5+queryMillis, call("orders", "SELECT total FROM orders")),
+			span(5, "execute", 6+queryMillis, 6+2*queryMillis, call("orders", "")+`,"links":[{`+trace+`,"spanId":"0000000000000004"}]`),
+		}
+		lines = append(lines, fmt.Sprintf(`{"resourceSpans":[{%s,"scopeSpans":[{"spans":[%s]}]}]}`, sender, strings.Join(spans, ",")))
+	}
+
+	return writeRecording(t, lines)
+}
+
+func TestFactsOfFiles(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+
+	const lastMinute = "--start=2026-01-01T00:03:00Z"
+
+	facts := []string{
+		"Calls from web to postgresql@users (SELECT name FROM users WHERE id = ?) take 400 ms (mean of 60). Before: 4.0 ms.",
+		"Calls from web to postgresql@orders (SELECT total FROM orders) take 400 ms (mean of 60). Before: 4.0 ms.",
+		"30 of 60 requests to web (GET /cart) are rejected with status 429 after 810 ms. Before: 0 of ",
+		`In the same traces, web reports "request failed: quota is used up for password=`,
+	}
+	plain := queryRecording(t)
+	qualified := queryRecording(t, "service.namespace", "shop", "deployment.environment.name", "prod")
+
+	tests := map[string]struct{ args, want []string }{
+		"fault":               {args: []string{"diff", lastMinute, plain}, want: facts},
+		"constant attributes": {args: []string{"diff", lastMinute, qualified}, want: facts},
+		"incident":            {args: []string{"diagnose", plain}, want: []string{"* Calls from web to postgresql@orders (SELECT total FROM orders) take"}},
+		"no baseline":         {args: []string{"diff", plain}, want: []string{"There is no baseline", "30 of 240 requests"}},
+		"empty period":        {args: []string{"diff", "--end=2025-01-01T00:00:00Z", plain}, want: []string{"the period has no telemetry"}},
+		"oversized period":    {args: []string{"diff", "--start=2025-01-01T00:00:00Z", plain}, want: []string{"must be at most 6 hours"}},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			_, stdout, stderr := triflow(test.args...)
+			require.NotContains(t, stdout, "opensesame")
+
+			for _, want := range test.want {
+				require.Contains(t, stdout+stderr, want)
+			}
+		})
+	}
+}

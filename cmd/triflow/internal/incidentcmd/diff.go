@@ -1,0 +1,76 @@
+package incidentcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+)
+
+// maxIncidentFacts limits the facts in the details of an incident. Its JSON form has all of them.
+const maxIncidentFacts = 10
+
+// DiffFlags selects the facts that "triflow diff" prints.
+type DiffFlags struct {
+	cli.OutputFlags
+	Start       time.Time `env:"-" placeholder:"TIME" help:"Start of the period (RFC 3339 or now-2h). Defaults to 5 minutes before the end."`
+	End         time.Time `env:"-" placeholder:"TIME" help:"End of the period (RFC 3339 or now-2h). Defaults to the end of the data."`
+	Service     string    `env:"-" help:"Name or ID of a service. Its dependencies are included."`
+	Route       string    `env:"-" help:"Route or span name of requests. The operations that they call are included."`
+	Environment string    `env:"-" help:"Value of deployment.environment.name."`
+	Limit       int32     `env:"-" default:"25" help:"Maximum number of facts, up to 200."`
+}
+
+// Print prints the facts.
+func (c DiffFlags) Print(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient, out io.Writer) error {
+	resp, err := client.Diff(ctx, connect.NewRequest(&diagnosisv1.DiffRequest{
+		StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End),
+		Service: c.Service, Route: c.Route, Environment: c.Environment, Limit: c.Limit,
+	}))
+	if err != nil {
+		return fmt.Errorf("compare: %w", err)
+	}
+
+	d := resp.Msg.GetDifference()
+
+	return c.Write(out, resp.Msg, formatDifference(d, len(d.GetFacts())))
+}
+
+// formatDifference marks the notable facts with an asterisk. It returns "" if d is nil.
+func formatDifference(d *diagnosisv1.Difference, limit int) string {
+	if d == nil {
+		return ""
+	}
+
+	var b strings.Builder
+
+	fmt.Fprintln(&b, cli.Join(" ", cli.SingleLine(d.GetSummary()), incidentreport.DescribePeriods(d)))
+
+	for _, warning := range d.GetWarnings() {
+		fmt.Fprintf(&b, "  Note: %s\n", cli.SingleLine(warning))
+	}
+
+	listed := d.GetFacts()[:min(limit, len(d.GetFacts()))]
+	for _, f := range listed {
+		mark := "-"
+		if f.GetNotable() {
+			mark = "*"
+		}
+
+		fmt.Fprintf(&b, "  %s %s\n", mark, cli.SingleLine(f.GetText()))
+	}
+
+	if more := int(d.GetOmittedFacts()) + len(d.GetFacts()) - len(listed); more > 0 {
+		fmt.Fprintf(&b, "  and %d more\n", more)
+	}
+
+	return b.String()
+}
