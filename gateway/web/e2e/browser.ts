@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { type Browser, chromium, type Page } from "playwright-core";
+import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 
 /** Launches Chromium. The CHROMIUM environment variable overrides the executable path. */
 export function startBrowser(): Promise<Browser> {
@@ -39,6 +39,17 @@ export async function openPage(browser: Browser, url: string): Promise<Monitored
 /** Waits until the page has rendered and has no loading indicator. */
 export async function waitForData(page: Page): Promise<void> {
   await page.waitForFunction(() => document.querySelector("h1") && !document.querySelector(".loading"));
+}
+
+/** Drags the mouse from the middle of a time chart to its end. */
+export async function dragSecondHalf(chart: Locator): Promise<void> {
+  const page = chart.page();
+  await chart.locator(".u-over").hover();
+  const { x, y, width } = (await chart.locator(".u-over").boundingBox())!;
+  await page.mouse.move(x + width / 2, y + 20);
+  await page.mouse.down();
+  await page.mouse.move(x + width - 2, y + 20, { steps: 3 });
+  await page.mouse.up();
 }
 
 /**

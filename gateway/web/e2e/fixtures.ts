@@ -4,6 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { AnyValueSchema, type KeyValue, KeyValueSchema } from "../src/gen/opentelemetry/proto/common/v1/common_pb";
 import { RetentionLimit } from "../src/gen/triflow/gateway/v1/disk_pb";
 import { duration, timestamp } from "../src/model/time";
+import { diffHandlers } from "./diff-fixtures";
 import { incidentHandlers } from "./incident-fixtures";
 import { ingestionHandlers } from "./ingestion-fixtures";
 import { remediationHandlers } from "./remediation-fixtures";
@@ -171,6 +172,7 @@ export function shopHandlers(): Handlers {
   return {
     ...remediationHandlers(),
     "CallerService/GetCaller": () => ({ tenant: "default", clusterAccess: true }),
+    ...diffHandlers(),
     ...ingestionHandlers(),
     ...samplingHandlers(traceId),
     "AssemblyService/ListServices": () => ({ services }),
@@ -254,9 +256,9 @@ export function shopHandlers(): Handlers {
       duration: duration(120),
       otherDuration: duration(20),
     }),
-    "AssemblyService/CompareTraces": (request) => ({
+    "AssemblyService/CompareTraces": () => ({
       selected: { traces: 40 },
-      baseline: { traces: (request as unknown as { baseline?: object }).baseline ? 7 : 400 },
+      baseline: { traces: 7 },
       duration: { selected: duration(120), baseline: duration(20) },
       facts: [
         {

@@ -175,14 +175,16 @@ test("links each step to a prepared view", async () => {
   const steps = page.getByRole("region", { name: "Next steps" });
 
   const flame = new URL((await steps.getByRole("link", { name: "Flame graph" }).getAttribute("href"))!, mock.url);
-  expect(flame.searchParams.get("q")).toBe('service=frontend { name = "GET /cart" } span.duration>=110ms');
-  expect(flame.searchParams.get("view")).toBe("flame");
+  expect(flame.pathname).toBe("/diff");
+  expect(Object.fromEntries(flame.searchParams)).toMatchObject({ service: "cart", section: "flame" });
 
-  await steps.getByRole("link", { name: "Signals and changes" }).click();
-  await page.getByRole("img", { name: "cart: Latency" }).waitFor();
-  await page.getByRole("img", { name: "Error rate" }).waitFor();
-  expect(await page.getByRole("region", { name: "Changes" }).getByRole("listitem").count()).toBe(6);
-  await expectAccessible(page);
+  await steps.getByRole("link", { name: "What is different?" }).click();
+  await page.getByText("2 notable differences.").waitFor();
+
+  await page.goBack();
+  await page.getByRole("link", { name: "Compare the requests with the baseline" }).click();
+  await page.getByText("host.name=db-3").waitFor();
+  expect(await page.getByLabel("Route").inputValue()).toBe("GET /cart");
 });
 
 test("shows earlier incidents, and records a note and a false alarm", async () => {
@@ -288,7 +290,7 @@ test("confirms and corrects a cause", async () => {
   await page.getByText(/Corrected by ann.*cart-db, disk pressure.*Volume full/).waitFor();
   await page.getByRole("region", { name: "Where?" }).getByText("Original diagnosis").waitFor();
   expect(await page.getByRole("region", { name: "Next steps" }).textContent()).toMatch(
-    /^Next stepsEnlarge the volume. Signals and changes$/,
+    /^Next stepsEnlarge the volume. What is different\?$/,
   );
   expect(errors).toEqual([]);
 });

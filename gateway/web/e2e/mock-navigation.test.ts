@@ -20,12 +20,12 @@ async function open(path: string, handlers: Handlers = shopHandlers()): Promise<
 
 const sidebar = (page: Page) => page.getByRole("navigation", { name: "Pages" });
 
-test("six places fit on a phone and have shortcuts", async () => {
+test("all places fit on a phone and have shortcuts", async () => {
   const page = await open("/system");
   await page.setViewportSize({ width: 390, height: 800 });
-  expect(await sidebar(page).getByRole("link").count()).toBe(6);
+  expect(await sidebar(page).getByRole("link").count()).toBe(7);
 
-  const keys = { Incidents: "i", Services: "s", Traces: "t", Logs: "l", Metrics: "m", Settings: "," };
+  const keys = { Incidents: "i", Diff: "d", Services: "s", Traces: "t", Logs: "l", Metrics: "m", Settings: "," };
   for (const [name, key] of Object.entries(keys)) {
     await page.keyboard.press("g");
     await page.keyboard.press(key);
@@ -38,6 +38,8 @@ test("six places fit on a phone and have shortcuts", async () => {
 
 test.each([
   ["/traces?view=control&service=cart", "/instrumentation?service=cart", "Services"],
+  ["/traces?view=comparison&q=service=cart&baseline=1h", "/diff?service=cart", "What is different?"],
+  ["/diagnose?view=signals&service=cart", "/diff?service=cart", "What is different?"],
   ["/control-flow", "/instrumentation", "Services"],
   ["/entities", "/", "Services"],
   ["/ingestion?view=tenants", "/tenants", "Tenants"],

@@ -17,15 +17,15 @@ function chart(title: string, values: number[]) {
   return { title, unit: "1", points: values.map((value, i) => ({ time: at(10 * i), value })) };
 }
 
-/** Returns the handlers of a service that sends one signal. harm has the values of the chart of the impact. */
-function handlers(signal: string, harm = [0, 0.5]): Handlers {
+/** Returns the handlers of a service that sends one signal. */
+function handlers(signal: string): Handlers {
   const cause = {
     serviceId: id,
     steps: [{ text: "Read the error message.", view: "traces" }],
     evidence: [{ serviceId: id, chart: chart("web: error ratio from requests", [0, 0.5]) }],
   };
 
-  const impact = { serviceId: id, harm: "failed", chart: chart("web: errors", harm) };
+  const impact = { serviceId: id, harm: "failed", chart: chart("web: errors", [0, 0.5]) };
 
   const incident = {
     id: "i1",
@@ -57,24 +57,13 @@ async function open(path: string, served: Handlers): Promise<Page> {
 }
 
 test.each([
-  ["logs", "Logs", ["Logs", "Signals"]],
-  ["metrics", "Signals and changes", ["Signals"]],
+  ["logs", "Logs", ["Logs", "Diff"]],
+  ["metrics", "What is different?", ["Diff"]],
 ])("an incident with only %s does not link to traces", async (signal, step, chartLinks) => {
   const page = await open("/incidents/i1", handlers(signal));
 
   await page.getByRole("region", { name: "Next steps" }).getByRole("link", { name: step }).waitFor();
   await expect.poll(() => page.locator(".impact-chart a").allTextContents(), { timeout: 30_000 }).toEqual(chartLinks);
-});
-
-test.each([
-  [[0, 0.5, 0], ["web: error ratio from requests"]],
-  [
-    [0, 0.9],
-    ["web: errors", "web: error ratio from requests"],
-  ],
-])("the signals have no empty or repeated row if the impact is %j", async (harm, titles) => {
-  const page = await open("/incidents/i1?view=signals", handlers("metrics", harm));
-  await expect.poll(() => page.locator(".signal h3").allTextContents(), { timeout: 30_000 }).toEqual(titles);
 });
 
 test("lists a service without spans and shows its page", async () => {

@@ -10,9 +10,11 @@ const paths = [
   "/services/cart",
   "/map",
   "/changes",
+  "/identities",
+  "/diff?section=attributes",
   "/instrumentation?from=2026-01-02T09:00:00Z&to=2026-01-02T11:00:00Z",
   "/traces",
-  ...["comparison", "bottlenecks", "flame"].map((view) => `/traces?q=status=error&view=${view}`),
+  ...["bottlenecks", "flame"].map((view) => `/traces?q=status=error&view=${view}`),
   `/traces/${traceId}?span=${"03".repeat(8)}`,
   ...["flame", "order", "diff", `diff&with=${"1".repeat(32)}`].map((view) => `/traces/${traceId}?view=${view}`),
   "/logs",
@@ -100,33 +102,14 @@ test("shows errors and recovers on retry", async () => {
   await page.getByText("Balanced").waitFor();
 });
 
-test("compares search results with a baseline", async () => {
+test("finds the bottlenecks of search results", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/traces?q=status=error");
-  await page.getByRole("link", { name: "Comparison" }).click();
-  await page.getByText("40 traces vs. 400 baseline traces; duration 120 ms vs. 20 ms").waitFor();
-  const fact = page.getByRole("row").filter({ hasText: "host.name=db-3" });
-  expect(await fact.getByRole("cell").allInnerTexts()).toEqual([
-    "cart-db host.name=db-3",
-    "Traces",
-    "95 %",
-    "30 %",
-    "+65 %\n+50 % to +70 %",
-  ]);
-  await page.getByText("80 ms vs. 4 ms").waitFor();
-  await page.getByLabel("Baseline").selectOption("vs. one day earlier");
-  await page.getByText("40 traces vs. 7 baseline traces").waitFor();
   await page.getByRole("link", { name: "Bottlenecks" }).click();
   await page.getByText("idle time").waitFor();
   await page.getByText("the slowest 2 of 40 traces").waitFor();
   await page.getByText("+45 % to +72 %").waitFor();
-  await page.goBack();
-  await fact.getByRole("link", { name: "Traces" }).click();
-  await expect
-    .poll(() => page.getByLabel("Search traces").inputValue())
-    .toBe('status=error { span:service = "cart-db" && .host.name = text("db-3") }');
-  await page.getByRole("table", { name: "Traces" }).waitFor();
 });
 
 test("compares two selected traces", async () => {

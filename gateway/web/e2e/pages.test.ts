@@ -1,9 +1,9 @@
 // These tests need a "triflow all --demo" that has had the bad-deploy incident. If TRIFLOW_SCREENSHOTS
 // names a directory, a screenshot of each view is saved there.
 import { join } from "node:path";
-import type { Browser, Locator, Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { expectAccessible, openPage, startBrowser, waitForData } from "./browser";
+import { dragSecondHalf, expectAccessible, openPage, startBrowser, waitForData } from "./browser";
 
 const url = process.env.TRIFLOW_URL;
 const poll = <T>(get: () => T) => expect.poll(get, { timeout: 60_000 });
@@ -32,15 +32,6 @@ async function firstOf(path: string, list: string): Promise<Record<string, strin
 const parameter = (name: string) => new URL(page.url()).searchParams.get(name);
 const rows = (table: string) => page.getByRole("table", { name: table, exact: true }).locator("tbody tr");
 
-async function drag(chart: Locator): Promise<void> {
-  await chart.locator(".u-over").hover();
-  const { x, y, width } = (await chart.locator(".u-over").boundingBox())!;
-  await page.mouse.move(x + width / 2, y + 20);
-  await page.mouse.down();
-  await page.mouse.move(x + width - 2, y + 20, { steps: 3 });
-  await page.mouse.up();
-}
-
 test("every page loads without errors, is accessible in both themes and works by keyboard", async () => {
   const trace = (await firstOf("traces?status=STATUS_FILTER_ERROR&settled_only=true", "traces")).traceId;
 
@@ -52,7 +43,8 @@ test("every page loads without errors, is accessible in both themes and works by
     instrumentation: "/instrumentation",
     changes: "/changes",
     traces: "/traces?q=status=error",
-    comparison: "/traces?q=status=error&view=comparison",
+    diff: "/diff?service=checkout&from=now-1m&section=attributes",
+    identities: "/identities",
     trace: `/traces/${trace}`,
     logs: "/logs?by=service",
     templates: "/logs?view=templates",
@@ -94,12 +86,14 @@ test("every page loads without errors, is accessible in both themes and works by
   }
 }, 600_000);
 
-test("the time range is shared by pages, kept in the URL and zoomed by dragging", async () => {
+test("the time range is shared by pages, kept in the URL and zoomed by dragging with Shift", async () => {
   await page.goto("/services/checkout");
   await waitForData(page);
   await page.keyboard.press("t");
   await page.getByRole("button", { name: "Last 5 minutes" }).press("Enter");
-  await drag(page.getByRole("img", { name: "Error rate of checkout" }));
+  await page.keyboard.down("Shift");
+  await dragSecondHalf(page.getByRole("img", { name: "Error rate of checkout" }));
+  await page.keyboard.up("Shift");
   await poll(() => parameter("from")).toMatch(/Z$/);
   const range = [parameter("from")!, parameter("to")!];
   expect(Date.parse(range[1]!) - Date.parse(range[0]!)).toBeCloseTo(150_000, -4);

@@ -69,6 +69,10 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <MapPage />;
       case "instrumentation":
         return <InstrumentationPage />;
+      case "identities":
+        return <IdentitiesPage />;
+      case "diff":
+        return <DiffPage />;
       case "changes":
         return <ChangesPage />;
       case "traces":
@@ -142,6 +146,18 @@ const DiagnosePage = lazy(
   "diagnose",
   async () => (await import("./pages/incident/diagnose")).DiagnosePage,
   pageFallback("Diagnose"),
+);
+
+const DiffPage = lazy(
+  "diff",
+  async () => (await import("./pages/diff/page")).DiffPage,
+  pageFallback("What is different?"),
+);
+
+const IdentitiesPage = lazy(
+  "identities",
+  async () => (await import("./pages/identities")).IdentitiesPage,
+  pageFallback("Identities"),
 );
 
 const RemediationsPage = lazy(

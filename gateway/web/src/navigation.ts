@@ -1,4 +1,4 @@
-// The six places of the UI and their pages.
+// The places of the UI and their pages.
 
 import type { IconName } from "./components/icons";
 
@@ -50,6 +50,7 @@ export const settingsPlace: Place = {
 
 export const places: Place[] = [
   incidentsPlace,
+  { label: "Diff", icon: "diff", key: "d", pages: [{ path: "/diff", label: "What is different?" }] },
   {
     label: "Services",
     icon: "service",
@@ -58,6 +59,7 @@ export const places: Place[] = [
       { path: "/", label: "Services" },
       { path: "/map", label: "Map" },
       { path: "/changes", label: "Changes" },
+      { path: "/identities", label: "Identities" },
       { path: "/instrumentation", label: "Instrumentation" },
     ],
     otherPaths: ["/services"],

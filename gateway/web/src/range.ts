@@ -1,7 +1,8 @@
 // The time range that all pages share. The router keeps it in the URL.
 
+import type { Scope } from "./model/difference";
 import { absolute, type Bounds, rangeError, requestedRange, type TimeRange } from "./model/range";
-import { setQuery, useRoute } from "./router";
+import { href, setQuery, useRoute } from "./router";
 
 /** The time range of a page. */
 export interface PageRange extends TimeRange {
@@ -30,4 +31,9 @@ export function setTimeRange(range?: TimeRange): void {
 /** Selects the absolute range that the user dragged on a chart. */
 export function zoomTo(bounds: Bounds): void {
   setTimeRange(absolute(bounds));
+}
+
+/** Returns the URL of the view "What is different?". Without a period, it keeps the time range. */
+export function diffHref(scope: Scope, period?: Bounds, section?: "flame" | "attributes"): string {
+  return href("/diff", { ...scope, ...(period && absolute(period)), section });
 }

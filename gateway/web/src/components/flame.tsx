@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { assignHues } from "../model/colors";
-import { adjacentBox, type Box, type Flame, fullFlameViewport, visibleBoxes } from "../model/flame";
+import { adjacentBox, type Box, type Flame, frameChange, fullFlameViewport, visibleBoxes } from "../model/flame";
 import { formatCount, formatPercent } from "../model/number";
 import { serviceLabel } from "../model/service";
 import { formatDuration } from "../model/time";
@@ -126,6 +126,7 @@ function boxStyle(box: Box, view: Viewport) {
 function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Viewport; id: number; hue: number }) {
   const { serviceId, operation } = flame.frames[box.row]!;
   const hasLabel = box.frames === 1 && box.to - box.from >= (view.to - view.from) * minLabelFraction;
+  const change = box.frames === 1 ? frameChange(flame, box.row) : undefined;
 
   return (
     // biome-ignore lint/a11y/useFocusableInteractive: the tree uses aria-activedescendant
@@ -136,11 +137,19 @@ function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Vi
       role="treeitem"
       aria-level={box.depth + 1}
       aria-label={boxText(flame, box).join(": ")}
-      style={boxStyle(box, view)}
+      style={{ ...boxStyle(box, view), background: change === undefined ? undefined : changeColor(change) }}
     >
       {hasLabel && `${serviceLabel(serviceId)} ${operation}`}
     </div>
   );
+}
+
+/** The strongest tint at which labels keep a contrast of 4.5:1 in both themes. */
+const maxTintPercent = 45;
+
+function changeColor(change: number): string {
+  const tint = change > 0 ? "--bad" : "--busy";
+  return `color-mix(in srgb, var(${tint}) ${Math.round(Math.abs(change) * maxTintPercent)}%, var(--surface-muted))`;
 }
 
 function BoxText({ flame, box }: { flame: Flame; box: Box }) {
@@ -159,10 +168,11 @@ function boxText(flame: Flame, box: Box): [string, string] {
   if (box.frames > 1)
     return [`${formatCount(box.frames)} merged frames`, `${formatTiming(box.to - box.from)}, zoom in to expand`];
   const { serviceId, operation, spans } = flame.frames[box.row]!;
+  const baseline = flame.baseTotal ? ` vs. ${formatDuration(flame.baseTotal[box.row]!)} in the baseline` : "";
   const transit = flame.transit[box.row] ? `, network or queueing ${formatTiming(flame.transit[box.row]!)}` : "";
 
   return [
     `${serviceLabel(serviceId)} ${operation}`,
-    `total ${formatTiming(flame.total[box.row]!)}, self ${formatTiming(flame.self[box.row]!)}${transit}, ${formatCount(spans)}×`,
+    `total ${formatTiming(flame.total[box.row]!)}${baseline}, self ${formatTiming(flame.self[box.row]!)}${transit}, ${formatCount(spans)}×`,
   ];
 }

@@ -17,6 +17,13 @@ const groups: [string, [string[], string][]][] = [
     ],
   ],
   [
+    "Time charts",
+    [
+      [["Drag"], "Show what is different"],
+      [["Shift+Drag"], "Zoom in"],
+    ],
+  ],
+  [
     "Trace timeline",
     [
       [["↓", "↑"], "Next or previous span"],

@@ -8,6 +8,7 @@ const shapes = {
     </>
   ),
   incident: <path d="M8 2.2 14.4 13.4H1.6ZM8 6.6v3.2M8 11.4v.1" />,
+  diff: <path d="M8 2.2v7.6M4 6h8M4 13.2h8" />,
   trace: <path d="M2 3.8h7.5M4.5 8h7M8 12.2h6" stroke-width="2.2" />,
   log: <path d="M2.5 3.5h11M2.5 6.5h7.5M2.5 9.5h11M2.5 12.5h5.5" />,
   settings: (

@@ -91,11 +91,21 @@ export function Section({
 }
 
 /** A collapsed panel in an element of the class "folds". Its content is rendered only while it is open. */
-export function Fold({ title, count, children }: { title: string; count?: number; children: ComponentChildren }) {
-  const [open, setOpen] = useState(false);
+export function Fold({
+  title,
+  count,
+  defaultOpen = false,
+  children,
+}: {
+  title: string;
+  count?: number;
+  defaultOpen?: boolean;
+  children: ComponentChildren;
+}) {
+  const [open, setOpen] = useState(defaultOpen);
 
   return (
-    <details class="fold" onToggle={(e) => setOpen(e.currentTarget.open)}>
+    <details class="fold" open={open} onToggle={(e) => setOpen(e.currentTarget.open)}>
       <summary>
         <h2>{title}</h2> {count}
       </summary>

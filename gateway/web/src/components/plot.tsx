@@ -2,11 +2,12 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
+import type { Scope } from "../model/difference";
 import { absolute, type Bounds } from "../model/range";
 import { chartData, type Line, type Samples, stack, valueRange } from "../model/series";
 import { formatTime, formatTimeMillis, formatTimestamp, tickStep } from "../model/time";
-import { zoomTo } from "../range";
-import { href } from "../router";
+import { diffHref, zoomTo } from "../range";
+import { href, navigate } from "../router";
 import { theme } from "../theme";
 
 /** A small trend line without axes. tone is a CSS class that sets its color. */
@@ -47,7 +48,7 @@ export interface ChartProps {
   lines: Line[];
   format: (value: number) => string;
   /**
-   * The bounds of the shared time range, which dragging then changes. Without them, the chart shows all
+   * The bounds of the shared time range, which zooming then changes. Without them, the chart shows all
    * of its data and zooms by itself.
    */
   bounds?: Bounds;
@@ -57,31 +58,37 @@ export interface ChartProps {
   stacked?: boolean;
   /** Periods to shade as anomalous. */
   periods?: Bounds[];
+  /** Periods to shade as the baseline. A chart with this prop is part of the view "What is different?". */
+  baseline?: Bounds[];
+  /** The part of the system that the view "What is different?" compares for this chart. */
+  scope: Scope;
   /** The range in which the values, or the totals of a stacked chart, usually lie. */
   usualRange?: { low: number; high: number };
   /** Events such as deploys. */
   markers?: { time: number; label: string }[];
-  /** The searches for the data behind the chart, its PromQL query, and the URL of the signals of its incident. */
-  related: { traces?: string; logs?: string; metrics?: string; signals?: string };
+  /** The searches for the data behind the chart, and its PromQL query. */
+  related: { traces?: string; logs?: string; metrics?: string };
 }
 
-/** The shortest drag that zooms, in CSS pixels. */
+/** The shortest drag that selects a period, in CSS pixels. */
 const minDrag = 5;
 
-/** A chart that shows values on hover, zooms on drag, and links to the traces and logs of its range. */
+/**
+ * A chart that shows values on hover, and links to the traces and logs of its range. Dragging opens the view
+ * "What is different?", and dragging with Shift zooms.
+ */
 export function Chart(props: ChartProps) {
-  const { label, lines, bounds, barMillis, stacked, periods, usualRange, markers, related } = props;
+  const { label, lines, bounds, barMillis, stacked, periods, baseline, scope, usualRange, markers, related } = props;
   const [readout, setReadout] = useState("");
   const [zoom, setZoom] = useState<Bounds>();
   // The plot outlives renders, so its callbacks read the latest props.
   const latest = useRef({ ...props, zoom });
   latest.current = { ...props, zoom };
 
-  const onSelect = (u: uPlot) => {
-    const { left, width } = u.select;
-    const selected = { from: u.posToVal(left, "x"), to: u.posToVal(left + width, "x") };
-    u.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
-    if (width >= minDrag) (latest.current.bounds ? zoomTo : setZoom)(selected);
+  const onSelect = (selected: Bounds, e: PointerEvent) => {
+    if (!e.shiftKey) navigate(diffHref(latest.current.scope, selected));
+    else if (latest.current.bounds) zoomTo(selected);
+    else setZoom(selected);
   };
 
   const drawClipped = (u: uPlot, draw: typeof drawMarkers) => clipped(u, () => draw(u, latest.current));
@@ -127,21 +134,22 @@ export function Chart(props: ChartProps) {
         },
         y: { range: (_, min, max) => withHeadroom(yRange(min, max, latest.current), latest.current) },
       },
-      cursor: { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false } },
+      cursor: { y: false, points: { show: false }, bind: { mousedown: () => null } },
       hooks: {
         setCursor: [(u) => setReadout((stacked ? stackedValue : nearestValue)(u, latest.current))],
-        setSelect: [onSelect],
+        init: [(u) => selectByDragging(u, onSelect)],
         drawAxes: [(u) => drawClipped(u, drawBackground), (u) => drawClipped(u, drawMarkers)],
         draw: [(u) => drawClipped(u, drawUsualRange)],
       },
     },
     `${lines.length} ${barMillis} ${stacked}`,
-    [lines, bounds, zoom, periods, usualRange, markers],
+    [lines, bounds, zoom, periods, baseline, usualRange, markers],
   );
 
   const times = data[0];
   const visible = zoom ?? { from: times[0] ?? 0, to: times[times.length - 1] ?? 0 };
   const range = bounds || times.length === 0 ? {} : absolute(visible);
+  const compared = bounds ? undefined : (zoom ?? periods?.[0]);
 
   const link = (text: string, path: string, name: string, query: string | undefined) =>
     query !== undefined && (
@@ -152,7 +160,13 @@ export function Chart(props: ChartProps) {
 
   return (
     <div class="chart">
-      <div ref={ref} class="chart-plot" role="img" aria-label={label} title="Drag to zoom" />
+      <div
+        ref={ref}
+        class="chart-plot"
+        role="img"
+        aria-label={label}
+        title={baseline ? "Drag to select a period" : "Drag to see what is different. Hold Shift to zoom."}
+      />
       <p class="chart-foot">
         <span class="chart-readout">{readout}</span>
         {zoom && (
@@ -163,10 +177,50 @@ export function Chart(props: ChartProps) {
         {link("Traces", "/traces", "q", related.traces)}
         {link("Logs", "/logs", "q", related.logs)}
         {link("Explore", "/explore", "expr", related.metrics)}
-        {related.signals && <a href={related.signals}>Signals</a>}
+        {!baseline && (
+          <a href={diffHref(scope, compared)} aria-label={`Diff for ${label}`} title="What is different?">
+            Diff
+          </a>
+        )}
       </p>
     </div>
   );
+}
+
+/** Reports the time range of each horizontal drag. It replaces the selection of uPlot, which ignores touch. */
+function selectByDragging(u: uPlot, onSelect: (selected: Bounds, e: PointerEvent) => void): void {
+  const { over } = u;
+  let start: number | undefined;
+
+  const position = (e: PointerEvent) =>
+    Math.min(over.clientWidth, Math.max(0, e.clientX - over.getBoundingClientRect().left));
+
+  const clear = () => {
+    start = undefined;
+    u.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+  };
+
+  over.addEventListener("pointerdown", (e) => {
+    if (e.button !== 0) return;
+
+    start = position(e);
+    over.setPointerCapture(e.pointerId);
+  });
+
+  over.addEventListener("pointermove", (e) => {
+    if (start === undefined) return;
+
+    const end = position(e);
+    u.setSelect({ left: Math.min(start, end), top: 0, width: Math.abs(end - start), height: over.clientHeight }, false);
+  });
+
+  over.addEventListener("pointerup", (e) => {
+    const { left, width } = u.select;
+    clear();
+    if (width >= minDrag) onSelect({ from: u.posToVal(left, "x"), to: u.posToVal(left + width, "x") }, e);
+  });
+
+  over.addEventListener("pointercancel", clear);
 }
 
 const font = "11px system-ui, sans-serif";
@@ -310,15 +364,22 @@ function clipped({ ctx, bbox }: uPlot, draw: () => void): void {
   ctx.restore();
 }
 
-/** Draws the anomalous periods and the bands. */
-function drawBackground(u: uPlot, { lines, periods = [] }: ChartProps): void {
+/** Draws the baseline, the anomalous periods and the bands. */
+function drawBackground(u: uPlot, { lines, periods = [], baseline = [] }: ChartProps): void {
   const { ctx } = u;
   const x = (time: number) => u.valToPos(time, "x", true);
   const y = (value: number) => u.valToPos(value, "y", true);
+
+  const shade = (ranges: Bounds[], color: string) => {
+    ctx.fillStyle = cssValue(u, color);
+    for (const { from, to } of ranges)
+      ctx.fillRect(x(from), u.bbox.top, Math.max(2 * uPlot.pxRatio, x(to) - x(from)), u.bbox.height);
+  };
+
   ctx.globalAlpha = 0.13;
-  ctx.fillStyle = cssValue(u, "--bad");
-  for (const { from, to } of periods)
-    ctx.fillRect(x(from), u.bbox.top, Math.max(2 * uPlot.pxRatio, x(to) - x(from)), u.bbox.height);
+  shade(baseline, "--good");
+  shade(periods, "--bad");
+
   for (const { band = [], color } of lines) {
     ctx.fillStyle = ctx.strokeStyle = cssValue(u, color ?? "--good");
     ctx.globalAlpha = 0.18;

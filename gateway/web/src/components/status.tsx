@@ -36,6 +36,15 @@ export function Status({ tone, children, soft = false }: { tone: Tone; children:
   );
 }
 
+/** Lists the data that was unavailable or truncated. */
+export function Warnings({ warnings }: { warnings: string[] }) {
+  return warnings.map((text) => (
+    <p key={text}>
+      <StatusIcon tone="warn" /> {text}
+    </p>
+  ));
+}
+
 /** The severity of a log record or template. */
 export function Severity({ number }: { number: number }) {
   const [tone, label] = severity(number);

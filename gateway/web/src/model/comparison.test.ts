@@ -1,5 +1,5 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { DurationSchema, TimestampSchema } from "@bufbuild/protobuf/wkt";
+import { DurationSchema } from "@bufbuild/protobuf/wkt";
 import { expect, test } from "vitest";
 import {
   AlignedSpansSchema,
@@ -8,15 +8,8 @@ import {
   FactKind,
   FactSchema,
 } from "../gen/triflow/assembly/v1/compare_pb";
-import {
-  comparisonSummary,
-  differenceText,
-  differingSpans,
-  factCondition,
-  factText,
-  withEarlierBaseline,
-} from "./comparison";
-import { duration, millis, timestamp } from "./time";
+import { comparisonSummary, differenceText, differingSpans, factCondition, factText } from "./comparison";
+import { duration } from "./time";
 
 test("reports an incomplete comparison", () => {
   const summary = (more: boolean) =>
@@ -39,20 +32,6 @@ test("formats each fact kind", () => {
 });
 
 const length = (ms: number) => create(DurationSchema, duration(ms));
-
-test("shifts the baseline time range and preserves its length", () => {
-  const bounds = (r: ReturnType<typeof withEarlierBaseline>) =>
-    [r.selected, r.baseline].flatMap((s) => [millis(s.startTime), millis(s.endTime)]);
-
-  expect(bounds(withEarlierBaseline({}, 100, 1000))).toEqual([900, 1000, 800, 900]);
-
-  const range = {
-    startTime: create(TimestampSchema, timestamp(500)),
-    endTime: create(TimestampSchema, timestamp(700)),
-  };
-
-  expect(bounds(withEarlierBaseline(range, 300, 1000))).toEqual([500, 700, 200, 400]);
-});
 
 test("converts a fact to a condition on any span", () => {
   const convert = (f: MessageInitShape<typeof FactSchema>) =>

@@ -1,8 +1,5 @@
 // Helpers for trace comparison.
 
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { TimestampSchema } from "@bufbuild/protobuf/wkt";
-import { SearchTracesRequestSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import {
   type AlignedSpans,
   type CallShift,
@@ -17,7 +14,7 @@ import { pluralize } from "./labels";
 import { formatPercent, formatShort, formatSigned } from "./number";
 import { anySpan } from "./search";
 import { parseServiceId, serviceLabel } from "./service";
-import { durationMillis, formatDuration, millis, timestamp } from "./time";
+import { durationMillis, formatDuration } from "./time";
 
 /** Describes the compared sets, and whether the server omitted differences. */
 export function comparisonSummary({ selected, baseline, duration, more }: CompareTracesResponse): string {
@@ -44,23 +41,6 @@ export function factText(f: Fact): string {
     default:
       return `${f.name}=${f.value ?? "any"}`;
   }
-}
-
-type Search = MessageInitShape<typeof SearchTracesRequestSchema>;
-
-/** Returns a search and a baseline shifted back by offsetMillis, which is also the default range length. */
-export function withEarlierBaseline(search: Search, offsetMillis: number, now: number) {
-  const request = create(SearchTracesRequestSchema, search);
-  const end = request.endTime ? millis(request.endTime) : now;
-  const start = request.startTime ? millis(request.startTime) : end - offsetMillis;
-
-  const between = (from: number, to: number) => ({
-    ...request,
-    startTime: create(TimestampSchema, timestamp(from)),
-    endTime: create(TimestampSchema, timestamp(to)),
-  });
-
-  return { selected: between(start, end), baseline: between(start - offsetMillis, end - offsetMillis) };
 }
 
 const maxFactValueLength = 256; // the server truncates longer fact values

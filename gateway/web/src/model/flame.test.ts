@@ -1,7 +1,15 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { FlameFormat, FlameFrameSchema, StatusFilter } from "../gen/triflow/assembly/v1/assembly_pb";
-import { adjacentBox, buildFlame, flameExportUrl, fullFlameViewport, selfTimes, visibleBoxes } from "./flame";
+import {
+  adjacentBox,
+  buildFlame,
+  flameExportUrl,
+  frameChange,
+  fullFlameViewport,
+  selfTimes,
+  visibleBoxes,
+} from "./flame";
 import { duration } from "./time";
 
 const frame = (operation: string, depth: number, total: number, self: number, transit = 0) =>
@@ -95,4 +103,16 @@ test("export URLs include the search filters", () => {
 test("self time excludes transit time", () => {
   const call = buildFlame([frame("call", 0, 100, 80, 70), frame("serve", 1, 20, 20)]);
   expect(selfTimes(call)[0]).toMatchObject({ operation: "call", self: 10, transit: 70, share: 0.8 });
+});
+
+test.each([
+  { total: 40, baseTotal: 10, want: 0.75 },
+  { total: 10, baseTotal: 40, want: -0.75 },
+  { total: 10, baseTotal: 0, want: 1 },
+  { total: 0, baseTotal: 0, want: 0 },
+])("a frame of $total ms with a baseline of $baseTotal ms changes by $want", ({ total, baseTotal, want }) => {
+  const frames = [create(FlameFrameSchema, { total: duration(total), baseTotal: duration(baseTotal) })];
+
+  expect(frameChange(buildFlame(frames, { isDifferential: true }), 0)).toBe(want);
+  expect(frameChange(buildFlame(frames), 0)).toBeUndefined();
 });

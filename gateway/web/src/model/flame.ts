@@ -16,6 +16,8 @@ export interface Flame {
   self: Float64Array;
   /** Network and queueing time of each frame, which self excludes. */
   transit: Float64Array;
+  /** Total time of each frame in the baseline. Only a differential flame graph has it. */
+  baseTotal?: Float64Array;
   /** Row of the parent, or -1 for a root. */
   parent: Int32Array;
   /** Subtree size, including the frame itself. */
@@ -23,7 +25,7 @@ export interface Flame {
 }
 
 /** Computes the layout of a GetFlameGraph response. */
-export function buildFlame(frames: readonly FlameFrame[]): Flame {
+export function buildFlame(frames: readonly FlameFrame[], { isDifferential = false } = {}): Flame {
   const size = frames.length;
   const transit = Float64Array.from(frames, (frame) => durationMillis(frame.transit) || 0);
 
@@ -38,6 +40,8 @@ export function buildFlame(frames: readonly FlameFrame[]): Flame {
     subtree: new Int32Array(size).fill(1),
   };
 
+  if (isDifferential) f.baseTotal = Float64Array.from(frames, (frame) => durationMillis(frame.baseTotal) || 0);
+
   const next = [0]; // offset of the next frame at each depth
   const latest: number[] = [];
   frames.forEach(({ depth }, row) => {
@@ -50,6 +54,12 @@ export function buildFlame(frames: readonly FlameFrame[]): Flame {
   for (let row = size - 1; row >= 0; row--) if (f.parent[row]! >= 0) f.subtree[f.parent[row]!]! += f.subtree[row]!;
   f.length = next[0]!;
   return f;
+}
+
+/** Returns the change of a frame from its baseline, from -1 (removed) to 1 (new), or undefined without a baseline. */
+export function frameChange({ total, baseTotal }: Flame, row: number): number | undefined {
+  if (!baseTotal) return undefined;
+  return (total[row]! - baseTotal[row]!) / (Math.max(total[row]!, baseTotal[row]!) || 1);
 }
 
 export function fullFlameViewport(f: Flame): Viewport {

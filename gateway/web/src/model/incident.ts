@@ -57,26 +57,6 @@ export function impactChart({ impact, causes }: Incident): Chart | undefined {
   return impact?.chart ?? causes[0]?.evidence.find((e) => e.chart)?.chart;
 }
 
-/** Returns the charts of the evidence in some services, after that of the impact unless it is one of them. */
-export function signalCharts({ impact, causes }: Incident, services: string[]): Chart[] {
-  const evidence = causes.flatMap((c) => c.evidence).filter((e) => e.chart && services.includes(e.serviceId));
-  const charts = [...new Map(evidence.map((e) => [e.chart!.title, e.chart!])).values()];
-
-  const harm = impact?.chart;
-  if (!harm || charts.some((chart) => isSameSeries(chart, harm))) return charts;
-  return !impact.serviceId || services.includes(impact.serviceId) ? [harm, ...charts] : charts;
-}
-
-/** Reports whether two charts have one title, or the same values at the times that both have. */
-function isSameSeries(a: Chart, b: Chart): boolean {
-  if (a.title === b.title) return true;
-
-  const values = new Map(b.points.map((p) => [millis(p.time), p.value]));
-  const shared = a.points.filter((p) => values.has(millis(p.time)));
-  const isEqual = shared.every((p) => Math.abs(p.value - values.get(millis(p.time))!) < 1e-9);
-  return isEqual && shared.some((p) => p.value !== 0);
-}
-
 /** Returns the line of a chart with its baseline. A series that stops before end has a gap up to that time. */
 export function impactLine({ points, baseline }: Chart, end: number): Line {
   let { times, values } = toLine(points).samples;
@@ -171,7 +151,7 @@ export function incidentMarkers(incident: Incident): { time: number; label: stri
 }
 
 /** Returns the marker of a change in a chart. */
-export function changeMarker(c: Change): { time: number; label: string } {
+function changeMarker(c: Change): { time: number; label: string } {
   return {
     time: millis(c.time),
     label: `${changeLabels[c.kind]}: ${parseServiceId(c.serviceId).name} ${c.version || c.reason}`.trim(),
@@ -179,7 +159,7 @@ export function changeMarker(c: Change): { time: number; label: string } {
 }
 
 /** Returns the markers of the remediations of an incident. */
-export function fixMarkers({ timeline }: Incident): { time: number; label: string }[] {
+function fixMarkers({ timeline }: Incident): { time: number; label: string }[] {
   return timeline
     .filter((e) => e.kind === TimelineEventKind.REMEDIATION && e.description.startsWith(fixPrefix))
     .map((e) => ({ time: millis(e.time), label: `Fix: ${e.description.slice(fixPrefix.length)}` }));

@@ -77,7 +77,7 @@ test("finds the span in which a slow service spends its time", () => {
 test.each([
   [true, true, "traces comparison flame_graph map logs service"],
   [true, false, "traces comparison flame_graph map signals service"],
-  [false, true, "logs logs signals signals logs service"],
+  [false, true, "logs signals signals signals logs service"],
   [false, false, "signals signals signals signals signals service"],
 ])("leads to views with data if traces=%s and logs=%s", (hasTraces, hasLogs, want) => {
   const views = ["traces", "comparison", "flame_graph", "map", "logs", "service"];

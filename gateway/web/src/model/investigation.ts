@@ -2,6 +2,7 @@
 
 import type { Cohort, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { attribute } from "./attributes";
+import type { Scope } from "./difference";
 import { anySpan, attributeCondition, condition } from "./search";
 import { parseServiceId } from "./service";
 import { durationMillis } from "./time";
@@ -40,6 +41,14 @@ export function operationQuery(incident: Incident): string {
   return [service && condition("service", service), isNamed && anySpan(["name", JSON.stringify(operation)])]
     .filter(Boolean)
     .join(" ");
+}
+
+/** Returns the scope of the worst operation. A route has no service, because the entry may be a proxy without that route. */
+export function operationScope(incident: Incident): Scope {
+  const service = entryId(incident);
+  const { name, environment } = parseServiceId(service);
+  const route = incident.impact?.operation;
+  return route && route !== name ? { route, environment } : { service };
 }
 
 /** Returns the trace search for the harmed requests. */
@@ -88,8 +97,8 @@ export function availableView(view: string, { hasTraces, hasLogs }: Telemetry): 
 
   switch (view) {
     case "traces":
-    case "comparison":
       return hasTraces ? view : logs;
+    case "comparison":
     case "flame_graph":
     case "map":
       return hasTraces ? view : "signals";

@@ -172,6 +172,16 @@ export function dependencyCondition(name: string, kind: NodeKind): string {
     : condition("messaging.system", system);
 }
 
+/** Returns a regular expression that matches the text literally. */
+export function escapeRegex(text: string): string {
+  return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+}
+
+/** Returns the Prometheus name of an OTLP metric, without the suffixes for its unit and type. */
+export function prometheusName(name: string): string {
+  return name.replace(/[^\w:]+/g, "_");
+}
+
 /** Returns the selector of a derived series whose label "service" or "server" identifies a service. */
 export function serviceSelector(metric: string, label: string, id: string): string {
   const value = JSON.stringify(id);
@@ -184,7 +194,7 @@ export function serviceSelector(metric: string, label: string, id: string): stri
  */
 export function resourceMatchers(id: string): string {
   const { name, namespace, environment } = parseServiceId(id);
-  const orAbsent = (value: string) => JSON.stringify(`${value.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}|`);
+  const orAbsent = (value: string) => JSON.stringify(`${escapeRegex(value)}|`);
 
   const matchers = [`service_name=${JSON.stringify(name)}`];
   if (namespace) matchers.push(`service_namespace=~${orAbsent(namespace)}`);

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import {
   allTime,
-  isFixedAround,
   last,
   parseTime,
   rangeError,
@@ -37,18 +36,9 @@ test("a default range in the past keeps its end", () => {
   const past = { from: "2025-01-01T10:00:00Z", to: "2025-01-01T10:15:00Z" };
   const requested = (query: string) => requestedRange(new URLSearchParams(query), past);
 
-  expect(requested("view=signals")).toEqual(past);
+  expect(requested("view=flame")).toEqual(past);
   expect(requested("from=now-1h")).toEqual(last("1h"));
   expect(requested("from=now-2h&to=now-1h")).toEqual({ from: "now-2h", to: "now-1h" });
-});
-
-test("only a short absolute range is fixed around a time", () => {
-  const recording = { from: "2026-01-02T09:58:00Z", to: "2026-01-02T10:02:00Z" };
-  expect(isFixedAround(recording, now)).toBe(true);
-  expect(isFixedAround(recording, now + 3_600_000)).toBe(false);
-
-  for (const range of [last("1h"), allTime, { from: "", to: "" }, { ...recording, from: "2025-01-01" }])
-    expect(isFixedAround(range, now), range.from).toBe(false);
 });
 
 test("labels ranges", () => {

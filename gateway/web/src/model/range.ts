@@ -70,12 +70,6 @@ export function rangeError(range: TimeRange, now: number): string {
   return from < to ? "" : "The start must be before the end.";
 }
 
-/** Reports whether a range is absolute, contains a time, and is short enough to show the minutes around it. */
-export function isFixedAround(range: TimeRange, time: number): boolean {
-  const { from, to } = resolve(range, Number.NaN); // a relative time has no value
-  return from <= time && time <= to && to - from <= 6 * unitMillis.h;
-}
-
 /** Returns the absolute range of whole seconds that contains the bounds. */
 export function absolute({ from, to }: Bounds): TimeRange {
   const text = (seconds: number) => new Date(seconds * 1000).toISOString().replace(".000", "");
@@ -114,6 +108,11 @@ export function zoomOut(range: TimeRange, now: number): TimeRange {
   return absolute({ from: end - 2 * (to - from), to: end });
 }
 
+/** Returns the time fields of a request for fixed bounds. */
+export function requestTimes({ from, to }: Bounds) {
+  return { startTime: timestamp(from), endTime: timestamp(to) };
+}
+
 /** Returns the time fields of a search request. A range that ends now is open, in case the clocks differ. */
 export function searchTimes(range: TimeRange, now: number) {
   const { from, to } = resolve(range, now);
@@ -135,7 +134,7 @@ export function closedBounds(range: TimeRange, now: number): Bounds {
 export function statisticsTimes(range: TimeRange, now: number) {
   const { from, to } = closedBounds(range, now);
   if (range.to === "now" && relativePattern.test(range.from)) return { window: duration(to - from) };
-  return { startTime: timestamp(from), endTime: timestamp(to) };
+  return requestTimes({ from, to });
 }
 
 /** Returns how often to reload a range: never if it is absolute, and less often if it is long. */

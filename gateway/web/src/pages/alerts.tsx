@@ -1,5 +1,6 @@
 import { createClient } from "@connectrpc/connect";
 import { transport } from "../api";
+import { StoredFacts } from "../components/facts";
 import { Page, Section, TimeOfDay } from "../components/page";
 import { Paged } from "../components/paged";
 import { ServiceName } from "../components/service";
@@ -8,6 +9,7 @@ import { Status } from "../components/status";
 import { Table } from "../components/table";
 import { type Alert, AlertService } from "../gen/triflow/diagnosis/v1/alert_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
+import { labelScope } from "../model/difference";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { href } from "../router";
@@ -17,7 +19,7 @@ const client = createClient(AlertService, transport);
 const fetchPage = (pageToken: string, signal?: AbortSignal) =>
   client.listAlerts({ pageToken }, { signal }).then((r) => ({ rows: r.alerts, token: r.nextPageToken }));
 
-/** Lists the alerts received from Alertmanager, with their diagnoses. */
+/** Lists the alerts received from Alertmanager, with their diagnoses and facts. */
 export function AlertsPage() {
   const query = useQuery("alerts", (signal) => fetchPage("", signal), {
     refreshOn: ChangeKind.INCIDENT,
@@ -51,6 +53,11 @@ function AlertTable({ rows }: { rows: Alert[] }) {
       label="Alerts"
       rows={rows}
       id={(a) => a.id}
+      renderDetails={(a) =>
+        a.difference && (
+          <StoredFacts difference={a.difference} scope={{ ...labelScope(a.labels), service: a.serviceId }} />
+        )
+      }
       columns={[
         { title: "Alert", width: "24%", cell: (a) => <strong title={a.summary}>{a.name}</strong> },
         {

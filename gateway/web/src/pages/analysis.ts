@@ -1,6 +1,6 @@
 // Entry point of the lazily loaded trace analysis views.
 
-export { Bottlenecks, Comparison } from "./compare";
+export { Bottlenecks } from "./compare";
 export { ExecutionOrderView } from "./execution-order";
 export { FlameView } from "./flame";
 export { TraceDiffView } from "./trace-diff";

@@ -4,6 +4,7 @@ import { Chart } from "../components/chart";
 import { Empty, QueryView } from "../components/states";
 import type { Anomaly, ChartPoint } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { anomalyHref, formatChange } from "../model/anomaly";
+import { labelScope } from "../model/difference";
 import { relatedSearches } from "../model/promql";
 import { formatValue, seriesSubject, seriesTitle, toLine } from "../model/series";
 import { serviceLabel } from "../model/service";
@@ -61,6 +62,7 @@ export function BandChart({ detected, points }: { detected: Anomaly; points: Cha
       lines={[toLine(points)]}
       format={(value) => formatValue(name, value, detected.unit)}
       periods={[{ from: millis(detected.startTime), to: millis(detected.endTime ?? detected.lastTime) }]}
+      scope={{ ...labelScope(detected.series?.labels ?? {}), service: detected.serviceId }}
       related={relatedSearches({
         service_id: name.startsWith("edge.") ? "" : detected.serviceId,
         ...detected.series?.labels,

@@ -20,75 +20,50 @@ import {
   factCondition,
   factText,
   shiftText,
-  withEarlierBaseline,
 } from "../model/comparison";
 import { pluralize } from "../model/labels";
 import { formatPercent, formatSigned } from "../model/number";
+import { absolute, type Bounds, requestTimes } from "../model/range";
 import { narrow } from "../model/search";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
 import { useQuery } from "../query";
-import { setQuery, useRoute, withQuery } from "../router";
+import { href, withQuery } from "../router";
 import { useSearchText } from "./search";
 
 type Search = MessageInitShape<typeof SearchTracesRequestSchema>;
 
-/** Baseline options: other traces in the same time range, or the same search shifted back in time. */
-const baselines = [
-  { id: "", label: "vs. other traces in this time range" },
-  { id: "1h", label: "vs. one hour earlier", earlier: 3_600_000 },
-  { id: "24h", label: "vs. one day earlier", earlier: 24 * 3_600_000 },
-];
+/** Returns the URL of the compared traces that also satisfy a condition. */
+type SearchHref = (added: string) => string;
 
-/** Compares search results with a baseline. name uniquely identifies the search. */
-export function Comparison({ name, search }: { name: string; search: Search }) {
-  const requested = useRoute().query.get("baseline") ?? "";
-  const offsetMillis = baselines.find((a) => a.id === requested)?.earlier;
+/** Compares the kept traces that match a query in a period and in its baseline. */
+export function Comparison({ query, period, baseline }: { query: string; period: Bounds; baseline: Bounds }) {
+  const search = (bounds: Bounds) => ({ query, ...requestTimes(bounds) });
+  const searchHref = (added: string) => href("/traces", { q: narrow(query, added), ...absolute(period) });
 
-  const compared = useQuery(`differences ${name} ${offsetMillis}`, (signal) =>
-    assembly.compareTraces(
-      offsetMillis ? withEarlierBaseline(search, offsetMillis, Date.now()) : { selected: search },
-      { signal },
-    ),
+  const compared = useQuery(`comparison ${JSON.stringify([query, period, baseline])}`, (signal) =>
+    assembly.compareTraces({ selected: search(period), baseline: search(baseline) }, { signal }),
   );
 
   return (
-    <Section
-      title="Comparison"
-      flush
-      note={compared.data && comparisonSummary(compared.data)}
-      actions={
-        <label class="select">
-          <span class="sr-only">Baseline</span>
-          <select value={requested} onChange={(e) => setQuery({ baseline: e.currentTarget.value })}>
-            {baselines.map((a) => (
-              <option key={a.id} value={a.id}>
-                {a.label}
-              </option>
-            ))}
-          </select>
-        </label>
-      }
-    >
-      <QueryView query={compared} rows={5}>
-        {(data) => <ComparisonResults data={data} />}
-      </QueryView>
-    </Section>
+    <QueryView query={compared} rows={5}>
+      {(data) => (
+        <>
+          <p class="table-note">{comparisonSummary(data)}</p>
+          <ComparisonResults data={data} searchHref={searchHref} />
+        </>
+      )}
+    </QueryView>
   );
 }
 
-function ComparisonResults({ data }: { data: CompareTracesResponse }) {
+function ComparisonResults({ data, searchHref }: { data: CompareTracesResponse; searchHref: SearchHref }) {
   const shifts = [
     ...data.times.map((s) => ({ ...s, summary: shiftText(s) })),
     ...data.calls.map((s) => ({ ...s, summary: callText(s) })),
   ];
 
-  if (!data.baseline?.traces)
-    return (
-      <Empty title="No baseline traces">
-        Narrow the search, for example to <a href={withQuery({ q: "status=error" })}>traces with errors</a>.
-      </Empty>
-    );
+  if (!data.baseline?.traces) return <Empty title="No baseline traces" />;
   if (data.facts.length + shifts.length === 0)
     return (
       <Empty title="No significant differences">Detecting smaller differences requires more traces in both sets.</Empty>
@@ -96,7 +71,7 @@ function ComparisonResults({ data }: { data: CompareTracesResponse }) {
 
   return (
     <>
-      {data.facts.length > 0 && <Facts rows={data.facts} />}
+      {data.facts.length > 0 && <Facts rows={data.facts} searchHref={searchHref} />}
       {shifts.length > 0 && (
         <Table
           label="Changes in duration and call count"
@@ -116,8 +91,9 @@ function ComparisonResults({ data }: { data: CompareTracesResponse }) {
         />
       )}
       <p class="table-note">
-        Ranges are 95 % confidence intervals. Effect size is the probability that a selected trace has a higher value
-        than a baseline trace, minus the probability that it has a lower one. Correlation does not imply causation.
+        Ranges are 95 % confidence intervals. Effect size is the probability that a trace of the period has a higher
+        value than a baseline trace, minus the probability that it has a lower one. Correlation does not imply
+        causation.
       </p>
     </>
   );
@@ -136,13 +112,13 @@ const maxVisibleFacts = 3;
 
 function FactLines({ facts }: { facts: Fact[] }) {
   return facts.map((f) => (
-    <div key={`${f.kind} ${f.serviceId} ${factText(f)}`}>
+    <div class="name" key={`${f.kind} ${f.serviceId} ${factText(f)}`}>
       <strong>{serviceLabel(f.serviceId)}</strong> {factText(f)}
     </div>
   ));
 }
 
-function Facts({ rows }: { rows: FactDifference[] }) {
+function Facts({ rows, searchHref }: { rows: FactDifference[]; searchHref: SearchHref }) {
   return (
     <Table
       label="Differences in frequency"
@@ -165,8 +141,12 @@ function Facts({ rows }: { rows: FactDifference[] }) {
             </>
           ),
         },
-        { title: "Examples", width: "92px", cell: (d) => d.selected > 0 && <Examples difference={d} /> },
-        { title: "Selected", alignRight: true, width: "80px", cell: (d) => formatPercent(d.selected) },
+        {
+          title: "Examples",
+          width: "92px",
+          cell: (d) => d.selected > 0 && <Examples difference={d} searchHref={searchHref} />,
+        },
+        { title: "Period", alignRight: true, width: "80px", cell: (d) => formatPercent(d.selected) },
         { title: "Baseline", alignRight: true, width: "80px", cell: (d) => formatPercent(d.baseline) },
         {
           title: "Difference",
@@ -181,10 +161,9 @@ function Facts({ rows }: { rows: FactDifference[] }) {
 }
 
 /** Links to the matching traces, if search can express the fact. */
-function Examples({ difference }: { difference: FactDifference }) {
-  const query = useSearchText();
+function Examples({ difference, searchHref }: { difference: FactDifference; searchHref: SearchHref }) {
   const added = difference.facts.map(factCondition).find(Boolean);
-  return added ? <a href={withQuery({ view: undefined, q: narrow(query, added) })}>Traces</a> : null;
+  return added ? <a href={searchHref(added)}>Traces</a> : null;
 }
 
 /** Shows the operations that contribute most to the latency of the slowest traces. */

@@ -2,6 +2,7 @@ import { logs } from "../api";
 import { Chart } from "../components/chart";
 import { Section } from "../components/page";
 import { QueryView } from "../components/states";
+import { searchScope } from "../model/difference";
 import { type Bar, bars } from "../model/histogram";
 import { formatCount } from "../model/number";
 import { type Bounds, resolve, searchTimes, stepOf } from "../model/range";
@@ -72,6 +73,7 @@ export function LogHistogram({ query, range, revision }: { query: string; range:
                 format={(value) => (Number.isInteger(value) ? formatCount(value) : "")}
                 bounds={bounds}
                 barMillis={step}
+                scope={searchScope(query)}
                 related={{ traces: serviceCondition(query) }}
               />
             </div>

@@ -11,12 +11,14 @@ import { Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
 import type { ChartSeries } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { toMarkers } from "../model/changes";
+import { labelScope } from "../model/difference";
 import { pluralize } from "../model/labels";
 import {
   defaultQuery,
   distinctLabels,
   formatLabels,
   matchedLabels,
+  prometheusName,
   relatedSearches,
   resourceMatchers,
   serviceOf,
@@ -142,6 +144,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
                   .flatMap((r) => (withBands ? r.series.anomalies : []))
                   .map((a) => ({ from: millis(a.startTime), to: millis(a.endTime) }))}
                 markers={toMarkers(changes.data?.changes)}
+                scope={labelScope(common)}
                 related={relatedSearches(common, expr)}
               />
             </div>
@@ -214,8 +217,9 @@ interface Metadata {
 
 /** The metrics with data in the time range, each linked to a query. */
 function MetricList({ range }: { range: PageRange }) {
-  const [filter, setFilter] = useState("");
-  const service = useRoute().query.get("service") ?? "";
+  const { query } = useRoute();
+  const [filter, setFilter] = useState(query.get("filter") ?? "");
+  const service = query.get("service") ?? "";
   const matchers = service && resourceMatchers(service);
 
   const metrics = useQuery(`metrics ${matchers} ${range.key}`, async () => {
@@ -256,7 +260,7 @@ function MetricList({ range }: { range: PageRange }) {
             all.length === 0 ? (
               <Empty title="No metrics in this time range" />
             ) : (
-              <IncrementalList rows={all.filter((m) => m.name.includes(filter.trim().replaceAll(".", "_")))}>
+              <IncrementalList rows={all.filter((m) => m.name.includes(prometheusName(filter.trim())))}>
                 {(rows) => (
                   <Table
                     label="Metrics"

@@ -266,7 +266,8 @@ function ownCondition({ service, callers }: GetServiceResponse): string {
   return names.size === 1 ? [...names].join() : `(${[...names].join(" OR ")})`;
 }
 
-function spanCondition(data: GetServiceResponse): string {
+/** Returns the search condition for the spans of a service, or for the calls to a dependency. */
+export function spanCondition(data: GetServiceResponse): string {
   const { name = "", kind = NodeKind.SERVICE } = data.service ?? {};
   return kind === NodeKind.SERVICE ? ownCondition(data) : `${ownCondition(data)} ${dependencyCondition(name, kind)}`;
 }
@@ -361,6 +362,7 @@ function ServiceChart({
               bounds={bounds}
               periods={periods}
               markers={markers}
+              scope={{ service: id }}
               related={{ traces, logs, metrics }}
             />
           )

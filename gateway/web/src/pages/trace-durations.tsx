@@ -3,6 +3,7 @@ import { transport } from "../api";
 import { Chart } from "../components/chart";
 import { QueryView } from "../components/states";
 import { type AggregateGroup, AggregateUnit, StoreService } from "../gen/triflow/assembly/v1/store_pb";
+import { searchScope } from "../model/difference";
 import { resolve, searchTimes, stepOf } from "../model/range";
 import type { Line } from "../model/series";
 import { duration, durationMillis, formatDuration } from "../model/time";
@@ -48,7 +49,14 @@ export function TraceDurations({ range }: { range: PageRange }) {
             <figcaption class="section-note">
               The longest kept trace of every {formatDuration(step)}, with errors (red) and without.
             </figcaption>
-            <Chart label="Trace durations" lines={lines} format={formatDuration} bounds={bounds} related={{}} />
+            <Chart
+              label="Trace durations"
+              lines={lines}
+              format={formatDuration}
+              bounds={bounds}
+              scope={searchScope(query)}
+              related={{}}
+            />
           </>
         )}
       </QueryView>

@@ -46,13 +46,11 @@ export function TracesPage() {
   );
 }
 
-const Comparison = lazy("comparison", async () => (await import("./analysis")).Comparison);
 const Bottlenecks = lazy("bottlenecks", async () => (await import("./analysis")).Bottlenecks);
 const FlameView = lazy("flame graph", async () => (await import("./analysis")).FlameView);
 
 const resultViews = [
   { id: "", label: "List" },
-  { id: "comparison", label: "Comparison" },
   { id: "bottlenecks", label: "Bottlenecks" },
   { id: "flame", label: "Flame graph" },
 ];
@@ -104,7 +102,6 @@ function TraceSearch({ range }: { range: PageRange }) {
         current={resultView}
         items={resultViews.map((l) => ({ ...l, href: withQuery({ view: l.id }) }))}
       />
-      {resultView === "comparison" && <Comparison name={name} search={search} />}
       {resultView === "bottlenecks" && <Bottlenecks name={name} search={search} />}
       {resultView === "flame" && <FlameView name={name} source={{ traces: search }} />}
       {resultView === "" && !error && (

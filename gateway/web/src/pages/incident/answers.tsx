@@ -138,7 +138,7 @@ function HotspotText({ hotspot: { description, name } }: { hotspot: Hotspot }) {
 function Which({ cause, incident }: { cause: Cause; incident: Incident }) {
   const { cohort } = cause;
   const scope = causeScope(cause);
-  const compare = <a href={viewHref(incident, "comparison")}>Compare the harmed requests with the others</a>;
+  const compare = <a href={viewHref(incident, "comparison")}>Compare the requests with the baseline</a>;
 
   if (cohort) {
     return (
@@ -181,12 +181,8 @@ function Changed({ incident }: { incident: Incident }) {
   if (change?.implicated) return <ChangeLine change={change} incident={incident} />;
 
   const text = change
-    ? `The evidence implicates no change. ${pluralize(changes.length, "change")} happened near the start.`
+    ? `The evidence implicates no change. ${pluralize(changes.length, "change")} happened near the start; see Changes below.`
     : "No deploy, edit or reported change is known near the start.";
 
-  return (
-    <p>
-      <span class="muted">{text}</span> {change && <a href={viewHref(incident, "signals")}>Show changes</a>}
-    </p>
-  );
+  return <p class="muted">{text}</p>;
 }

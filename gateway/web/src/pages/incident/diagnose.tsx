@@ -1,6 +1,7 @@
 import { diagnosis } from "../../api";
 import { Page, Section } from "../../components/page";
 import { Empty, QueryView } from "../../components/states";
+import { Warnings } from "../../components/status";
 import { TimeRangePicker } from "../../components/time-range";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { closedBounds, last } from "../../model/range";
@@ -10,8 +11,7 @@ import { useTimeRange } from "../../range";
 import { setQuery, useRoute, withQuery } from "../../router";
 import { Reasoning } from "./reasoning";
 import { ServiceInput } from "./service-input";
-import { Signals } from "./signals";
-import { NextSteps, Summary, Warnings } from "./summary";
+import { NextSteps, Summary } from "./summary";
 
 const localTime = (ms: number) => formatTimestamp(ms).slice(0, 19);
 
@@ -59,8 +59,6 @@ export function DiagnosePage() {
 }
 
 function Result({ incident }: { incident: Incident }) {
-  if (useRoute().query.get("view") === "signals") return <Signals incident={incident} />;
-
   if (incident.causes.length === 0) {
     return (
       <Empty title={incident.title}>

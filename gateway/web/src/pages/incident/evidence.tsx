@@ -83,6 +83,7 @@ function EvidenceChart({ chart, evidence, incident }: { chart: ChartData; eviden
         lines={[toLine(points)]}
         format={chartFormat(chart)}
         periods={[{ from: millis(incident.startTime), to: incidentRange(incident).to }]}
+        scope={{ service: evidence.edge?.clientId || evidence.serviceId }}
         related={relatedSearches({
           service_id: evidence.edge?.clientId || evidence.serviceId,
           template_id: evidence.logTemplate?.templateId ?? "",

@@ -1,10 +1,10 @@
 import { Chart } from "../../components/chart";
 import type { Chart as ChartData, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { harmSummary, impactChart, impactLine, incidentMarkers, ownerLines } from "../../model/incident";
-import { harmedQuery, logQuery } from "../../model/investigation";
+import { entryId, harmedQuery, logQuery, operationScope } from "../../model/investigation";
 import { chartFormat } from "../../model/series";
 import { formatTime, millis } from "../../model/time";
-import { incidentRange, viewHref } from "./links";
+import { incidentRange } from "./links";
 import { useTelemetry } from "./telemetry";
 
 /** The harm of an incident as a sentence and a chart. */
@@ -32,7 +32,6 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
   const related = {
     traces: hasTraces ? harmedQuery(incident) : undefined,
     logs: hasLogs ? logQuery(incident) : undefined,
-    signals: hasTraces ? undefined : viewHref(incident, "signals"),
   };
 
   return (
@@ -66,6 +65,7 @@ function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident
         periods={[period]}
         usualRange={usualRange}
         markers={markers}
+        scope={hasTraces ? operationScope(incident) : { service: entryId(incident) }}
         related={related}
       />
     </figure>

@@ -1,10 +1,11 @@
 import { ServiceName } from "../../components/service";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { causeId, harmedQuery, logQuery, senderId } from "../../model/investigation";
-import { allTime, isFixedAround, requestedRange } from "../../model/range";
+import { incidentPeriod } from "../../model/difference";
+import { causeId, harmedQuery, logQuery, operationScope, senderId } from "../../model/investigation";
 import { serviceHref } from "../../model/service";
 import { millis } from "../../model/time";
-import { href, withQuery } from "../../router";
+import { diffHref } from "../../range";
+import { href } from "../../router";
 
 /** Includes some of the baseline, and the calls of a service that went silent. */
 const leadMillis = 60_000;
@@ -25,47 +26,34 @@ export function incidentHref(id: string): string {
   return `/incidents/${encodeURIComponent(id)}`;
 }
 
-/**
- * Returns the URL of a view of the page of an incident. A historical incident keeps a time range around it, such as
- * the range of a recording, because the default ranges of the other pages would be empty.
- */
-export function incidentViewHref(incident: Incident, view: string): string {
-  const path = incidentHref(incident.id);
-  const selected = requestedRange(new URLSearchParams(location.search), allTime);
-  if (!incident.live && isFixedAround(selected, millis(incident.startTime))) return href(path, { view });
-
-  return view ? `${path}?view=${view}` : path;
-}
-
 /** The names of the views of NextStep. */
 export const viewLabels: Record<string, string> = {
   service: "Service",
   traces: "Harmed requests",
-  comparison: "Comparison",
+  comparison: "Trace attributes",
   flame_graph: "Flame graph",
   logs: "Logs",
-  signals: "Signals and changes",
+  signals: "What is different?",
   map: "Service map",
 };
 
 /** Returns the URL of a view of NextStep, prepared for an incident. */
 export function viewHref(incident: Incident, view: string): string {
-  const traces = (resultView: string) =>
-    hrefDuring(incident, "/traces", { q: harmedQuery(incident), view: resultView });
+  const period = incidentPeriod(incident);
 
   switch (view) {
     case "traces":
-      return traces("");
+      return hrefDuring(incident, "/traces", { q: harmedQuery(incident) });
     case "comparison":
-      return traces("comparison");
+      return diffHref(operationScope(incident), period, "attributes");
     case "flame_graph":
-      return traces("flame");
+      return diffHref({ service: senderId(incident) }, period, "flame");
     case "logs":
       return hrefDuring(incident, "/logs", { q: logQuery(incident) });
     case "map":
       return hrefDuring(incident, "/map");
     case "signals":
-      return incident.id ? incidentViewHref(incident, "signals") : withQuery({ view: "signals" });
+      return diffHref({ environment: incident.environment }, period);
     default:
       return hrefDuring(
         incident,

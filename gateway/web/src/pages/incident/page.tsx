@@ -1,3 +1,4 @@
+import { useEffect } from "preact/hooks";
 import { diagnosis, remediation } from "../../api";
 import { useReadOnly } from "../../components/auth";
 import { Fold, Page, Section, TimeOfDay } from "../../components/page";
@@ -11,21 +12,20 @@ import { incidentSeverityLabels, messageLabels, pluralize } from "../../model/la
 import { currentPlan, isPending, isRunning } from "../../model/plan";
 import { formatDuration, millis } from "../../model/time";
 import { useQuery } from "../../query";
-import { useRoute } from "../../router";
+import { redirect, useRoute } from "../../router";
 import { AnomalyTable } from "../anomalies";
 import { MuteButton } from "../mutes";
 import { PlanTable } from "../remediation/list";
 import { Plan } from "../remediation/plan";
 import { ExportButton } from "./export";
 import { History } from "./history";
-import { incidentViewHref, viewHref } from "./links";
+import { viewHref, viewLabels } from "./links";
 import { Reasoning } from "./reasoning";
 import { Review } from "./review";
-import { Signals } from "./signals";
 import { StateButtons } from "./state";
 import { NextSteps, Summary } from "./summary";
 
-/** An incident: its five answers, action and history, followed by the folded reasoning, timeline and messages. */
+/** An incident: its facts, five answers, action and history, followed by the folded reasoning, timeline and messages. */
 export function IncidentPage({ id }: { id: string }) {
   const result = useQuery(
     `incident ${id}`,
@@ -34,12 +34,17 @@ export function IncidentPage({ id }: { id: string }) {
   );
 
   const readOnly = useReadOnly();
-  const isSignals = useRoute().query.get("view") === "signals";
+
+  // The router cannot redirect this former view, because the target depends on the incident.
+  const isMoved = useRoute().query.get("view") === "signals";
+  useEffect(() => {
+    if (isMoved && result.data) redirect(viewHref(result.data, "signals"));
+  }, [isMoved, result.data]);
 
   const actions = result.data && (
     <div class="incident-actions">
-      <a class="button" href={incidentViewHref(result.data, isSignals ? "" : "signals")}>
-        {isSignals ? "Diagnosis" : "All signals"}
+      <a class="button" href={viewHref(result.data, "signals")}>
+        {viewLabels.signals}
       </a>
       {!readOnly && <StateButtons incident={result.data} />}
       {!(result.data.mute && result.data.state === IncidentState.OPEN) && <MuteButton incident={result.data} />}
@@ -53,9 +58,7 @@ export function IncidentPage({ id }: { id: string }) {
       breadcrumb={{ href: "/incidents", label: "Incidents" }}
       actions={actions}
     >
-      <QueryView query={result}>
-        {(incident) => (isSignals ? <Signals incident={incident} /> : <Content incident={incident} />)}
-      </QueryView>
+      <QueryView query={result}>{(incident) => <Content incident={incident} />}</QueryView>
     </Page>
   );
 }
@@ -80,7 +83,7 @@ function Content({ incident }: { incident: Incident }) {
         {incident.telemetryLost && <p>{incident.impact?.summary}</p>}
         {!incident.telemetryLost && nextSteps(incident).length === 0 && (
           <p>
-            Compare the affected services. <a href={viewHref(incident, "signals")}>Signals and changes</a>
+            Compare the affected services. <a href={viewHref(incident, "signals")}>{viewLabels.signals}</a>
           </p>
         )}
         <NextSteps incident={incident} />

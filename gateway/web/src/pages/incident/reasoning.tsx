@@ -9,10 +9,7 @@ import { PropagationMap } from "./propagation";
 /** The folded support for the first cause, and the alternatives to it. It omits what the summary shows. */
 export function Reasoning({ incident }: { incident: Incident }) {
   const [cause] = incident.causes;
-  if (!cause) return null;
-  const changes = rankChanges(incident);
-  const otherChanges = changes.slice(changes[0]?.implicated ? 1 : 0);
-  const stated = new Set(cause.evidence.map((e) => e.statement));
+  if (!cause) return <OtherChanges incident={incident} />;
 
   return (
     <>
@@ -32,19 +29,28 @@ export function Reasoning({ incident }: { incident: Incident }) {
           <PropagationMap cause={cause} incident={incident} />
         </Fold>
       )}
-      {otherChanges.length > 0 && (
-        <Fold title={otherChanges.length < changes.length ? "Other changes" : "Changes"} count={otherChanges.length}>
-          <ul class="incident-stack">
-            {otherChanges.map((c, i) => (
-              <li key={i}>
-                <ChangeLine change={c} incident={incident} />
-                {!stated.has(c.assessment) && <p class="muted">{c.assessment}</p>}
-              </li>
-            ))}
-          </ul>
-        </Fold>
-      )}
+      <OtherChanges incident={incident} />
     </>
+  );
+}
+
+function OtherChanges({ incident }: { incident: Incident }) {
+  const changes = rankChanges(incident);
+  const otherChanges = changes.slice(changes[0]?.implicated ? 1 : 0);
+  const stated = new Set(incident.causes[0]?.evidence.map((e) => e.statement));
+  if (otherChanges.length === 0) return null;
+
+  return (
+    <Fold title={otherChanges.length < changes.length ? "Other changes" : "Changes"} count={otherChanges.length}>
+      <ul class="incident-stack">
+        {otherChanges.map((c, i) => (
+          <li key={i}>
+            <ChangeLine change={c} incident={incident} />
+            {!stated.has(c.assessment) && <p class="muted">{c.assessment}</p>}
+          </li>
+        ))}
+      </ul>
+    </Fold>
   );
 }
 

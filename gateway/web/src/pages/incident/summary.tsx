@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
-import { RelativeTime } from "../../components/page";
-import { Status, StatusIcon } from "../../components/status";
+import { StoredFacts } from "../../components/facts";
+import { RelativeTime, Section } from "../../components/page";
+import { Status, Warnings } from "../../components/status";
 import { type Incident, Verdict } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { harmSummary, incidentDuration, incidentPlace, isDoubtful, nextSteps } from "../../model/incident";
 import { availableView } from "../../model/investigation";
@@ -34,7 +35,7 @@ export function Summary({
   return (
     <>
       <div class="incident-stack">
-        <Facts incident={incident} />
+        <StatusLine incident={incident} />
         <p class="incident-lead" aria-hidden="true">
           {harmSummary(incident)}
         </p>
@@ -48,14 +49,21 @@ export function Summary({
       </div>
       <div class="incident-columns">
         <div class="incident-action">{action}</div>
-        <Answers incident={incident} />
+        <div class="incident-findings">
+          {incident.difference && (
+            <Section title="Facts">
+              <StoredFacts difference={incident.difference} scope={{ environment: incident.environment }} />
+            </Section>
+          )}
+          <Answers incident={incident} />
+        </div>
         <div class="incident-memory">{children}</div>
       </div>
     </>
   );
 }
 
-function Facts({ incident }: { incident: Incident }) {
+function StatusLine({ incident }: { incident: Incident }) {
   const [cause] = incident.causes;
   const start = millis(incident.startTime);
   const place = incidentPlace(incident);
@@ -88,15 +96,6 @@ function Facts({ incident }: { incident: Incident }) {
       )}
     </p>
   );
-}
-
-/** Lists the evidence that was unavailable or truncated. */
-export function Warnings({ warnings }: { warnings: string[] }) {
-  return warnings.map((text) => (
-    <p key={text}>
-      <StatusIcon tone="warn" /> {text}
-    </p>
-  ));
 }
 
 /** The checks and mitigations for the cause, each with a link to the data that it needs. */
