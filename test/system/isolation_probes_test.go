@@ -87,7 +87,7 @@ var methodProbes = map[string]probe{
 	"DiagnosisService/GetIncidentReport":   {request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/Diff":                {request: `{"start_time":"$FAULT","end_time":"$END"}`},
 	"DiagnosisService/ListIdentities":      {request: `{"end_time":"$END"}`},
-	"DiagnosisService/CreateIdentityLink":  {kind: probeWrite, request: `{"link":{"kind":"IDENTITY_LINK_KIND_ALIAS","from":"old","to":"$MARKER"}}`},
+	"DiagnosisService/CreateIdentityLink":  {kind: probeWrite, request: `{"link":{"kind":"IDENTITY_LINK_KIND_ALIAS","from":"first","to":"second"}}`},
 	"DiagnosisService/DeleteIdentityLink":  {kind: probeWrite, request: `{"id":"7d4ce5421bfc70fa"}`}, // the alias from "old"
 	"DiagnosisService/ListMutes":           {},
 	"DiagnosisService/GetRules":            {},
