@@ -97,3 +97,17 @@ func (b *Buffer) Grow(n int) *Buffer {
 	b.Release()
 	return grown
 }
+
+// Shrink returns a buffer with the contents of b and little unused capacity, because the consumers of a request count
+// only its length toward their memory limits. If that requires a copy, it releases b.
+func (b *Buffer) Shrink() *Buffer {
+	if _, capacity := sizeClass(len(b.Bytes)); capacity >= cap(b.Bytes) {
+		return b
+	}
+
+	shrunk := b.pool.Get(len(b.Bytes))
+	shrunk.Bytes = append(shrunk.Bytes, b.Bytes...)
+	b.Release()
+
+	return shrunk
+}

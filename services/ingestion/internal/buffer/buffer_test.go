@@ -66,3 +66,15 @@ func TestSizeClassesWasteAtMostAnEighth(t *testing.T) {
 		require.Equal(t, class, released)
 	}
 }
+
+func TestShrinkReleasesUnusedCapacity(t *testing.T) {
+	const jsonBytes, protobufBytes = 480_000, 170_000
+
+	b := filled(&Pool{}, jsonBytes, 1)
+	b.Bytes = b.Bytes[:protobufBytes]
+
+	shrunk := b.Shrink()
+	require.Equal(t, bytes.Repeat([]byte{1}, protobufBytes), shrunk.Bytes)
+	require.InEpsilon(t, protobufBytes, cap(shrunk.Bytes), 0.125)
+	require.Same(t, shrunk, shrunk.Shrink())
+}

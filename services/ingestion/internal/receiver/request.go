@@ -199,7 +199,7 @@ func (req *exportRequest) transcode(f format, signal otlp.Signal, body *buffer.B
 	}
 
 	out.Bytes = b
-	return out, marks, req.reserve(max(int64(cap(b))-size, 0))
+	return out.Shrink(), marks, req.reserve(max(int64(cap(b))-size, 0))
 }
 
 // hostOf strips the port from an address.
