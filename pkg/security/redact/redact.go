@@ -35,6 +35,8 @@ var (
 		newForm("sshpass sqlcmd", `(\bsshpass +-p *|\bsqlcmd (?:.* )?-P *)\S+()`),
 		newForm("--password-stdin", `(\becho +)\S+( *\|.*--password-stdin)`),
 		newForm(".auth(", `(\.auth\(['"][^'"]*['"], *['"])[^'"]+(['"])`),
+		// A Redis server or proxy quotes the arguments of a command that it does not know.
+		newForm("beginning", `(?i)(unknown command .(?:auth|hello|migrate|acl|config)., with args beginning with: )[^"\n]+()`),
 		newForm("hooks.slack.com", `(hooks\.slack\.com/\w+/)[\w/]+()`),
 		newForm("/bot :aa", `(/bot\d{5,}:|\b\d{8,}:AA)[\w-]{30,}()`), // Telegram
 		newForm(".office.com infura.io alchemy.com", `(\.office\.com/webhook\w*/|\.infura\.io/(?:ws/)?v3/|\.alchemy\.com/v2/)[\w@/-]+()`),

@@ -265,3 +265,11 @@ func TestObjectAndFieldAgree(t *testing.T) {
 func TestObjectMasksPasswordOfMySQLClient(t *testing.T) {
 	assert.Equal(t, []any{"exec", "mysql", "-uroot", mask}, Object("args", []any{"exec", "mysql", "-uroot", "-phunter2"}))
 }
+
+func TestMessageMasksQuotedRedisArguments(t *testing.T) {
+	const prefix = "ERR unknown command 'AUTH', with args beginning with: "
+	require.Equal(t, prefix+mask, Message(prefix+"'default' 'hunter2'"))
+
+	const harmless = "ERR unknown command 'JSON.GET', with args beginning with: 'cart'"
+	require.Equal(t, harmless, Message(harmless))
+}
