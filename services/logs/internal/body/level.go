@@ -71,6 +71,15 @@ func isExceptionHeader(text string) bool {
 	return exceptionHeader.MatchString(text)
 }
 
+// IsLevelKey reports whether a field of a structured body has the name of a level.
+func IsLevelKey(key string) bool {
+	switch key {
+	case "level", "severity", "levelname", "log.level", "@level":
+		return true
+	}
+	return false
+}
+
 func jsonLevel(text string) int32 {
 	for _, key := range [...]string{`"level":`, `"severity":`, `"levelname":`, `"log.level":`, `"@level":`, `"s":`} {
 		if _, value, ok := strings.Cut(text, key); ok {

@@ -26,13 +26,19 @@ func SeverityNumber(r *otlplogsv1.LogRecord) int32 {
 }
 
 // SeverityRank returns the severity used for filtering, from 0 to 24. It falls back to the severity
-// text, and then to a string body, if the number is unset or out of range.
+// text, and then to the body, if the number is unset or out of range.
 func SeverityRank(v *otlp.Logs, r *otlp.LogRecord) int32 {
 	if n := int32(r.Severity); n != 0 && ValidSeverity(n) {
 		return n
 	}
 	if n := body.ParseLevel(v.Text(r.SeverityText)); n != 0 {
 		return n
+	}
+
+	for key, value := range v.Body(r).Map().All {
+		if name, ok := value.StringBytes(); ok && body.IsLevelKey(string(key)) {
+			return body.ParseLevel(string(name))
+		}
 	}
 
 	text, _ := v.Body(r).StringBytes()
