@@ -60,7 +60,7 @@ type Flags uint8
 const (
 	// Entry marks a request that starts a trace or handles a message. It is set only for the measure Duration.
 	Entry Flags = 1 << iota
-	// Origin marks a span with an error that has no error below it. An internal span also has no failed call before it.
+	// Origin marks a span with an error that has no error below it.
 	Origin
 	// Waits marks a span whose duration says nothing about its health, such as a long poll.
 	Waits

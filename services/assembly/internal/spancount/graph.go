@@ -54,9 +54,8 @@ type spanState struct {
 	answered bool
 	// receivesMessage marks a span that a message was delivered to.
 	receivesMessage bool
-	// markOrigins sets these. failedCallEnd is the earliest end of a call with an error in a request, or 0.
+	// markOrigins sets hasErrorBelow.
 	hasErrorBelow bool
-	failedCallEnd uint64
 }
 
 // build returns one result per span. They are valid until the next call.

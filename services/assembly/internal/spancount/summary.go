@@ -232,23 +232,6 @@ func (g *graphBuilder) markOrigins() {
 		if parent := g.tree.Parent[i]; hasError && parent != tree.None && !state.receivesMessage {
 			g.states[parent].hasErrorBelow = true
 		}
-
-		if hasError && p.role == summary.Call && p.request != tree.None {
-			earliest, end := &g.states[p.request].failedCallEnd, g.spans[i].end
-			*earliest = min(cmp.Or(*earliest, end), end)
-		}
-	}
-
-	// An error handler is not an ancestor of the call whose error it records.
-	for i := range g.placements {
-		p := &g.placements[i]
-		if p.flags&summary.Origin == 0 || p.role != summary.Internal || p.request == tree.None || int(p.call) != i {
-			continue
-		}
-
-		if end := g.states[p.request].failedCallEnd; end != 0 && end <= g.spans[i].end+g.tree.RoundingError(int32(i)) {
-			p.flags &^= summary.Origin
-		}
 	}
 }
 
