@@ -43,9 +43,10 @@ type Sender struct {
 type Metric struct {
 	// Service is the ID of the sender.
 	Service, Replica string
-	Name             string
-	Attributes       map[string]string
-	Meaning          *semantics.Meaning
+	// Unit is a UCUM code, and may be empty.
+	Name, Unit string
+	Attributes map[string]string
+	Meaning    *semantics.Meaning
 	// IsRate is true if the values are increases per second, and IsCount if they are numbers of requests per export.
 	IsRate, IsCount bool
 	// Times is in increasing order, and parallel to Values.

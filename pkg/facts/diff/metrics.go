@@ -174,6 +174,9 @@ func (s shift) describe(e *identity.Entity) string {
 	}
 
 	text := fmt.Sprintf("%s goes from %s to %s", name, formatNumber(s.usual), formatNumber(s.level))
+	if unit := unitName(s.Unit); unit != "" && !s.IsCount {
+		text += " " + unit
+	}
 	if s.IsRate {
 		text += " per second"
 	}
@@ -182,6 +185,18 @@ func (s shift) describe(e *identity.Entity) string {
 	}
 
 	return text
+}
+
+// unitName omits the units without a dimension, such as "1" and "{connection}".
+func unitName(code string) string {
+	if code == "1" || strings.HasPrefix(code, "{") {
+		return ""
+	}
+	if code == "By" {
+		return "bytes"
+	}
+
+	return summary.Shorten(code, maxNameBytes)
 }
 
 // findShift reports whether a series is outside the range of its baseline in half of the period, or at its end.

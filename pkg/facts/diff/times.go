@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/facts/summary"
 )
 
@@ -44,6 +45,22 @@ func countAbove(counts *summary.Counts, limit float64) (total float64) {
 	}
 
 	return total
+}
+
+// onset returns the start of the first window in which the spans of a row were slow, and at least half as slow as
+// the whole period. It returns 0 if there is no such window.
+func (s slowdown) onset() int64 {
+	var first int64
+
+	for _, r := range s.current() {
+		for _, p := range r.Peaks {
+			if p.Seconds > max(s.limit, s.now.Mean()/2) {
+				first = min(cmp.Or(first, p.Window), p.Window)
+			}
+		}
+	}
+
+	return max(0, first-eventtime.Step.Milliseconds())
 }
 
 // isNotable excludes the pauses of a busy machine, which delay a few spans of many steps.
@@ -168,7 +185,7 @@ func (c *comparison) timeFact(s slowdown, subject string) *Fact {
 
 	return &Fact{
 		Kind: KindTime, Text: text + c.concentration(s.current(), c.spansOf(s.rows).current(), slowCount),
-		Notable: s.isNotable(), Entities: top.entities(), Source: s.source(),
+		Notable: s.isNotable(), Entities: top.entities(), Onset: s.onset(), Source: s.source(),
 		Figure: Figure{s.now.Mean(), s.now.Count}, Baseline: Figure{s.before.Mean(), s.before.Count}, harm: s.harm, weight: 1,
 	}
 }

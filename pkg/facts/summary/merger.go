@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -15,6 +16,8 @@ const (
 	bytesPerRow = 700
 	// maxKeyNumber limits the memory that a malformed block can claim.
 	maxKeyNumber = 1 << 20
+	// peakGrowth is the factor by which a peak must exceed the previous one.
+	peakGrowth = 1.5
 )
 
 // Merger sums blocks into rows. It is not safe for concurrent use.
@@ -22,7 +25,10 @@ type Merger struct {
 	ranges  Ranges
 	settled int64
 
-	rows       map[string]*mergedRow
+	// indexes has the index of each encoded key in rows and sums.
+	indexes    map[string]int32
+	rows       []*Row
+	sums       []rowSum
 	sizeBytes  int64
 	incomplete bool
 
@@ -31,38 +37,42 @@ type Merger struct {
 
 	// touched lists the rows with observations in the current window.
 	window  int64
-	touched []*mergedRow
+	touched []int32
+	// examples has the candidates of the current window. They are dropped if all observations of their row are retracted.
+	examples []example
 }
 
 type dictionaryID struct{ writer, id uint64 }
 
-// definition is a key of a dictionary. Its row is nil until a block refers to it.
+// definition is a key of a dictionary. Its index is none until a block refers to it.
 type definition struct {
-	key []byte
-	row *mergedRow
+	key   []byte
+	index int32
 }
 
-type mergedRow struct {
-	Row
-	micros float64
-	// exampleMean is the mean of the block from which the example of successful spans comes.
-	exampleMean float64
+// rowSum is the part of a row that each block changes. It is apart from the key, which is twice as large, because
+// cache misses dominate the time of a merge.
+type rowSum struct {
+	windowCount, windowMicros float64
+	// exampleMicros is the mean of the block from which the example of successful spans comes. It stays 0 for the
+	// rows that keep several examples.
+	exampleMicros           float64
+	isTouched, isUnfinished bool
 
-	// These describe the current window. Its examples are dropped if all its observations are retracted.
-	isTouched      bool
-	windowCount    float64
-	windowExamples []example
+	micros, peakMicros float64
+	Counts
 }
 
 type example struct {
-	trace id.Trace
-	mean  float64
+	index      int32
+	trace      id.Trace
+	meanMicros float64
 }
 
 // NewMerger returns a Merger for the windows in ranges. It omits unfinished traces after the time settled,
 // because their other spans may still arrive.
 func NewMerger(ranges Ranges, settled int64) *Merger {
-	return &Merger{ranges: ranges, settled: settled, rows: map[string]*mergedRow{}, dictionaries: map[dictionaryID][]definition{}}
+	return &Merger{ranges: ranges, settled: settled, indexes: map[string]int32{}, dictionaries: map[dictionaryID][]definition{}}
 }
 
 // Add adds a block of a writer, without retaining it. Blocks must be ordered by partition and then by window.
@@ -92,7 +102,7 @@ func (m *Merger) addKeys(writer uint64, data []byte) {
 
 	for number := r.Uvarint(); len(r.Buf) > 0 && !r.Failed && number < maxKeyNumber; number++ {
 		for uint64(len(definitions)) <= number {
-			definitions = append(definitions, definition{})
+			definitions = append(definitions, definition{index: none})
 		}
 
 		definitions[number].key = r.Bytes()
@@ -110,89 +120,102 @@ func (m *Merger) addRows(writer uint64, data []byte) {
 	var skipped Counts
 
 	for len(r.Buf) > 0 && !r.Failed {
-		row := m.findRow(definitions, r.Uvarint())
+		index := m.findRow(definitions, r.Uvarint())
 		traceIndex := r.Uvarint()
 		micros := readSigned(&r)
 
-		if row == nil || row.Measure == Unfinished && m.window > m.settled {
+		if index == none || m.sums[index].isUnfinished && m.window > m.settled {
 			readBuckets(&r, &skipped.Histogram)
 			continue
 		}
 
-		count := readBuckets(&r, &row.Histogram)
-		row.micros += micros
-		row.windowCount += count
+		sum := &m.sums[index]
+		count := readBuckets(&r, &sum.Histogram)
+		sum.windowMicros += micros
+		sum.windowCount += count
 
-		if !row.isTouched {
-			row.isTouched = true
-			m.touched = append(m.touched, row)
+		if !sum.isTouched {
+			sum.isTouched = true
+			m.touched = append(m.touched, index)
 		}
 
-		// exampleMean stays 0 for the rows that keep several examples.
-		mayBeExample := count > 0 && micros >= count*row.exampleMean
+		mayBeExample := count > 0 && micros >= count*sum.exampleMicros
 		if mayBeExample && traceIndex < uint64(len(traces))/traceBytes {
-			row.windowExamples = append(row.windowExamples, example{id.Trace(traces[traceIndex*traceBytes:]), micros / count})
+			m.examples = append(m.examples, example{index, id.Trace(traces[traceIndex*traceBytes:]), micros / count})
 		}
 	}
 
 	m.incomplete = m.incomplete || r.Failed
 }
 
-// findRow returns nil if the key is unknown, as after the store has lost earlier blocks.
-func (m *Merger) findRow(definitions []definition, number uint64) *mergedRow {
+// findRow returns the index of a row, or none if its key is unknown, as after the store has lost earlier blocks.
+func (m *Merger) findRow(definitions []definition, number uint64) int32 {
 	if number >= uint64(len(definitions)) {
 		m.incomplete = true
-		return nil
+		return none
 	}
 
 	d := &definitions[number]
-	if d.row == nil {
-		d.row = m.rows[string(d.key)]
-	}
-	if d.row != nil {
-		return d.row
+	if d.index == none {
+		d.index = m.indexOf(d.key)
 	}
 
-	encoded := string(d.key)
+	return d.index
+}
 
-	key, ok := parseKey(encoded)
+// indexOf adds the row of a key if necessary. It returns none for a malformed key.
+func (m *Merger) indexOf(encoded []byte) int32 {
+	if index, ok := m.indexes[string(encoded)]; ok {
+		return index
+	}
+
+	text := string(encoded)
+
+	key, ok := parseKey(text)
 	if !ok {
 		m.incomplete = true
-		return nil
+		return none
 	}
 
-	d.row = &mergedRow{Row: Row{Key: key}}
-	m.rows[encoded] = d.row
-	m.sizeBytes += int64(bytesPerRow + len(encoded))
+	index := int32(len(m.rows))
+	m.indexes[text] = index
+	m.rows = append(m.rows, &Row{Key: key})
+	m.sums = append(m.sums, rowSum{isUnfinished: key.Measure == Unfinished})
+	m.sizeBytes += int64(bytesPerRow + len(text))
 
-	return d.row
+	return index
 }
 
 func (m *Merger) endWindow() {
+	for _, e := range m.examples {
+		m.offer(e)
+	}
+
 	slot := m.slotOf(m.window)
 
-	for _, r := range m.touched {
-		r.Count += r.windowCount
+	for _, index := range m.touched {
+		sum := &m.sums[index]
+		sum.Count += sum.windowCount
+		sum.micros += sum.windowMicros
 
-		if r.windowCount > 0 {
-			if r.First == 0 {
-				r.First = m.window
-			}
+		if sum.windowCount > 0 {
+			sum.First = cmp.Or(sum.First, m.window)
+			sum.Last = m.window
+			sum.Slots |= 1 << slot
 
-			r.Last = m.window
-			r.Slots |= 1 << slot
-
-			for _, e := range r.windowExamples {
-				r.offer(e)
+			if mean := sum.windowMicros / sum.windowCount; mean > peakGrowth*sum.peakMicros {
+				sum.peakMicros = mean
+				m.rows[index].Peaks = append(m.rows[index].Peaks, Peak{Window: m.window, Seconds: mean / 1e6})
 			}
 		}
 
-		r.isTouched = false
-		r.windowCount = 0
-		r.windowExamples = r.windowExamples[:0]
+		sum.isTouched = false
+		sum.windowCount = 0
+		sum.windowMicros = 0
 	}
 
 	m.touched = m.touched[:0]
+	m.examples = m.examples[:0]
 }
 
 // slotOf returns the index of a window in Counts.Slots.
@@ -206,16 +229,18 @@ func (m *Merger) slotOf(window int64) int {
 	return int(64 * elapsed / max(1, m.ranges.Duration().Milliseconds()))
 }
 
-func (r *mergedRow) offer(e example) {
+func (m *Merger) offer(e example) {
+	r, sum := m.rows[e.index], &m.sums[e.index]
+
 	switch {
-	case e.trace.IsZero():
+	case e.trace.IsZero(), sum.windowCount <= 0:
 	case !r.prefersLongest():
 		if i, found := slices.BinarySearchFunc(r.Traces, e.trace, compareTraces); !found {
 			r.Traces = slices.Insert(r.Traces, i, e.trace)
 			r.Traces = r.Traces[:min(len(r.Traces), maxExamples)]
 		}
-	case e.mean >= r.exampleMean:
-		r.exampleMean = e.mean
+	case e.meanMicros >= sum.exampleMicros:
+		sum.exampleMicros = e.meanMicros
 		r.Traces = append(r.Traces[:0], e.trace)
 	}
 }
@@ -228,10 +253,13 @@ func (m *Merger) SizeBytes() int64 { return m.sizeBytes }
 func (m *Merger) Rows() (rows []*Row, incomplete bool) {
 	m.endWindow()
 
-	for _, key := range slices.Sorted(maps.Keys(m.rows)) {
-		if r := m.rows[key]; r.Count > 0 {
-			r.Seconds = r.micros / 1e6
-			rows = append(rows, &r.Row)
+	for _, key := range slices.Sorted(maps.Keys(m.indexes)) {
+		index := m.indexes[key]
+
+		if r, sum := m.rows[index], &m.sums[index]; sum.Count > 0 {
+			r.Counts = sum.Counts
+			r.Seconds = sum.micros / 1e6
+			rows = append(rows, r)
 		}
 	}
 

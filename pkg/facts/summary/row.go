@@ -120,6 +120,14 @@ type Row struct {
 	// lowest trace IDs among the lowest of each block, so the rows of the same traces tend to have the same
 	// examples (Broder, "On the resemblance and containment of documents", 1997).
 	Traces []id.Trace
+	// Peaks lists the windows whose mean is well above the means of all earlier peaks. They show when a slowdown began.
+	Peaks []Peak
+}
+
+// Peak is the mean time of the observations of one window.
+type Peak struct {
+	Window  int64
+	Seconds float64
 }
 
 // Totals describes the health of a tenant in one window.
@@ -157,6 +165,11 @@ func EncodeRows(rows []*Row) []byte {
 		for _, t := range r.Traces {
 			b = append(b, t[:]...)
 		}
+
+		b = binary.AppendUvarint(b, uint64(len(r.Peaks)))
+		for _, p := range r.Peaks {
+			b = codec.AppendFloat(binary.AppendVarint(b, p.Window-r.First), p.Seconds)
+		}
 	}
 
 	return s2.Encode(nil, b)
@@ -182,6 +195,10 @@ func DecodeRows(data []byte) (rows []*Row, err error) {
 		row.Traces = make([]id.Trace, min(r.Uvarint(), maxExamples))
 		for i := range row.Traces {
 			copy(row.Traces[i][:], r.Next(traceBytes))
+		}
+
+		for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+			row.Peaks = append(row.Peaks, Peak{Window: row.First + r.Varint(), Seconds: r.Float()})
 		}
 
 		rows = append(rows, row)

@@ -185,3 +185,15 @@ func TestRootCause(t *testing.T) {
 	require.Equal(t, "OSError: full", string(RootCause([]byte("Traceback (most recent call last):\n  File x\nOSError: full\n"))))
 	require.Empty(t, RootCause([]byte("Error: e\n    at x")))
 }
+
+func TestPeaksShowWhenASlowdownBegan(t *testing.T) {
+	var a Accumulator
+
+	series := NewSeries("tenant", &Key{})
+	for i, seconds := range []time.Duration{10, 11, 9, 90, 100, 10} {
+		a.Observe(series, int64(i+1)*windowMillis, uint64(seconds*time.Second), 1, id.Trace{1})
+	}
+
+	rows, _ := merge(t, a.Flush(1), Range{End: 6 * windowMillis})
+	require.Equal(t, []Peak{{Window: windowMillis, Seconds: 10}, {Window: 4 * windowMillis, Seconds: 90}}, rows[0].Peaks)
+}

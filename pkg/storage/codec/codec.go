@@ -75,14 +75,8 @@ func (r *Reader) longUvarint() uint64 {
 
 // Varint reads a signed varint.
 func (r *Reader) Varint() int64 {
-	v, n := binary.Varint(r.Buf)
-	if n <= 0 {
-		r.Buf, r.Failed = nil, true
-		return 0
-	}
-
-	r.Buf = r.Buf[n:]
-	return v
+	v := r.Uvarint()
+	return int64(v>>1) ^ -int64(v&1) // zigzag encoding
 }
 
 // Bytes reads length-prefixed bytes. The result aliases Buf.

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Difference, Fact } from "../gen/triflow/diagnosis/v1/diff_pb";
-import { factKindLabels, factLinks, periodBounds, type Scope } from "../model/difference";
+import { factKindLabels, factLinks, periodBounds, storedScope } from "../model/difference";
 import { pluralize } from "../model/labels";
 import { absolute, type Bounds, rangeLabel } from "../model/range";
 import { millis } from "../model/time";
@@ -45,7 +45,7 @@ export function FactList({ facts, period }: { facts: Fact[]; period: Bounds }) {
 const leadingFacts = 3;
 
 /** The facts that an incident or alert stores, with a link to the full view of their period and scope. */
-export function StoredFacts({ difference, scope }: { difference: Difference; scope: Scope }) {
+export function StoredFacts({ difference }: { difference: Difference }) {
   const [expanded, setExpanded] = useState(false);
   const { summary, facts, warnings } = difference;
   if (!difference.period) return <p class="muted name">{summary}</p>;
@@ -65,7 +65,7 @@ export function StoredFacts({ difference, scope }: { difference: Difference; sco
             {expanded ? "Show fewer facts" : `Show ${pluralize(facts.length - leadingFacts, "more fact")}`}
           </button>
         )}
-        <a href={diffHref(scope, period)}>Explore this period</a>
+        <a href={diffHref(storedScope(difference), period)}>Explore this period</a>
       </p>
     </div>
   );

@@ -30,6 +30,11 @@ export function searchScope(query: string): Scope {
   return { service: exact(selectedService(query)), route: exact(quoted ?? bare) };
 }
 
+/** Returns the scope of stored facts. The view has at most one service, so it shows several with the whole system. */
+export function storedScope({ services, route, environment }: Difference): Scope {
+  return { service: services.length === 1 ? services[0] : "", route, environment };
+}
+
 export function periodBounds({ startTime, endTime }: Period): Bounds {
   return { from: millis(startTime), to: millis(endTime) };
 }

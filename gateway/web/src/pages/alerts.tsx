@@ -9,7 +9,6 @@ import { Status } from "../components/status";
 import { Table } from "../components/table";
 import { type Alert, AlertService } from "../gen/triflow/diagnosis/v1/alert_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { labelScope } from "../model/difference";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { href } from "../router";
@@ -53,11 +52,7 @@ function AlertTable({ rows }: { rows: Alert[] }) {
       label="Alerts"
       rows={rows}
       id={(a) => a.id}
-      renderDetails={(a) =>
-        a.difference && (
-          <StoredFacts difference={a.difference} scope={{ ...labelScope(a.labels), service: a.serviceId }} />
-        )
-      }
+      renderDetails={(a) => a.difference && <StoredFacts difference={a.difference} />}
       columns={[
         { title: "Alert", width: "24%", cell: (a) => <strong title={a.summary}>{a.name}</strong> },
         {

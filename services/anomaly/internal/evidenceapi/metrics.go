@@ -36,6 +36,10 @@ func (r *reader) readMetrics(ctx context.Context) error {
 	}
 
 	r.out.Series = slices.DeleteFunc(r.out.Series, func(s *evidencev1.Series) bool { return len(s.GetTimes()) == 0 })
+	if r.in.GetOmitTelemetryRates() {
+		return nil
+	}
+
 	return r.readFamilies(ctx, entity.Metrics, itemsFamily(entity.Metrics))
 }
 

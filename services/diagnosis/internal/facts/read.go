@@ -202,14 +202,14 @@ func (in *reading) readMetrics(ctx context.Context) error {
 
 	out, err := in.Series.ReadSeries(ctx, &evidencev1.ReadSeriesRequest{
 		Source: evidencev1.Source_SOURCE_METRICS, Range: &evidencev1.Range{Start: in.whole().Start, End: in.Period.End},
-		Services: in.preferredSenders(), StateMetrics: in.Meanings.StateMetrics(names),
+		Services: in.preferredSenders(), StateMetrics: in.Meanings.StateMetrics(names), OmitTelemetryRates: true,
 	})
 
 	meanings := map[string]*semantics.Meaning{}
 
 	for _, s := range out.GetSeries() {
 		values := s.GetValues()
-		if s.GetSignal() != "" || len(values) == 0 {
+		if len(values) == 0 {
 			continue
 		}
 
@@ -263,8 +263,8 @@ func toMetric(s *evidencev1.Series, meaning *semantics.Meaning) diff.Metric {
 		Instance: r.GetInstance(), Host: r.GetHost(), Pod: r.GetPod(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Target: r.GetTarget(),
 	}
 	m := diff.Metric{
-		Service: r.GetServiceId(), Replica: sender.Replica(), Name: s.GetName(), Attributes: s.GetAttributes(), Meaning: meaning,
-		IsRate: s.GetRate(), Times: s.GetTimes(), Values: s.GetValues(),
+		Service: r.GetServiceId(), Replica: sender.Replica(), Name: s.GetName(), Unit: s.GetUnit(), Attributes: s.GetAttributes(),
+		Meaning: meaning, IsRate: s.GetRate(), Times: s.GetTimes(), Values: s.GetValues(),
 	}
 
 	switch {

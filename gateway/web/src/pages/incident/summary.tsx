@@ -52,7 +52,7 @@ export function Summary({
         <div class="incident-findings">
           {incident.difference && (
             <Section title="Facts">
-              <StoredFacts difference={incident.difference} scope={{ environment: incident.environment }} />
+              <StoredFacts difference={incident.difference} />
             </Section>
           )}
           <Answers incident={incident} />

@@ -223,8 +223,10 @@ type ReadSeriesRequest struct {
 	PeripheralServices []string `protobuf:"bytes,12,rep,name=peripheral_services,json=peripheralServices,proto3" json:"peripheral_services,omitempty"`
 	// Names of the OTLP metrics that are needed only for the entities in services, and for those with an anomaly.
 	OptionalMetrics []string `protobuf:"bytes,13,rep,name=optional_metrics,json=optionalMetrics,proto3" json:"optional_metrics,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Whether SOURCE_METRICS omits the series that count the points of each sender.
+	OmitTelemetryRates bool `protobuf:"varint,14,opt,name=omit_telemetry_rates,json=omitTelemetryRates,proto3" json:"omit_telemetry_rates,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ReadSeriesRequest) Reset() {
@@ -347,6 +349,13 @@ func (x *ReadSeriesRequest) GetOptionalMetrics() []string {
 		return x.OptionalMetrics
 	}
 	return nil
+}
+
+func (x *ReadSeriesRequest) GetOmitTelemetryRates() bool {
+	if x != nil {
+		return x.OmitTelemetryRates
+	}
+	return false
 }
 
 // ReadSeriesResponse lists the series that have points, in any order.
@@ -2571,7 +2580,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\x8c\x04\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\xbe\x04\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
@@ -2586,7 +2595,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	" \x01(\bB\x02\x18\x01R\tsummarize\x12%\n" +
 	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x12/\n" +
 	"\x13peripheral_services\x18\f \x03(\tR\x12peripheralServices\x12)\n" +
-	"\x10optional_metrics\x18\r \x03(\tR\x0foptionalMetrics\"\x83\x01\n" +
+	"\x10optional_metrics\x18\r \x03(\tR\x0foptionalMetrics\x120\n" +
+	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
