@@ -48,6 +48,15 @@ func (m *memoryLimiter) acquire(ctx context.Context, n int64) error {
 	return nil
 }
 
+// grow adds n bytes to a reservation without blocking. Later calls of acquire wait for them.
+func (m *memoryLimiter) grow(n int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.used += n
+	m.signalPressure()
+}
+
 func (m *memoryLimiter) release(n int64) {
 	if n == 0 {
 		return

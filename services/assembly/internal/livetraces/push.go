@@ -24,6 +24,9 @@ import (
 // use less.
 const entrySize = 96
 
+// minTraceSize is the approximate memory of a trace with one span, with its timer and its sampling proposal.
+const minTraceSize = 384
+
 // Push buffers the spans of hb and paces a backlog; see pacer.
 //
 // At the memory limit it blocks until space is freed or ctx is done.
@@ -47,6 +50,13 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		parser.groups, parser.spans = append(parser.groups, spanGroup{first: -1, spans: uint32(hb.Items)}), hb.Items
 	}
 
+	spanBytes := b.Bytes
+
+	if uncounted := int64(len(parser.groups)*minTraceSize - hb.Items*entrySize); uncounted > 0 {
+		buf.memory.grow(uncounted)
+		b.Bytes += uncounted
+	}
+
 	replay, accepted, ackNow := buf.deps.Ledger.Begin(&hb, b, parser)
 	switch {
 	case !accepted:
@@ -68,7 +78,7 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 			buf.deps.Tails.Publish(ctx, &b.Source, parser.view.Spans)
 		}
 		buf.insert(&hb, b, parser, replay)
-		delay := buf.pacer.delay(buf.deps.Now().UnixNano(), parser.lastEnd(), b.Bytes, &buf.limits)
+		delay := buf.pacer.delay(buf.deps.Now().UnixNano(), parser.lastEnd(), spanBytes, &buf.limits)
 		buf.deps.Ledger.End(b)
 
 		if delay > 0 {
