@@ -18,7 +18,7 @@ func (r *Resource) Replica() string {
 	case r.Target != "" && !isLocalHost(r.Target):
 		name = r.Target
 	case name == r.Process, name == r.ContainerID, isUUID(name):
-		name = cmp.Or(r.Host, r.ContainerID, name)
+		name = cmp.Or(r.Hostname, r.Host, r.ContainerID, name)
 	}
 
 	return truncate.Valid(name, maxLabelBytes)

@@ -31,6 +31,8 @@ type Resource struct {
 	Criticality string
 	// Host is the Kubernetes node, else the name or ID of the host.
 	Host string
+	// Hostname is host.name if that differs from Host and no pod is named. It is then the name of a container.
+	Hostname string
 	// Zone is cloud.availability_zone.
 	Zone string
 	// Cluster, Namespace, Workload and Pod locate the resource in Kubernetes.
@@ -86,6 +88,10 @@ func FromAttributes(attr func(key string) string) Resource {
 		Pod:         firstAttribute(attr, "k8s.pod.name", "k8s.pod.uid"),
 		Container:   firstAttribute(attr, "k8s.container.name", "container.name", "container.id"),
 		ContainerID: attr("container.id"),
+	}
+
+	if name := attr("host.name"); name != r.Host && r.Pod == "" {
+		r.Hostname = name
 	}
 
 	r.Service = Service{

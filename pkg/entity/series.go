@@ -44,6 +44,7 @@ func (r *Resource) labelFields() []labelField {
 		{"executable", &r.Executable},
 		{"exporter", &r.Exporter},
 		{"host", &r.Host},
+		{"hostname", &r.Hostname},
 		{"ip", &r.IP},
 		{"namespace", &r.Namespace},
 		{"pod", &r.Pod},

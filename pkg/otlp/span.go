@@ -11,11 +11,12 @@ import (
 
 // OTLP SpanKind and StatusCode values.
 const (
-	KindInternal uint8 = 1
-	KindServer   uint8 = 2
-	KindClient   uint8 = 3
-	KindProducer uint8 = 4
-	KindConsumer uint8 = 5
+	KindUnspecified uint8 = 0
+	KindInternal    uint8 = 1
+	KindServer      uint8 = 2
+	KindClient      uint8 = 3
+	KindProducer    uint8 = 4
+	KindConsumer    uint8 = 5
 
 	StatusOK    uint8 = 1
 	StatusError uint8 = 2
