@@ -64,6 +64,8 @@ const (
 	Origin
 	// Waits marks a span whose duration says nothing about its health, such as a long poll.
 	Waits
+	// Background marks the spans of a job or a message handler, and a call that starts its trace.
+	Background
 )
 
 // Peer is the target of a call, as the caller describes it.

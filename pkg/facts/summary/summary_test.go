@@ -190,10 +190,21 @@ func TestPeaksShowWhenASlowdownBegan(t *testing.T) {
 	var a Accumulator
 
 	series := NewSeries("tenant", &Key{})
-	for i, seconds := range []time.Duration{10, 11, 9, 90, 100, 10} {
-		a.Observe(series, int64(i+1)*windowMillis, uint64(seconds*time.Second), 1, id.Trace{1})
+	for i, seconds := range []uint64{10, 11, 9, 90, 100, 10} {
+		a.Observe(series, int64(i+1)*windowMillis, seconds*uint64(time.Second), 1, id.Trace{1})
 	}
 
 	rows, _ := merge(t, a.Flush(1), Range{End: 6 * windowMillis})
 	require.Equal(t, []Peak{{Window: windowMillis, Seconds: 10}, {Window: 4 * windowMillis, Seconds: 90}}, rows[0].Peaks)
+}
+
+func TestTemplateKeepsVendorCodes(t *testing.T) {
+	for text, want := range map[string]string{
+		"ORA-00018":                           "ORA-00018",
+		"Exception: HAPI-1223: 7 are unknown": "Exception: HAPI-1223: # are unknown",
+		"order ORD-12345: not found":          "order #: not found",
+		"no such order: ORD-12345":            "no such order: #",
+	} {
+		require.Equal(t, want, string(AppendTemplate(nil, []byte(text))))
+	}
 }

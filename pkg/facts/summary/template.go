@@ -37,7 +37,7 @@ func AppendTemplate(dst, text []byte) []byte {
 			port, _ := wordAt(text[length+1:])
 			length += 1 + port
 			dst = append(dst, text[:length]...)
-		case hasDigit && !isErrorCode(dst[start:], length):
+		case hasDigit && !isErrorCode(dst[start:], length) && !isVendorCode(dst[start:], text, length):
 			dst = append(dst, Wildcard...)
 		default:
 			dst = append(dst, text[:length]...)
@@ -89,6 +89,24 @@ func isErrorCode(before []byte, length int) bool {
 	}
 
 	return false
+}
+
+// isVendorCode reports whether the word text[:length] is a code that forms a clause by itself, as in "ORA-00018" and
+// "InvalidRequestException: HAPI-1223: unknown parameter".
+func isVendorCode(before, text []byte, length int) bool {
+	const minDigits, maxDigits = 3, 6
+
+	beginsClause := len(before) == 0 || bytes.HasSuffix(before, []byte(": "))
+	isWholeText := len(before) == 0 && length == len(text)
+
+	if !isWholeText && (!beginsClause || !bytes.HasPrefix(text[length:], []byte(": "))) {
+		return false
+	}
+
+	prefix := bytes.TrimRight(text[:length], "0123456789")
+	digits := length - len(prefix)
+
+	return len(prefix) > 0 && digits >= minDigits && digits <= maxDigits && len(bytes.Trim(prefix, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-")) == 0
 }
 
 // isServerAddress reports whether the word text[:length] is a host that is followed by the port of a server.

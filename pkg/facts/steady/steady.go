@@ -1,0 +1,289 @@
+package steady
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/facts/summary"
+)
+
+// Evidence is a natural logarithm of a likelihood ratio.
+const (
+	// harmEvidence, about a million to one, makes a test fire.
+	harmEvidence = 14
+	// windowEvidence is the most that one window adds, because its spans are not independent.
+	windowEvidence = harmEvidence / 4.0
+)
+
+const (
+	// minWindows is the shortest harm. Work that pauses for as long without harm is not steady.
+	minWindows = 6
+	// minHistory is the number of windows, or of calls, that shows what is usual.
+	minHistory = 12
+	// recentWindows is the number of windows from which a rate is expected.
+	recentWindows = 30
+	// minDemand is the share of the usual requests below which a window says nothing, because work follows demand.
+	minDemand = 1.0 / 3
+	// Calls always fail from the share nearlyAll, and have worked up to the share maxUsualErrors.
+	nearlyAll, maxUsualErrors = 0.9, 0.1
+	// minFailures is the number of failed calls that pages.
+	minFailures = 8
+	// logRecoveryWindows is the time without a message after which it has stopped.
+	logRecoveryWindows = 9
+)
+
+// Kind is a type of harm.
+type Kind string
+
+// The kinds of harm.
+const (
+	Stopped Kind = "stopped_work"
+	Failing Kind = "failing_work"
+	Silent  Kind = "silent_replica"
+	NewLog  Kind = "new_error_log"
+)
+
+// IsKnown reports whether k is one of the kinds of this package.
+func (k Kind) IsKnown() bool { return k == Stopped || k == Failing || k == Silent || k == NewLog }
+
+// Harm is a period in which a test has fired.
+type Harm struct {
+	Kind Kind
+	// Name is the name of a job or a replica of Service, or the template of its log message. Peer is set instead for calls.
+	Service, Name, Peer string
+	Range               summary.Range
+	// Fired is the end of the window in which the test fired.
+	Fired   int64
+	Ongoing bool
+	// Count is the number of failed calls, missing spans or log records in the windows that were read.
+	Count float64
+}
+
+// Title returns a statement of the harm. It quotes no log message, because incidents outlive the deletion of logs.
+func (h Harm) Title() string {
+	service := entity.ServiceName(h.Service)
+
+	switch {
+	case h.Kind == Silent:
+		return fmt.Sprintf("Replica %s of %s is silent, and no other has taken its requests", h.Name, service)
+	case h.Kind == NewLog:
+		return service + " keeps logging a new error"
+	case h.Kind == Failing:
+		return fmt.Sprintf("Background calls from %s to %s fail", service, entity.ServiceName(h.Peer))
+	case h.Peer != "":
+		return fmt.Sprintf("Background calls from %s to %s have stopped", service, entity.ServiceName(h.Peer))
+	}
+
+	return fmt.Sprintf("%s has stopped running %s", service, h.Name)
+}
+
+// Find returns the harm in some windows, which are sorted and may have gaps. The start of a harm depends only on the
+// windows up to Harm.Fired.
+func Find(windows []*Window) (found []Harm) {
+	for _, s := range subjects(windows) {
+		switch s.class {
+		case errorLog:
+			found = append(found, findNewLogs(windows, s)...)
+		case backgroundCall:
+			found = slices.Concat(found, findSilences(windows, s), findFailures(windows, s))
+		default:
+			found = append(found, findSilences(windows, s)...)
+		}
+	}
+
+	return found
+}
+
+// run is a sequence of harmed windows.
+type run struct {
+	Harm
+	windows  int
+	evidence float64
+}
+
+func (r *run) add(w *Window, count, evidence float64) {
+	r.Range = summary.Range{Start: cmp.Or(r.Range.Start, w.End-WindowMillis), End: w.End}
+	r.Count += count
+	r.windows++
+	r.evidence += min(evidence, windowEvidence)
+}
+
+func (r *run) fireIf(isHarm bool) {
+	if isHarm && r.Fired == 0 && r.evidence >= harmEvidence {
+		r.Fired = r.Range.End
+	}
+}
+
+// end appends the harm of r if it has fired, and starts the next run.
+func (r *run) end(found []Harm, s subject, kind Kind, isOngoing bool) []Harm {
+	h := r.Harm
+	*r = run{}
+
+	if h.Fired == 0 {
+		return found
+	}
+
+	h.Kind = kind
+	h.Service = s.service
+	h.Ongoing = isOngoing
+
+	if s.class == backgroundCall {
+		h.Peer = s.name
+	} else {
+		h.Name = s.name
+	}
+
+	return append(found, h)
+}
+
+// usual describes the windows in which a subject had reason to work, other than its harm.
+type usual struct {
+	windows, idleWindows float64
+	// These are the recent means per window.
+	spans, pooled, demand float64
+}
+
+func (u *usual) learn(spans, pooled, demand float64) {
+	u.windows++
+	if spans == 0 {
+		u.idleWindows++
+	}
+
+	weight := 1 / min(u.windows, recentWindows)
+	u.spans += weight * (spans - u.spans)
+	u.pooled += weight * (pooled - u.pooled)
+	u.demand += weight * (demand - u.demand)
+}
+
+// findSilences returns the periods without the spans of a steady subject, in which its service still sent other spans and
+// nothing else did its work. The work of a replica that is shut down, or of a job that is renamed, goes elsewhere.
+func findSilences(windows []*Window, s subject) (found []Harm) {
+	spans, _ := series(windows, s)
+	pooled, _ := series(windows, s.pool())
+	others, _ := series(windows, subject{class: allSpans, service: s.service})
+	demand, _ := series(windows, demandOf(s.service))
+	detached, _ := series(windows, subject{class: detachedCall, service: s.service, name: s.name})
+
+	kind := Stopped
+	if s.class == replica {
+		kind = Silent
+		demand = pooled
+	}
+
+	var (
+		normal, beforeRun        usual
+		r                        run
+		pooledInRun, othersInRun float64
+	)
+
+	for i, w := range windows {
+		switch {
+		case spans[i] > 0:
+			if r.Fired != 0 || r.windows >= minWindows && normal.windows > normal.idleWindows {
+				normal = beforeRun
+			}
+
+			found = r.end(found, s, kind, false)
+			normal.learn(spans[i], pooled[i], demand[i])
+			beforeRun = normal
+			pooledInRun, othersInRun = 0, 0
+		case r.windows > 0 && s.class == backgroundCall && detached[i] > 0: // the work has resumed, but is no longer recognized
+			return r.end(found, s, kind, false)
+		case demand[i] <= minDemand*beforeRun.demand, s.class == replica && normal.windows == 0:
+		default:
+			normal.learn(0, pooled[i], demand[i])
+			r.add(w, beforeRun.spans, -math.Log((beforeRun.idleWindows+1)/(beforeRun.windows+2)))
+			pooledInRun += pooled[i]
+			othersInRun += others[i]
+
+			isLost := lacks(pooledInRun, beforeRun.pooled*float64(r.windows), r.Count)
+			r.fireIf(beforeRun.windows >= minHistory && r.windows >= minWindows && r.windows <= 2*minWindows && othersInRun > 0 && isLost)
+		}
+
+		// Such work runs only at times, so its end is no harm.
+		if r.Fired == 0 && r.windows >= minWindows && beforeRun.windows < minHistory && s.class != replica {
+			return found
+		}
+	}
+
+	return r.end(found, s, kind, true)
+}
+
+// lacks reports whether a count is below its expectation by most of a missing number, which must itself be well above
+// the chance variation of a bursty count.
+func lacks(count, expected, missing float64) bool {
+	const minShare, minPoolShare, deviations = 2.0 / 3, 0.2, 3
+
+	return missing >= max(minPoolShare*expected, deviations*math.Sqrt(expected)) && expected-count >= minShare*missing
+}
+
+// findFailures returns the periods in which nearly all calls of a subject fail, although they have worked.
+func findFailures(windows []*Window, s subject) (found []Harm) {
+	// recoveryWindows keeps a few successes from ending the harm.
+	const recoveryWindows = 3
+
+	var (
+		r                       run
+		usualCalls, usualErrors float64
+		healthyWindows          int
+	)
+
+	calls, failed := series(windows, s)
+
+	for i, w := range windows {
+		hasWorked := usualCalls >= minHistory && usualErrors <= maxUsualErrors*usualCalls
+
+		switch {
+		case calls[i] == 0:
+		case hasWorked && failed[i] >= nearlyAll*calls[i], r.Fired != 0 && 2*failed[i] >= calls[i]:
+			healthyWindows = 0
+
+			r.add(w, failed[i], failed[i]*math.Log(nearlyAll*usualCalls/(usualErrors+1)))
+			r.fireIf(r.Count >= minFailures && r.Range.End-r.Range.Start >= minWindows*WindowMillis)
+		case r.Fired != 0 && healthyWindows+1 < recoveryWindows:
+			healthyWindows++
+		default:
+			found = r.end(found, s, Failing, false)
+			usualCalls += calls[i]
+			usualErrors += failed[i]
+		}
+	}
+
+	return r.end(found, s, Failing, true)
+}
+
+// findNewLogs returns the periods in which an error message keeps recurring that no earlier window has, other than the
+// windows of such periods.
+func findNewLogs(windows []*Window, s subject) (found []Harm) {
+	var (
+		r                          run
+		cleanWindows, quietWindows float64
+	)
+
+	records, _ := series(windows, s)
+
+	for i, w := range windows {
+		switch {
+		case records[i] > 0 && cleanWindows < minHistory:
+			return found
+		case records[i] > 0:
+			quietWindows = 0
+
+			r.add(w, records[i], math.Log(cleanWindows+2))
+			r.fireIf(r.Range.End-r.Range.Start >= minWindows*WindowMillis)
+		case r.windows == 0:
+			cleanWindows++
+		case quietWindows+1 < logRecoveryWindows:
+			quietWindows++
+		case r.Fired == 0: // the message occurs at times
+			return found
+		default:
+			found = r.end(found, s, NewLog, false)
+		}
+	}
+
+	return r.end(found, s, NewLog, true)
+}

@@ -1,0 +1,195 @@
+package steady
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/stat/distuv"
+
+	"github.com/triflow/triflow/pkg/facts/summary"
+)
+
+// The harm of each test lasts from the second onset to the second recovery, and the telemetry ends at lastSecond.
+const (
+	onset      = 600
+	recovery   = 720
+	lastSecond = 900
+)
+
+// counts has the spans and log records of one window of the service app.
+type counts struct {
+	requestsOnA, requestsOnB float64
+	jobs, renamedJobs        float64
+	// calls and failedCalls are made by the jobs.
+	calls, failedCalls float64
+	detachedCalls      float64
+	errorLogs          float64
+}
+
+func healthy() counts { return counts{requestsOnA: 20, requestsOnB: 20, jobs: 10, calls: 10} }
+
+func (c counts) rows() (rows []*summary.Row) {
+	add := func(key summary.Key, count float64) {
+		key.Service = "app"
+
+		if count > 0 {
+			rows = append(rows, &summary.Row{Key: key, Counts: summary.Counts{Count: count}})
+		}
+	}
+
+	addRequests := func(step summary.Step, flags summary.Flags, count float64) {
+		add(summary.Key{Step: step, Role: summary.Request, Flags: flags}, count)
+		add(summary.Key{Step: step, Role: summary.Request, Flags: flags | summary.Entry, Measure: summary.Duration}, count)
+	}
+
+	addRequests(summary.Step{Name: "GET /", Replica: "a"}, 0, c.requestsOnA)
+	addRequests(summary.Step{Name: "GET /", Replica: "b"}, 0, c.requestsOnB)
+	addRequests(summary.Step{Name: "sync"}, summary.Background, c.jobs)
+	addRequests(summary.Step{Name: "sync-v2"}, summary.Background, c.renamedJobs)
+
+	call := summary.Key{Step: summary.Step{Peer: summary.Peer{ID: "crm"}}, Role: summary.Call}
+	add(call, c.detachedCalls)
+
+	call.Request = "sync"
+	call.Flags = summary.Background
+	add(call, c.calls)
+
+	call.Outcome = summary.Rejected
+	add(call, c.failedCalls)
+
+	add(summary.Key{Step: summary.Step{Message: summary.Message{Template: "relay denied"}}, Role: summary.Log, Outcome: summary.Failed}, c.errorLogs)
+
+	return rows
+}
+
+// find returns the titles and the seconds of the harm, given the counts of the window that ends at each second.
+func find(until int64, at func(second int64) counts) (found []string) {
+	var windows []*Window
+	for end := int64(WindowMillis); end <= until*1000; end += WindowMillis {
+		windows = append(windows, NewWindow(end, at(end/1000).rows()))
+	}
+
+	for _, h := range Find(windows) {
+		found = append(found, fmt.Sprintf("%s: %d-%d, fired at %d, ongoing %t", h.Title(), h.Range.Start/1000, h.Range.End/1000, h.Fired/1000, h.Ongoing))
+	}
+
+	return found
+}
+
+func TestFind(t *testing.T) {
+	const times = ": 600-720, fired at 660, ongoing false"
+
+	for _, tc := range []struct {
+		name   string
+		change func(*counts)
+		want   []string
+	}{
+		{
+			name:   "a job stops",
+			change: func(c *counts) { c.jobs, c.calls = 0, 0 },
+			want:   []string{"app has stopped running sync" + times, "Background calls from app to crm have stopped" + times},
+		},
+		{
+			name:   "a job is renamed",
+			change: func(c *counts) { c.jobs, c.renamedJobs = 0, 10 },
+		},
+		{
+			name:   "the calls of a successful job are rejected",
+			change: func(c *counts) { c.calls, c.failedCalls = 0, 10 },
+			want:   []string{"Background calls from app to crm fail" + times},
+		},
+		{
+			name:   "half of those calls are rejected",
+			change: func(c *counts) { c.calls, c.failedCalls = 5, 5 },
+		},
+		{
+			name:   "a replica loses its requests",
+			change: func(c *counts) { c.requestsOnB = 0 },
+			want:   []string{"Replica b of app is silent, and no other has taken its requests" + times},
+		},
+		{
+			name:   "a replica is drained",
+			change: func(c *counts) { c.requestsOnA, c.requestsOnB = 40, 0 },
+		},
+		{
+			name:   "the work ends with the requests",
+			change: func(c *counts) { *c = counts{requestsOnA: 1, requestsOnB: 1} },
+		},
+		{
+			name:   "all telemetry is lost",
+			change: func(c *counts) { *c = counts{} },
+		},
+		{
+			name:   "a new error is logged",
+			change: func(c *counts) { c.errorLogs = 1 },
+			want:   []string{"app keeps logging a new error" + times},
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			require.Equal(t, tc.want, find(lastSecond, func(second int64) counts {
+				c := healthy()
+				if onset < second && second <= recovery {
+					tc.change(&c)
+				}
+
+				return c
+			}))
+		})
+	}
+}
+
+func TestCallsThatResumeWithALostParentEndTheHarm(t *testing.T) {
+	found := find(lastSecond, func(second int64) counts {
+		c := healthy()
+		if second > onset {
+			c.calls = 0
+		}
+		if second > recovery {
+			c.detachedCalls = 10
+		}
+
+		return c
+	})
+	require.Equal(t, []string{"Background calls from app to crm have stopped: 600-720, fired at 660, ongoing false"}, found)
+}
+
+func TestLogThatIsBriefOrKnownIsNoHarm(t *testing.T) {
+	for name, isLogged := range map[string]func(second int64) bool{
+		"for half a minute":   func(second int64) bool { return onset < second && second <= onset+30 },
+		"since the start":     func(int64) bool { return true },
+		"once before as well": func(second int64) bool { return second == 300 || second > onset },
+	} {
+		require.Empty(t, find(lastSecond, func(second int64) counts {
+			c := healthy()
+			if isLogged(second) {
+				c.errorLogs = 5
+			}
+
+			return c
+		}), name)
+	}
+}
+
+func TestScheduledJobIsNotSteady(t *testing.T) {
+	require.Empty(t, find(3600, func(second int64) counts {
+		c := healthy()
+		if isRunning := second%300 < 30; !isRunning {
+			c.jobs, c.calls = 0, 0
+		}
+
+		return c
+	}))
+}
+
+func TestRandomArrivalsCauseNoHarmInADay(t *testing.T) {
+	for _, perWindow := range []float64{0.3, 1, 3, 30} {
+		arrivals := distuv.Poisson{Lambda: perWindow, Src: rand.NewPCG(1, 2)}
+
+		require.Empty(t, find(24*3600, func(int64) counts {
+			jobs := arrivals.Rand()
+			return counts{requestsOnA: arrivals.Rand(), requestsOnB: arrivals.Rand(), jobs: jobs, calls: jobs}
+		}), "%v per window", perWindow)
+	}
+}
