@@ -28,7 +28,7 @@ type Latency struct {
 	Median, P75, P90 float64
 	// Center and Deviation are the mean and the standard deviation of the natural logarithm of seconds.
 	Center, Deviation float64
-	// Drift is the standard deviation of Levels.
+	// Drift is the standard deviation of Levels, without their sampling error.
 	Drift float64
 }
 
@@ -134,28 +134,33 @@ func (h *Histogram) atRank(rank float64) (seconds float64) {
 // their seconds. Durations are autocorrelated, so levels vary more than those of independent requests would.
 type Levels struct {
 	Count, Sum, Squares float64
+	// Noise is the sum of the reciprocals of the sizes of the groups.
+	Noise float64
 }
 
 func (l *Levels) add(o Levels) {
 	l.Count += o.Count
 	l.Sum += o.Sum
 	l.Squares += o.Squares
+	l.Noise += o.Noise
 }
 
 func (l *Levels) scale(factor float64) {
 	l.Count *= factor
 	l.Sum *= factor
 	l.Squares *= factor
+	l.Noise *= factor
 }
 
-// deviation returns the standard deviation of the levels. While there are few, it is near a prior value, which
-// includes the sampling error of requests with the given deviation.
+// deviation returns the standard deviation of the levels, without the sampling error of requests with a given deviation.
+// That error is large for a route that serves several features. While there are few levels, the result is near priorDrift.
 func (l *Levels) deviation(ofRequests float64) float64 {
-	prior := priorDrift*priorDrift + ofRequests*ofRequests/levelRequests
-
 	var squares float64
-	if l.Count > 0 {
-		squares = max(0, l.Squares-l.Sum*l.Sum/l.Count)
+
+	if l.Count > 1 {
+		samplingError := ofRequests * ofRequests * l.Noise * (l.Count - 1) / l.Count
+		squares = max(0, l.Squares-l.Sum*l.Sum/l.Count-samplingError)
 	}
-	return math.Sqrt((squares + priorLevels*prior) / (max(0, l.Count-1) + priorLevels))
+
+	return math.Sqrt((squares + priorLevels*priorDrift*priorDrift) / (max(0, l.Count-1) + priorLevels))
 }

@@ -31,6 +31,11 @@ const (
 	outlierFactor = 3
 	// markRequests is the number of requests between the times in Profile.Marks.
 	markRequests = 10
+	// The durations in the first startTime of an operation are forgotten if their mean is slowStartFactor times the
+	// mean of the later ones. A new JVM or a cold cache is at least that much slower.
+	startTime, slowStartFactor = time.Minute, 2
+	// That is decided once the operation has settledAge, and settledRequests later requests.
+	settledAge, settledRequests = 90 * time.Second, 20
 )
 
 // Operation identifies an entry of the request ledger, or one that is derived from a request metric.
@@ -52,6 +57,9 @@ type Profile struct {
 	Since, Seen evidence.Time
 	// Usual has the normal requests. Held has those that may be the beginning of a fault.
 	Usual, Held Sums
+	// AfterStart has the usual requests that followed startTime, until IsSettled is set.
+	AfterStart Sums
+	IsSettled  bool
 	// Latency summarizes Usual.Durations.
 	Latency Latency
 	// Weight is the number of requests that one trace stands for after upstream sampling. It is at least 1.
@@ -120,7 +128,7 @@ func (p *Profile) Hold(e *evidence.Entry, window int, length float64) {
 
 		// A long window stands for as many levels as the ledger would have had.
 		n := min(length, math.Floor(p.Group.Count/levelRequests))
-		held.Levels.add(Levels{Count: n, Sum: n * level, Squares: n * level * level})
+		held.Levels.add(Levels{Count: n, Sum: n * level, Squares: n * level * level, Noise: n * max(1, p.Weight) / p.Group.Count})
 
 		p.Group = Group{}
 	}
@@ -207,6 +215,10 @@ func (p *Profile) Learn() {
 	usual.add(held)
 	p.Rate.add(p.Seen, held.Requests)
 
+	if !p.IsSettled && p.Seen.Sub(p.Since) >= startTime {
+		p.settle()
+	}
+
 	p.Unmarked += held.Requests
 	if p.Unmarked >= markRequests {
 		p.Marks = [2]evidence.Time{p.Marks[1], p.Seen}
@@ -219,6 +231,59 @@ func (p *Profile) Learn() {
 	}
 
 	p.clearHeld()
+}
+
+// settle adds the held requests to AfterStart. Once these suffice, it forgets the durations of a slow start.
+func (p *Profile) settle() {
+	// A profile of an older version may be weeks old.
+	const maxAge = time.Hour
+
+	usual, later := &p.Usual, &p.AfterStart
+	later.add(&p.Held)
+
+	age := p.Seen.Sub(p.Since)
+	isYoung := age < maxAge
+
+	if isYoung && (age < settledAge || later.Timed < settledRequests*max(1, p.Weight)) {
+		return
+	}
+
+	startTimed := usual.Timed - later.Timed
+	startSeconds := usual.seconds() - later.seconds()
+
+	if isYoung && startTimed >= 1 && startSeconds/startTimed >= slowStartFactor*later.seconds()/later.Timed {
+		usual.replaceDurations(later)
+		p.refresh()
+	}
+
+	p.AfterStart = Sums{}
+	p.IsSettled = true
+}
+
+func (s *Sums) seconds() (seconds float64) {
+	for i := range s.Charges {
+		seconds += s.Charges[i].Seconds
+	}
+	return seconds
+}
+
+// replaceDurations gives s the timed requests of a part of it, which must not be used afterward.
+func (s *Sums) replaceDurations(part *Sums) {
+	s.Timed = part.Timed
+	s.Durations = part.Durations
+	s.Levels = part.Levels
+
+	for i := range s.Charges {
+		c := &s.Charges[i]
+
+		var own Charge
+		if at := part.find(c.Owner, c.Client, c.Part, i); at >= 0 {
+			own = part.Charges[at]
+		}
+
+		c.Calls = own.Calls
+		c.Seconds = own.Seconds
+	}
 }
 
 func (p *Profile) refresh() {

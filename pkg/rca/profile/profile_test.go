@@ -84,11 +84,12 @@ func TestLatencyMatchesSortedSamples(t *testing.T) {
 func TestDriftIsTheDeviationOfTheLevel(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 
-	for _, drift := range []float64{0, 0.3} {
+	// The requests of a route that serves both health checks and pages have a deviation of about 2.
+	for _, tc := range []struct{ drift, deviation float64 }{{drift: 0, deviation: 0.25}, {drift: 0.3, deviation: 0.25}, {drift: 0.3, deviation: 2}} {
 		var p profile.Profile
 		for window := range 2000 {
-			level := math.Exp(drift * random.NormFloat64())
-			hold(&p, time.Duration(window+1)*time.Minute, 0, logNormal(random, 25, level, 0.25)...)
+			level := math.Exp(tc.drift * random.NormFloat64())
+			hold(&p, time.Duration(window+1)*time.Minute, 0, logNormal(random, 25, level, tc.deviation)...)
 			p.Learn()
 
 			if window == 0 {
@@ -96,7 +97,7 @@ func TestDriftIsTheDeviationOfTheLevel(t *testing.T) {
 			}
 		}
 
-		assert.InDelta(t, math.Hypot(drift, 0.25/5), p.Latency.Drift, 0.02)
+		assert.InDelta(t, tc.drift, p.Latency.Drift, 0.04, "%+v", tc)
 	}
 }
 
