@@ -2,6 +2,7 @@ package meter
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,9 +15,9 @@ import (
 type Coverage uint8
 
 const (
-	// Untraced means that the ledger does not charge the entity.
+	// Untraced means that the ledger does not charge the entity that serves the requests.
 	Untraced Coverage = iota
-	// Traced means that the ledger charges the entity, but spans lack most failures of the metric, if it has any.
+	// Traced means that the ledger charges that entity, but spans lack most failures of the metric, if it has any.
 	Traced
 	// FailuresTraced means that the metric has failures, and spans have at least half as many.
 	FailuresTraced
@@ -88,21 +89,55 @@ func (s *State) setCoverage(entries []Entry, uncharged map[string][]evidence.Ran
 		e := &entries[i]
 		e.Coverage = make([]Coverage, len(e.Times))
 
-		gaps, hasCharges := uncharged[e.Entity]
-		if !hasCharges || s.Metrics[e.Metric].Client {
-			continue
-		}
+		servers := s.tracedServers(s.Metrics[e.Metric], uncharged)
 
 		for n, end := range e.Times {
+			var spanFailures float64
+
+			isTraced := false
+
+			for _, id := range servers {
+				if !slices.ContainsFunc(uncharged[id], func(gap evidence.Range) bool { return gap.Contains(end) }) {
+					isTraced = true
+					spanFailures += s.countSpanFailures(id, end, e.Periods[n])
+				}
+			}
+
 			switch failed := failures[Window{ID: e.Metric, End: end}]; {
-			case slices.ContainsFunc(gaps, func(gap evidence.Range) bool { return gap.Contains(end) }):
-			case failed > 0 && 2*s.countSpanFailures(e.Entity, end, e.Periods[n]) >= failed:
+			case !isTraced:
+			case failed > 0 && 2*spanFailures >= failed:
 				e.Coverage[n] = FailuresTraced
 			default:
 				e.Coverage[n] = Traced
 			}
 		}
 	}
+}
+
+// tracedServers returns the entities with charges that serve the requests of a metric. For a proxy without spans, these
+// are its backends.
+func (s *State) tracedServers(m *Metric, uncharged map[string][]evidence.Range) (servers []string) {
+	candidates := []string{m.Entity}
+	_, hasCharges := uncharged[m.Entity]
+
+	switch {
+	case hasCharges && m.Client:
+		return nil
+	case m.Client:
+		candidates = []string{m.Peer}
+	case !hasCharges:
+		candidates = slices.Sorted(maps.Keys(s.Senders[m.Entity].PeersSince))
+	}
+
+	for _, id := range candidates {
+		if _, isCharged := uncharged[id]; isCharged {
+			servers = append(servers, id)
+		} else if !m.Client {
+			return nil // the metric also has requests that no span shows
+		}
+	}
+
+	return servers
 }
 
 func (s *State) countSpanFailures(entity string, end evidence.Time, period time.Duration) (failed float64) {
