@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/change"
+	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/detect"
-	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback"
+	"github.com/triflow/triflow/pkg/rca/group"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -19,43 +18,40 @@ type Incident = fallback.Diagnosed
 
 // Analyze returns the incidents that overlap s.Range, sorted by start. known has the incidents that
 // earlier calls returned for the same tenant.
-//
-// Incidents and their owners come from the request ledger. Package fallback adds those of the entities without
-// charges. A bad state that neither explains is an incident of its own.
 func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident {
-	s = change.WithEdits(s)
-	all := findStates(s, m)
-	prepared := series.Prepare(s)
-	known = withBaseline(known)
-	detection := detectHarm(s, known)
-	charged := findInLedger(s, detection, prepared, m, all, known, evidence.Range{})
+	return Detect(s, m, known...).incidents()
+}
 
-	episodes := episode.Find(episode.Input{
-		Snapshot: s, Prepared: prepared, Known: knownTimes(s, known),
-		Stopped: func(entity string, r evidence.Range) bool { return all.wasStopped(s, entity, r) },
-	}, detection)
+// incidents groups and explains all runs, as if no earlier alert had fired.
+func (d *Detection) incidents() (incidents []Incident) {
+	var added []*group.Member
 
-	episodes.Uncharged = withoutPastEffects(s, detection, episodes.Uncharged)
-
-	observeExcept := func(w symptom.Window, ignored []string) []symptom.Observation {
-		symptoms := slices.DeleteFunc(observe(s, prepared, w, m), func(o symptom.Observation) bool {
-			return slices.Contains(ignored, cmp.Or(o.Peer, o.Entity))
-		})
-		return append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...)
+	for _, a := range alert.Step(nil, d.Observations(), d.snapshot.Range.End) {
+		a.Range = a.Observation.Range
+		added = append(added, &group.Member{Alert: a})
 	}
 
-	ranked := fallback.Find(fallback.Input{Snapshot: s, Episodes: episodes.Uncharged, Model: m, Known: known, Charged: charged, Observe: observeExcept})
-	incidents := slices.Concat(charged, ranked)
+	grouping := d.Group(nil, added, func(parts []Part, _ *group.Incident) *Finding { return d.Explain(parts) })
 
-	conditions := conditionFinder{snapshot: s, graph: incident.NewGraph(s), known: known, model: m, observe: observeExcept}
-	incidents = conditions.addIncidents(incidents, episodes.Conditions)
-	incidents = append(incidents, conditions.lostTelemetry(episodes.Lost, incidents)...)
-
-	incidents = withChanges(s, all.addIncidents(s, incidents, m))
-	for i := range incidents {
-		describeChronic(&incidents[i])
+	for _, g := range grouping.Incidents {
+		if found := grouping.Findings[g]; found != nil {
+			incidents = append(incidents, found.Incident)
+		}
 	}
+
+	slices.SortStableFunc(incidents, func(a, b Incident) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
+
 	return incidents
+}
+
+// observer returns the deviations and bad states in a window, without those of some entities.
+type observer = func(w symptom.Window, ignored []string) []symptom.Observation
+
+func (d *Detection) observeExcept(w symptom.Window, ignored []string) []symptom.Observation {
+	symptoms := slices.DeleteFunc(observe(d.snapshot, d.prepared, w, d.model), func(o symptom.Observation) bool {
+		return slices.Contains(ignored, cmp.Or(o.Peer, o.Entity))
+	})
+	return append(symptoms, d.states.explaining(d.snapshot, w.Fault, symptoms).observations()...)
 }
 
 // detectHarm continues detection from the checkpoint of s to its end.
@@ -85,14 +81,6 @@ func describeChronic(i *Incident) {
 	}
 
 	c.Title = statement + ": " + c.Title
-}
-
-// withChanges answers the fifth question for each incident, and joins those that have the same answer.
-func withChanges(s *evidence.Snapshot, incidents []Incident) []Incident {
-	for i := range incidents {
-		incidents[i].Diagnosis = change.Explain(s, incidents[i].Diagnosis)
-	}
-	return joinIncidents(incidents, haveSameObject)
 }
 
 // withBaseline omits the incidents that consist of bad states. They may last for weeks, during which

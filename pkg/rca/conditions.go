@@ -18,36 +18,32 @@ import (
 )
 
 // A condition is a bad state of an entity with charges that has no fixed limit: growing memory, a backlog, stopped work
-// or a changed code path. It never grades an incident about requests, and only a backlog extends one.
+// or a changed code path. Only a backlog is an alert beside the fault that explains it.
 
-// conditionFinder turns conditions and lost telemetry into incidents.
+// conditionFinder turns conditions and lost telemetry into runs.
 type conditionFinder struct {
 	snapshot *evidence.Snapshot
 	graph    incident.Graph
 	known    []incident.Known
 	model    Model
-	observe  func(w symptom.Window, ignored []string) []symptom.Observation
 }
 
-// addIncidents returns the incidents with a further one for each group of conditions that none of them explains.
-func (f *conditionFinder) addIncidents(incidents []Incident, conditions []episode.Episode) []Incident {
-	var unexplained []episode.Episode
+// find returns a run for each group of conditions that none of the other runs explains, and for their backlogs.
+func (f *conditionFinder) find(conditions []episode.Episode, others []Incident) []Run {
+	var unexplained, backlogs []episode.Episode
 
 	for _, c := range conditions {
-		c = f.afterEndedFaults(c, incidents)
+		c = f.afterEndedFaults(c, others)
 
-		switch at := slices.IndexFunc(incidents, func(i Incident) bool { return f.explains(i, c) }); {
+		switch at := slices.IndexFunc(others, func(i Incident) bool { return f.explains(i, c) }); {
 		case at < 0:
 			unexplained = append(unexplained, c)
-		case f.isBacklogOf(incidents[at], c):
-			extend(&incidents[at], c.Episode)
+		case f.isBacklogOf(others[at], c):
+			backlogs = append(backlogs, c)
 		}
 	}
 
-	for _, i := range f.group(unexplained, incidents, f.continues) {
-		incidents = append(incidents, Incident{Incident: i, Diagnosis: f.diagnose(i, incidents)})
-	}
-	return incidents
+	return slices.Concat(f.group(unexplained, others, f.continues), f.group(backlogs, others, f.continues))
 }
 
 // afterEndedFaults returns the part of a condition that follows the faults that it has long outlasted. It is then a
@@ -82,16 +78,6 @@ func (f *conditionFinder) isBacklogOf(i Incident, c episode.Episode) bool {
 	wasVisible := i.Window.Fault.End.Sub(c.Range.Start) >= baseline.MinDuration+2*c.Step
 
 	return c.Kind == symptom.Lag && i.Severity != incident.Info && wasVisible && f.isSignificant(c) && f.dependsOnFault(i, c)
-}
-
-// extend makes an incident last as long as its backlog, which would otherwise page after the recovery.
-func extend(i *Incident, backlog symptom.Episode) {
-	backlog.Evidence = true // the verification of a fix does not wait for it
-
-	i.Episodes = append(i.Episodes, backlog)
-	i.Impact.Add(backlog.Entity)
-	i.Window.Fault.End = max(i.Window.Fault.End, backlog.Range.End)
-	i.Ongoing = i.Ongoing || backlog.Ongoing
 }
 
 func (f *conditionFinder) isSignificant(e episode.Episode) bool {
@@ -200,9 +186,9 @@ func (f *conditionFinder) continues(set []episode.Episode, later episode.Episode
 	})
 }
 
-// group returns an incident for each set of significant episodes that belong together and concern the range of the
+// group returns a run for each set of significant episodes that belong together and concern the range of the
 // snapshot. The other incidents are left out of its baseline.
-func (f *conditionFinder) group(all []episode.Episode, others []Incident, belongs func([]episode.Episode, episode.Episode) bool) (incidents []incident.Incident) {
+func (f *conditionFinder) group(all []episode.Episode, others []Incident, belongs func([]episode.Episode, episode.Episode) bool) (runs []Run) {
 	s := f.snapshot
 	abnormal := fallback.Abnormal(f.known, others)
 
@@ -218,10 +204,10 @@ func (f *conditionFinder) group(all []episode.Episode, others []Incident, belong
 
 		awaitsPoint := i.Ongoing && s.Range.Start.Sub(i.Window.Fault.End) < set[0].Step
 		if i.Window.Fault.Overlaps(s.Range) || awaitsPoint {
-			incidents = append(incidents, i)
+			runs = append(runs, Run{Incident: i, conditions: set})
 		}
 	}
-	return incidents
+	return runs
 }
 
 // combine returns the incident that some episodes, which are sorted by start, form at a time. It has no baseline.
@@ -261,7 +247,7 @@ func combine(set []episode.Episode, now evidence.Time) (i incident.Incident) {
 }
 
 // diagnose explains the conditions of an incident by the symptoms of their entities and of the callees of those.
-func (f *conditionFinder) diagnose(i incident.Incident, others []Incident) Diagnosis {
+func (f *conditionFinder) diagnose(i incident.Incident, others []Incident, observe observer) Diagnosis {
 	var own, ignored []string
 
 	for _, id := range i.Impact.Entities {
@@ -292,7 +278,7 @@ func (f *conditionFinder) diagnose(i incident.Incident, others []Incident) Diagn
 		}
 	}
 
-	observations := f.observe(w, ignored)
+	observations := observe(w, ignored)
 	if i.Episodes[0].Kind == symptom.Silence {
 		observations = withoutCatchUp(observations)
 	}

@@ -7,12 +7,13 @@
 //	baseline, symptom                     what is normal for a series, and what a deviation is
 //	harm, series, flow, knowledge         who is harmed; what series and traces show
 //	result, call                          the answer; calls as rows, and their comparison
-//	profile, meter, detect                the usual requests; requests in metrics; alerts
+//	profile, meter, detect                the usual requests; requests in metrics; sequential tests
 //	owner, incident, faulttype, episode,  where; severity and impact; the fault type; the harm in metrics;
 //	silence, state                        why telemetry stopped; bad states
 //	mechanism, cohort, change, recovery   how; which requests; what changed; the end of the harm
 //	fallback, fallback/rank               incidents without a ledger, and the ranking of their causes
-//	rca                                   incidents, conditions and their story
+//	alert, group                          the state of each harm; which alerts form one incident
+//	rca                                   runs, their links, and the story of an incident
 package rca
 
 import (
@@ -58,9 +59,11 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	known = withBaseline(known)
 	w := window(afterBaseline(s, r, m, known), affecting(s, known, focus))
 
-	s = change.WithEdits(s)
-	all := findStates(s, m)
-	prepared := series.Prepare(s)
+	found := prepare(s, m, known)
+	found.only = r
+
+	s = found.snapshot
+	all, prepared := found.states, found.prepared
 
 	observations := unharmed(s, r)
 	for _, p := range partition(s, known) {
@@ -68,8 +71,9 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	}
 
 	var faults []Diagnosis
-	if charged := during(r, findInLedger(s, detectHarm(s, known), prepared, m, all, known, r)); len(charged) > 0 {
-		faults = byRelevance(during(r, withChanges(s, all.addIncidents(s, charged, m))), r, focus)
+	if found.addCharged(); len(during(r, found.undiagnosed())) > 0 {
+		found.addStates()
+		faults = byRelevance(during(r, found.incidents()), r, focus)
 	}
 
 	if len(faults) == 0 || len(focus) > 0 && !affects(faults[0], focus) {

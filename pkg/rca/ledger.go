@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/cohort"
-	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/harm"
@@ -23,54 +22,77 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// findInLedger returns one incident for each fault in the request ledger of s. If only is not empty, it
-// ignores the harms of a fault that lie outside that range.
-func findInLedger(s *evidence.Snapshot, state *detect.State, prepared []series.Prepared, m Model, all states, known []incident.Known, only evidence.Range) []Incident {
-	calls := call.NewTable(s)
-	faults := mechanism.JoinQuoted(s, calls, findFaults(s, state, series.ErrorRatios(prepared), known))
-	faults = slices.DeleteFunc(faults, func(f owner.Fault) bool { return isShutdown(s, all, f) || isLostTelemetry(s, prepared, f) })
+// explainFaults returns the origin of the faults of one incident, and the other origins that do not follow from it.
+func (d *Detection) explainFaults(faults, parts []*owner.Fault) (main *answered, others []*answered) {
+	for _, origin := range d.relations.Origins(faults, parts) {
+		if d.only.Duration() > 0 {
+			origin = origin.During(d.only)
+		}
 
-	whole := slices.Clone(faults)
-	for i := range faults {
-		if only.Duration() > 0 {
-			faults[i] = faults[i].During(only)
+		others = append(others, d.answer(origin))
+	}
+
+	// Among equals, the earliest comes first.
+	priority := func(a *answered) []int {
+		isEffect := slices.ContainsFunc(others, func(cause *answered) bool { return a.follows(cause) != "" && cause.follows(a) == "" })
+		return []int{oneIf(!isEffect), oneIf(a.fault.Severity() > harm.Info), oneIf(a.fault.Ongoing)}
+	}
+	main = slices.MaxFunc(others, func(a, b *answered) int { return slices.Compare(priority(a), priority(b)) })
+
+	all := others
+	others = nil
+
+	for _, a := range all {
+		switch {
+		case a == main:
+		case a.follows(main) != "":
+			main.fault.Add(a.fault.Shares...)
+		default:
+			others = append(others, a)
 		}
 	}
 
-	answer := func(f *owner.Fault) answered {
-		w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), timesOfRelated(f, whole))}
-		return answered{f, w, mechanism.Find(mechanism.Input{
-			Snapshot: s, Calls: calls, Fault: f, Window: w, Knowledge: cmp.Or(m.Knowledge, knowledge.Default()),
-			Observations: slices.Concat(
-				observe(s, prepared, w, m), all.leadingTo(w.Fault).observations(),
-				lastMemoryUsage(prepared, f), series.Saturation(prepared, untilNow(s, f)),
-			),
-		})}
+	if hasGrown := len(others) < len(all)-1; hasGrown {
+		main = d.answer(main.fault)
 	}
 
-	var answers []answered
-	for i := range faults {
-		if f := &faults[i]; f.Ongoing || f.Range.Overlaps(s.Range) {
-			answers = append(answers, answer(f))
-		}
+	return main, others
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+func (d *Detection) answer(f *owner.Fault) *answered {
+	s := d.snapshot
+	w := symptom.Window{Fault: f.Range, Baseline: baseline.Before(f.Range, firstTime(s), timesOfRelated(f, d.faults))}
+
+	return &answered{f, w, mechanism.Find(mechanism.Input{
+		Snapshot: s, Calls: d.calls(), Fault: f, Window: w, Knowledge: cmp.Or(d.model.Knowledge, knowledge.Default()),
+		Observations: slices.Concat(
+			observe(s, d.prepared, w, d.model), d.states.leadingTo(w.Fault).observations(),
+			lastMemoryUsage(d.prepared, f), series.Saturation(d.prepared, untilNow(s, f)),
+		),
+	})}
+}
+
+// describe returns the incident of an answer.
+func (d *Detection) describe(a *answered) Incident {
+	if a.Origin != nil && !slices.Contains(a.fault.Owners(), a.Origin.Owner) {
+		a.fault.Shares = append(a.fault.Shares, *a.Origin)
 	}
 
-	var incidents []Incident
-	for _, a := range joinByCause(answers, answer) {
-		if a.Origin != nil && !slices.Contains(a.fault.Owners(), a.Origin.Owner) {
-			a.fault.Shares = append(a.fault.Shares, *a.Origin)
-		}
+	found := Incident{Incident: incidentOf(a.fault, a.window, a.Path), Diagnosis: tell(d.snapshot, a.window, a.fault, a.Result, d.model)}
+	found.Diagnosis = cohort.Explain(d.snapshot, a.fault, found.Diagnosis)
 
-		found := Incident{Incident: incidentOf(a.fault, a.window, a.Path), Diagnosis: tell(s, a.window, a.fault, a.Result, m)}
-		found.Diagnosis = cohort.Explain(s, a.fault, found.Diagnosis)
-
-		for i := range found.Diagnosis.Causes {
-			found.Diagnosis.Causes[i].Affected = found.Impact.Entities
-		}
-
-		incidents = append(incidents, found)
+	for i := range found.Diagnosis.Causes {
+		found.Diagnosis.Causes[i].Affected = found.Impact.Entities
 	}
-	return incidents
+
+	return found
 }
 
 // lastMemoryUsage returns the growth of the memory of an owner that has stopped. The next export of one that works is only
@@ -90,22 +112,16 @@ func untilNow(s *evidence.Snapshot, f *owner.Fault) evidence.Range {
 	return f.Range
 }
 
-// findFaults returns the faults of the alerts in the request ledger.
-func findFaults(s *evidence.Snapshot, state *detect.State, ratios []*evidence.Series, known []incident.Known) []owner.Fault {
-	return owner.Find(s, harm.NewFinder(s, ratios, knownTimes(s, known)), state)
-}
-
 // timesOfRelated returns the times of the faults that have an owner or a harmed service in common with f. Other
 // faults do not shorten its baseline.
-func timesOfRelated(f *owner.Fault, faults []owner.Fault) (times []evidence.Range) {
+func timesOfRelated(f *owner.Fault, faults []*owner.Fault) (times []evidence.Range) {
 	own := map[string]bool{}
 	for _, share := range f.Shares {
 		own[share.Owner] = true
 		own[share.Entry.Entity] = true
 	}
 
-	for i := range faults {
-		other := &faults[i]
+	for _, other := range faults {
 		isRelated := slices.ContainsFunc(other.Shares, func(s owner.Share) bool { return own[s.Owner] || own[s.Entry.Entity] })
 		isLastingBackground := other.IsBackgroundOf(f) && other.Range.Overlaps(f.Range)
 
@@ -117,7 +133,7 @@ func timesOfRelated(f *owner.Fault, faults []owner.Fault) (times []evidence.Rang
 }
 
 // isShutdown reports whether f is the end of the requests to a service that was stopped on purpose.
-func isShutdown(s *evidence.Snapshot, all states, f owner.Fault) bool {
+func isShutdown(s *evidence.Snapshot, all states, f *owner.Fault) bool {
 	worst := f.Shares[0]
 	return worst.Stopped == worst.Entry.Entity && all.wasStopped(s, worst.Stopped, f.Range)
 }
@@ -129,30 +145,38 @@ type answered struct {
 	mechanism.Result
 }
 
-// absorb adds a later fault to that of a if they have one cause. It reports whether they do.
-func (a answered) absorb(later answered) bool {
-	if a.SharesCause(later.Result) && a.fault.Absorb(later.fault) {
-		return true
+// follows returns a clause that says why the mechanisms of two faults show that a follows from the other, or "".
+func (a *answered) follows(cause *answered) string {
+	if a == cause {
+		return ""
 	}
 
-	// Spans show the owner once the requests that hang have ended, or their export has resumed.
-	if a.endsIn(later) && a.fault.Extend(later.fault) {
-		a.fault.Owner = later.fault.Owner
-		return true
-	}
+	name := entity.ServiceName(cmp.Or(cause.Cause.Entity, cause.fault.Owner))
+	isTogether := owner.BeganTogether(a.fault, cause.fault)
 
 	// Rare operations show the fault of a dependency later than the services that are charged in its place.
-	isSameDependency := a.SharesCause(later.Result) && a.Cause.Kind != evidence.Service && a.fault.Owner != later.fault.Owner
-	hasSpread := isSameDependency && later.fault.Range.Start.Sub(a.fault.Range.Start) <= baseline.MaxSpread
+	isSameDependency := cause.SharesCause(a.Result) && cause.Cause.Kind != evidence.Service && a.fault.Owner != cause.fault.Owner
+	hasSpread := isSameDependency && a.fault.Range.Start.Sub(cause.fault.Range.Start) <= baseline.MaxSpread
 
 	// A service in front of an owner is charged while the spans of that are late, or its circuit breaker is open.
-	isSame := later.MayBelongTo(a.fault.Owner) || a.SharesOutage(later.Result) || hasSpread
+	isSame := a.MayBelongTo(cause.fault.Owner) || cause.SharesOutage(a.Result) || hasSpread
 
-	return isSame && !a.fault.IsBackgroundOf(later.fault) && a.fault.Extend(later.fault)
+	switch {
+	case isTogether && a.Quotes(cause.Result, a.fault.SharesNamespace(cause.fault)):
+		return "the errors of " + entity.ServiceName(a.fault.Owner) + " quote the errors of " + name
+	case isTogether && cause.SharesCause(a.Result):
+		return "the diagnosis traces the harm to " + name
+	case a.endsIn(cause) && a.fault.Reaches(cause.fault):
+		return "the spans that were missing show the harm in " + name
+	case isSame && !cause.fault.IsBackgroundOf(a.fault) && cause.fault.Reaches(a.fault) && !cause.endsIn(a):
+		return "the diagnosis traces the harm to " + cmp.Or(name, "one cause")
+	}
+
+	return ""
 }
 
 // endsIn reports whether a later fault has the spans that the requests of a lack.
-func (a answered) endsIn(later answered) bool {
+func (a *answered) endsIn(later *answered) bool {
 	first := a.fault.Shares[0]
 
 	hasEntry := slices.ContainsFunc(later.fault.Shares, func(s owner.Share) bool { return s.Entry == first.Entry })
@@ -166,33 +190,6 @@ func (a answered) endsIn(later answered) bool {
 
 	isReplaced := a.fault.Range.End.Sub(later.fault.Range.Start) <= baseline.Propagation
 	return a.LacksSpans && isReplaced && later.fault.Shares[0].Kind == first.Kind
-}
-
-// joinByCause joins the faults that have one cause behind their owners, such as a client or a host. It calls
-// answer again for each fault that has grown.
-func joinByCause(answers []answered, answer func(*owner.Fault) answered) (joined []answered) {
-	hasGrown := map[*owner.Fault]bool{}
-	for _, a := range answers {
-		isAbsorbed := false
-		for _, earlier := range joined {
-			if earlier.absorb(a) {
-				hasGrown[earlier.fault] = true
-				isAbsorbed = true
-				break
-			}
-		}
-
-		if !isAbsorbed {
-			joined = append(joined, a)
-		}
-	}
-
-	for i, a := range joined {
-		if hasGrown[a.fault] {
-			joined[i] = answer(a.fault)
-		}
-	}
-	return joined
 }
 
 // firstTime returns a time before all series of s.

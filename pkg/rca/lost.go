@@ -9,13 +9,12 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/silence"
 )
 
 // isLostTelemetry reports whether all harm of f is inferred from the absence of spans that were lost.
-func isLostTelemetry(s *evidence.Snapshot, prepared []series.Prepared, f owner.Fault) bool {
+func isLostTelemetry(s *evidence.Snapshot, prepared []series.Prepared, f *owner.Fault) bool {
 	for _, share := range f.Shares {
 		isAbsence := share.Kind == harm.Unfinished || share.Kind == harm.Missing
 		if !isAbsence {
@@ -30,9 +29,8 @@ func isLostTelemetry(s *evidence.Snapshot, prepared []series.Prepared, f owner.F
 	return true
 }
 
-// lostTelemetry returns an incident without a cause for each set of silences that began together and that none of the
-// other incidents explains.
-func (f *conditionFinder) lostTelemetry(lost []episode.Episode, others []Incident) (incidents []Incident) {
+// lostTelemetry returns a run for each set of silences that began together and that none of the other runs explains.
+func (f *conditionFinder) lostTelemetry(lost []episode.Episode, others []Incident) (runs []Run) {
 	var unexplained []episode.Episode
 
 	for _, e := range lost {
@@ -46,9 +44,9 @@ func (f *conditionFinder) lostTelemetry(lost []episode.Episode, others []Inciden
 	for _, i := range f.group(unexplained, others, beganWithAny) {
 		i.Severity = incident.Info
 		i.TelemetryLost = true
-		incidents = append(incidents, Incident{Incident: i, Diagnosis: Diagnosis{Window: i.Window, Verdict: result.Inconclusive}})
+		runs = append(runs, i)
 	}
-	return incidents
+	return runs
 }
 
 // beganWithProblem reports whether an entity fell silent when its pods got a problem that is an incident of its own.

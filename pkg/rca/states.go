@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/state"
@@ -89,49 +88,20 @@ func (all states) limitVerdicts(d Diagnosis) Diagnosis {
 	return d.Unconfirmed()
 }
 
-// addIncidents adds the bad states to the incidents that explain them, and returns these with one
-// further incident for the other states of each entity, sorted by start.
-func (all states) addIncidents(s *evidence.Snapshot, incidents []Incident, m Model) []Incident {
-	slices.SortStableFunc(incidents, byStart)
-
-	for _, g := range all.group(s) {
-		if !g.Window.Fault.Overlaps(s.Range) && !g.Ongoing {
-			continue
-		}
-
-		incidents = joinIncidents(incidents, g.interrupts)
-
-		owner := slices.IndexFunc(incidents, g.belongsTo)
-		if owner < 0 {
-			g.Diagnosis = rank.Rank(s, g.Window, g.own.observations(), nil, m)
-			incidents = append(incidents, g.Incident)
-		} else if i := &incidents[owner]; i.Diagnosis.Causes[0].Entity == g.own[0].Entity {
-			i.Window.Fault.Start = min(i.Window.Fault.Start, g.Window.Fault.Start)
-			i.Window.Fault.End = max(i.Window.Fault.End, g.Window.Fault.End)
-			i.Ongoing = i.Ongoing || g.Ongoing
-			i.Operations = slices.Concat(i.Harmed(), g.Harmed())
-			i.Severity = incident.MaxSeverity(i.Severity, g.Severity)
-		}
-	}
-
-	slices.SortStableFunc(incidents, byStart)
-	return incidents
-}
-
-func byStart(a, b Incident) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
-
-// stateGroup is an incident that consists of bad states. It has no baseline.
+// stateGroup is a run that consists of bad states. It has no baseline.
 type stateGroup struct {
-	Incident
+	incident.Incident
 	own states // those of the entity that has the fault
 	// maxPause is the time after its end in which another state continues the group.
 	maxPause time.Duration
 }
 
-// interrupts reports whether two incidents are harms of the entity of g between which its containers ran briefly.
-func (g *stateGroup) interrupts(earlier, later Incident) bool {
-	isOwn := func(i Incident) bool { return g.belongsTo(i) && i.Diagnosis.Causes[0].Entity == g.own[0].Entity }
-	return isOwn(earlier) && isOwn(later) && slices.ContainsFunc(g.own, func(p state.Period) bool { return state.Restarts(p.Kind) })
+// interrupts reports whether the entity of g is the cause of an incident, and its containers run only briefly. Each
+// crash is then harm of its own.
+func (g *stateGroup) interrupts(i Incident) bool {
+	restarts := slices.ContainsFunc(g.own, func(p state.Period) bool { return state.Restarts(p.Kind) })
+
+	return restarts && g.belongsTo(i) && causeOf(i) == g.own[0].Entity
 }
 
 // group joins the bad states of an entity that overlap or follow each other closely. The states of

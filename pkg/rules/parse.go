@@ -26,6 +26,7 @@ func fieldsOf(r *diagnosisv1.Rule) []field {
 		{"namespace", r.GetNamespace()},
 		{"service", r.GetService()},
 		{"route", r.GetRoute()},
+		{"log", r.GetLog()},
 		{"importance", r.GetImportance()},
 		{"team", r.GetTeam()},
 	}
@@ -69,6 +70,8 @@ func validate(r *diagnosisv1.Rule) error {
 	switch importance := r.GetImportance(); {
 	case importance == "" && r.GetTeam() == "":
 		return errors.New("importance or team is required")
+	case r.GetLog() != "" && (r.GetRoute() != "" || r.GetTeam() != ""):
+		return errors.New("log cannot be combined with route or team")
 	case importance != "" && !IsImportance(importance):
 		return fmt.Errorf("importance must be one of critical, high, medium and low, got %q", importance)
 	case strings.Contains(r.GetService(), ",namespace="), strings.Contains(r.GetService(), ",environment="):
@@ -121,6 +124,7 @@ func decodeRule(node *yaml.Node) (*diagnosisv1.Rule, error) {
 		Namespace   string `yaml:"namespace"`
 		Service     string `yaml:"service"`
 		Route       string `yaml:"route"`
+		Log         string `yaml:"log"`
 		Importance  string `yaml:"importance"`
 		Team        string `yaml:"team"`
 	}
@@ -129,6 +133,7 @@ func decodeRule(node *yaml.Node) (*diagnosisv1.Rule, error) {
 	}
 
 	return &diagnosisv1.Rule{
-		Environment: r.Environment, Namespace: r.Namespace, Service: r.Service, Route: r.Route, Importance: r.Importance, Team: r.Team,
+		Environment: r.Environment, Namespace: r.Namespace, Service: r.Service, Route: r.Route, Log: r.Log,
+		Importance: r.Importance, Team: r.Team,
 	}, nil
 }

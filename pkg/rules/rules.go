@@ -72,9 +72,19 @@ func (l List) Importance(t Target) Setting {
 // Team returns the team from the first rule that matches t and sets one.
 func (l List) Team(t Target) Setting { return l.first(t, (*diagnosisv1.Rule).GetTeam) }
 
+// LogSeverity returns the severity of a new error log of t, according to the first rule that matches its message.
+func (l List) LogSeverity(t Target, message string) diagnosisv1.Severity {
+	for _, r := range l {
+		if r.GetLog() != "" && Match(r.GetLog(), message) && matches(r, t) {
+			return Weigh(diagnosisv1.Severity_SEVERITY_WARNING, r.GetImportance())
+		}
+	}
+	return diagnosisv1.Severity_SEVERITY_INFO
+}
+
 func (l List) first(t Target, output func(*diagnosisv1.Rule) string) Setting {
 	for i, r := range l {
-		if value := output(r); value != "" && matches(r, t) {
+		if value := output(r); value != "" && r.GetLog() == "" && matches(r, t) {
 			return Setting{Value: value, Rule: i + 1}
 		}
 	}

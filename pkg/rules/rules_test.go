@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 func TestMatchAgreesWithRegexp(t *testing.T) {
@@ -37,6 +39,27 @@ func TestFirstRuleThatSetsAnOutputWins(t *testing.T) {
 	}
 }
 
+func TestOnlyARuleWithALogPatternMakesALogPage(t *testing.T) {
+	list, _, err := Parse([]byte(`rules:
+- {service: mail, importance: critical}
+- {log: "*greylisted*", importance: low}
+- {service: mail, log: "*denied*", importance: high}
+- {log: "*disk full*", importance: critical}`))
+	require.NoError(t, err)
+
+	for message, want := range map[string]diagnosisv1.Severity{
+		"# Relay access denied": diagnosisv1.Severity_SEVERITY_WARNING,
+		"denied: greylisted":    diagnosisv1.Severity_SEVERITY_INFO,
+		"queue: disk full":      diagnosisv1.Severity_SEVERITY_CRITICAL,
+		"unknown recipient":     diagnosisv1.Severity_SEVERITY_INFO,
+	} {
+		require.Equal(t, want, list.LogSeverity(Target{Service: "mail"}, message), message)
+	}
+
+	require.Equal(t, diagnosisv1.Severity_SEVERITY_INFO, list.LogSeverity(Target{Service: "web"}, "# Relay access denied"))
+	require.Zero(t, list.Importance(Target{Service: "web", Route: "GET /"}), "a rule for logs does not apply to requests")
+}
+
 func TestParseNamesTheInvalidField(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                 "rules is required",
@@ -46,6 +69,7 @@ func TestParseNamesTheInvalidField(t *testing.T) {
 		"rules:\n- {env: a, team: b}":      "line 2: env: unknown field",
 		"rules: [{team: a}, {service: b}]": "rule 2: importance or team is required",
 		"rules: [{importance: urgent}]":    "importance must be one of",
+		"rules: [{log: a, team: b}]":       "log cannot be combined",
 		"rules: [{team: 'a '}]":            "team must not have",
 		"rules: [{team: " + strings.Repeat("a", 257) + "}]": "team must be at most 256 bytes",
 	} {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rules"
+	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 )
 
 // maxIncidents limits the stored incidents per tenant. The oldest are deleted first.
@@ -18,7 +19,9 @@ type Config struct {
 	// RulesFile has the rules of the tenants that have stored none. Only "triflow diagnose" sets it.
 	RulesFile string `kong:"-"`
 
-	maxIncidents int // replaces the default in tests
+	// Tests replace the defaults of these.
+	maxIncidents int
+	explain      monitor.Explainer
 }
 
 // readKnowledge reads and validates the knowledge files.

@@ -8,7 +8,7 @@
 // This package wires together the following internal packages:
 //   - monitor: runs the analyses that schedule selects and stores the result of lifecycle
 //   - checkpoint: the state of detection at several times
-//   - lifecycle: the state machine of incidents
+//   - lifecycle: applies alerts, their links, the diagnosis and the dispatcher to stored incidents
 //   - source: builds the input of an analysis from collect and store
 //   - analysis: runs package rca on an input and encodes inputs as bundles
 //   - report: converts results to API messages

@@ -151,7 +151,7 @@ func TestDiagnosisOfAnOpenIncidentHasItsLoweredVerdict(t *testing.T) {
 		r.Incident.Verdict = diagnosisv1.Verdict_VERDICT_CONFIRMED
 		return nil
 	}
-	require.NoError(t, h.store.Edit(tenant.Default, h.latest().GetId(), confirm))
+	require.NoError(t, h.store.Edit(tenant.Default, h.latest().GetId(), h.now, confirm))
 
 	out, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{Service: "cart"})
 	require.NoError(t, err)

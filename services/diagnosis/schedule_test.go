@@ -103,37 +103,6 @@ func TestWorkFollowsHarm(t *testing.T) {
 	h.expectStates("DEGRADED", "HEALTHY")
 }
 
-func TestAnomaliesOfAFaultDoNotDelayItsFirstDiagnosis(t *testing.T) {
-	t.Parallel()
-
-	h := newLargeHarness(t, faults{"cart": minutes(3.25, 99)})
-	h.now = at(0).UTC()
-	h.countAnalyses(0, 3.25+2.0/12)
-
-	h.anomalies = []*anomalyv1.Anomaly{{
-		ServiceId: "mail", Series: &anomalyv1.Series{Name: "log.template.rate", Labels: map[string]string{"severity": "error"}},
-		Direction: anomalyv1.Direction_DIRECTION_UP, StartTime: timestamppb.New(at(3.25).UTC()),
-	}}
-
-	var requested []string
-
-	h.beforeCollect = func(_ context.Context, req collect.Request) error {
-		requested = req.Services
-		return nil
-	}
-
-	require.Zero(t, h.countAnalyses(3.25+2.0/12, 3.5), "an alert is about to fire")
-
-	before := h.collected
-	h.written = append(h.written, minutes(3.5, 3.5+1.0/12))
-	h.run(time.Second)
-	h.expect("cart 3-4 OPEN")
-	require.Equal(t, before+1, h.collected)
-
-	h.countAnalyses(3.5+1.0/12, 3.75)
-	require.Contains(t, requested, "mail")
-}
-
 func TestSecondFaultIsFoundOutsideTheNeighborhood(t *testing.T) {
 	t.Parallel()
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
@@ -126,9 +127,15 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	inputs := source.New(source.Deps{
 		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Anomaly: deps.Anomaly, Knowledge: base, Files: files,
 	})
+
+	explain := cfg.explain
+	if explain == nil {
+		explain = (*rca.Detection).Explain
+	}
+
 	m, err := monitor.New(monitor.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Facts: reader, Store: db, Checkpoints: checkpoints,
-		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd,
+		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd, Explain: explain,
 	})
 	if err != nil {
 		return nil, errors.Join(err, db.Close())

@@ -252,6 +252,7 @@ func TestBundleReproducesIncident(t *testing.T) {
 	require.Len(t, got, 1)
 	got[0].UpdateTime, got[0].Anomalies = want.GetUpdateTime(), want.GetAnomalies()
 	got[0].Messages = want.GetMessages()
+	got[0].Alerts = want.GetAlerts()
 	got[0].Difference = want.GetDifference() // a bundle has no summaries
 	anomalies.Link(got[0])
 	require.Equal(t, want.String(), got[0].String())

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -63,6 +64,8 @@ type fakePeers struct {
 func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.CallOption) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	dispatch.Send(f.incident, time.Now(), false)
 
 	incident, owner := proto.CloneOf(f.incident), tenant.FromContext(ctx) == "acme"
 	incident.LastTime = timestamppb.New(time.Now().Add(-f.symptomAge))

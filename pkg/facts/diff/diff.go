@@ -117,6 +117,8 @@ type comparison struct {
 	table *identity.Table
 	// inScope is nil if all entities are.
 	inScope map[*identity.Entity]bool
+	// otherTraces has example traces of the routes that are not in scope.
+	otherTraces map[id.Trace]bool
 
 	// spans has the rows of the measure SelfTime, and requests the rows of the measure Duration.
 	spans, requests, stalled, unfinished, logs []*row

@@ -27,10 +27,12 @@ type work struct {
 	summary.Key
 	perMinute float64
 	duration  time.Duration
+	// trace distinguishes the example traces of rows with the same outcome.
+	trace byte
 }
 
 func (w work) row(minutes float64) *summary.Row {
-	r := &summary.Row{Key: w.Key, Traces: []id.Trace{{byte(w.Outcome)}}}
+	r := &summary.Row{Key: w.Key, Traces: []id.Trace{{byte(w.Outcome), w.trace}}}
 	r.Count = w.perMinute * minutes
 	r.Seconds = r.Count * w.duration.Seconds()
 	r.First = periodStart + 5000
@@ -167,6 +169,18 @@ func TestFirstFact(t *testing.T) {
 			want: `60 of 60 requests to web (GET /search) fail with status 500 after 5.0 ms. Before: 0 of 600. In the same traces, web reports "index is missing".`,
 		},
 		{
+			name: "a similar log belongs to other traces",
+			change: func(s *shop) {
+				s.search.fail("500", "")
+				s.logError("request failed: unexpected response from the upstream index")
+				s.logError("request failed: unexpected response from the upstream mail")
+				s.added[1].trace = 1
+				s.added[1].perMinute = 61
+			},
+			want: `60 of 60 requests to web (GET /search) fail with status 500 after 5.0 ms. Before: 0 of 600. ` +
+				`In the same traces, web reports "request failed: unexpected response from the upstream index".`,
+		},
+		{
 			name:   "no span has the error",
 			change: func(s *shop) { s.logError("relay access denied") },
 			want:   `web (replica a) logs 60 errors: "relay access denied". Before: none.`,
@@ -282,14 +296,14 @@ func TestFirstFact(t *testing.T) {
 			name: "another route fails",
 			change: func(s *shop) {
 				s.write.fail("", "deadlock")
-				s.Scope.Route = "/search"
+				s.Scope.Routes = []string{"/search"}
 			},
 		},
 		{
 			name: "a job of the route fails without a baseline",
 			change: func(s *shop) {
 				s.job.fail("", "no template")
-				s.Scope.Route = "/cart"
+				s.Scope.Routes = []string{"/cart"}
 				s.Baseline = nil
 			},
 			want: `60 of 60 requests to worker (mail) fail after 5.0 ms: "no template".`,
@@ -308,7 +322,7 @@ func TestFirstFact(t *testing.T) {
 }
 
 func TestScopeThatMatchesNothingIsAnError(t *testing.T) {
-	for _, scope := range []Scope{{Services: []string{"other"}}, {Route: "/other"}, {Environment: "other"}} {
+	for _, scope := range []Scope{{Services: []string{"other"}}, {Routes: []string{"/other"}}, {Environment: "other"}} {
 		s := newShop()
 		s.Scope = scope
 
@@ -350,4 +364,15 @@ func TestFailedAndSlowEntriesAreSeparateFacts(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, texts, "60 of 120 entry requests to web (GET /cart) have unusual errors, 60 with status 500. Before: 0 of 1200.")
 	require.Contains(t, texts, "Entry requests to web (GET /search) take 1.0 s (mean of 60). Before: 5.0 ms.")
+}
+
+func TestLogsOfAnotherRouteAreNotNotable(t *testing.T) {
+	s := newShop()
+	s.cart.fail("500", "out of memory")
+	s.logError("cannot load the cart")
+	s.Scope.Routes = []string{"/search"}
+
+	texts, err := s.notable()
+	require.NoError(t, err)
+	require.Empty(t, texts)
 }

@@ -48,6 +48,23 @@ func (f *finding) quotation() string {
 	return ": " + quote(f.text)
 }
 
+// messageIn returns the message that f has in some traces. Its other messages are similar, but may name another dependency.
+func (f *finding) messageIn(traces map[id.Trace]bool) string {
+	isShared := map[string]bool{}
+
+	for _, r := range f.current() {
+		if slices.ContainsFunc(r.Traces, func(t id.Trace) bool { return traces[t] }) {
+			isShared[r.Template] = true
+		}
+	}
+
+	if text := f.where(func(r *row) bool { return isShared[r.Template] }).message(); text != summary.Overflow {
+		return text
+	}
+
+	return f.text
+}
+
 // overlap returns the share of some example traces that are among others.
 func overlap(examples, others map[id.Trace]bool) float64 {
 	shared := 0.0
@@ -203,8 +220,9 @@ func (c *comparison) compareFailures(logs []*finding) {
 			fact.weight = weightRepeated * saturate(fact.harm, minNotableCount)
 			fact.harm = 0
 		} else if w := mostSpecific(f, witnesses); w != nil {
-			fact.Text += fmt.Sprintf(" In the same traces, %s reports %s.", w.rows[0].sender.Label, quote(w.text))
-			fact.quote += " " + w.text
+			text := w.messageIn(f.examples)
+			fact.Text += fmt.Sprintf(" In the same traces, %s reports %s.", w.rows[0].sender.Label, quote(text))
+			fact.quote += " " + text
 		}
 
 		fact.Entities = c.withMentions(fact.Entities, f.rows[0].sender, fact.quote)

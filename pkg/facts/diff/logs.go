@@ -104,6 +104,12 @@ func (c *comparison) reportLogs(found []*finding) {
 			fact.Text += c.formatUsual(f.before.Count)
 		}
 
+		if overlap(f.examples, c.otherTraces) > 0.5 {
+			fact.Text += " Most are in the traces of other routes."
+			fact.Notable = false
+			fact.weight *= factorOtherRoute
+		}
+
 		c.add(fact)
 	}
 }

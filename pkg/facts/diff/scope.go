@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/id"
 )
 
 // NoMatchError means that a condition of a scope selects nothing.
@@ -27,8 +28,8 @@ func (e *NoMatchError) Error() string {
 type Scope struct {
 	// Services has names or IDs of entities.
 	Services []string
-	// Route is a span name or a path, with or without its method.
-	Route string
+	// Routes has span names or paths, with or without their methods.
+	Routes []string
 	// Environment excludes the entities of other environments.
 	Environment string
 }
@@ -69,7 +70,7 @@ func (c *comparison) selectRows() error {
 }
 
 func (c *comparison) applyScope(rows []*row) ([]*row, error) {
-	if len(c.Scope.Services) == 0 && c.Scope.Route == "" && c.Scope.Environment == "" {
+	if len(c.Scope.Services) == 0 && len(c.Scope.Routes) == 0 && c.Scope.Environment == "" {
 		return rows, nil
 	}
 
@@ -80,7 +81,7 @@ func (c *comparison) applyScope(rows []*row) ([]*row, error) {
 
 	c.inScope = map[*identity.Entity]bool{}
 
-	if c.Scope.Route == "" {
+	if len(c.Scope.Routes) == 0 {
 		for e := range roots {
 			c.includeWithDependencies(e)
 		}
@@ -107,7 +108,7 @@ func (c *comparison) scopeRoots() (map[*identity.Entity]bool, error) {
 
 	wanted := c.Scope.Environment
 	if wanted != "" && !slices.ContainsFunc(all, func(e *identity.Entity) bool { return e.Environment == wanted }) {
-		return nil, &NoMatchError{"environment", wanted, Scope{Services: c.Scope.Services, Route: c.Scope.Route}}
+		return nil, &NoMatchError{"environment", wanted, Scope{Services: c.Scope.Services, Routes: c.Scope.Routes}}
 	}
 
 	if len(c.Scope.Services) > 0 {
@@ -126,7 +127,7 @@ func (c *comparison) scopeRoots() (map[*identity.Entity]bool, error) {
 	}
 
 	if len(roots) == 0 && len(c.Scope.Services) > 0 {
-		return nil, &NoMatchError{"service", strings.Join(c.Scope.Services, ", "), Scope{Route: c.Scope.Route, Environment: wanted}}
+		return nil, &NoMatchError{"service", strings.Join(c.Scope.Services, ", "), Scope{Routes: c.Scope.Routes, Environment: wanted}}
 	}
 
 	return roots, nil
@@ -174,13 +175,13 @@ func (c *comparison) applyRoute(rows []*row, roots map[*identity.Entity]bool) ([
 	for _, r := range rows {
 		byOperation[r.operation()] = append(byOperation[r.operation()], r)
 
-		if r.Measure == summary.Duration && roots[r.sender] && hasRoute(r.step(), c.Scope.Route) {
+		if r.Measure == summary.Duration && roots[r.sender] && slices.ContainsFunc(c.Scope.Routes, r.step().hasRoute) {
 			pending = append(pending, r.operation())
 		}
 	}
 
 	if len(pending) == 0 {
-		return nil, &NoMatchError{"route", c.Scope.Route, Scope{Services: c.Scope.Services, Environment: c.Scope.Environment}}
+		return nil, &NoMatchError{"route", strings.Join(c.Scope.Routes, ", "), Scope{Services: c.Scope.Services, Environment: c.Scope.Environment}}
 	}
 
 	reached := map[operation]bool{}
@@ -209,9 +210,24 @@ func (c *comparison) applyRoute(rows []*row, roots map[*identity.Entity]bool) ([
 	}
 
 	// Logs and the spans of unfinished requests belong to no operation.
-	return filter(rows, func(r *row) bool { return r.Request == "" || reached[r.operation()] }), nil
+	isSelected := func(r *row) bool { return r.Request == "" || reached[r.operation()] }
+	c.otherTraces = errorTracesOutside(rows, isSelected)
+
+	return filter(rows, isSelected), nil
 }
 
-func hasRoute(s step, route string) bool {
+// errorTracesOutside returns the examples of the errors of the period that no selected span has.
+func errorTracesOutside(rows []*row, isSelected func(*row) bool) map[id.Trace]bool {
+	failed := group{rows: filter(rows, func(r *row) bool { return r.Role != summary.Log && r.hasError() })}
+	outside := failed.traces()
+
+	for t := range failed.where(isSelected).traces() {
+		delete(outside, t)
+	}
+
+	return outside
+}
+
+func (s step) hasRoute(route string) bool {
 	return s.name == route || strings.HasSuffix(s.name, " "+route) || s.detail == route || s.title() == route
 }

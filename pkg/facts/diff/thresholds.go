@@ -67,4 +67,6 @@ const (
 	factorSameSubject = 0.5
 	// factorRepeated applies if an earlier fact quotes the same message or counts the same requests.
 	factorRepeated = 0.3
+	// factorOtherRoute applies to the logs of the routes that are not in scope.
+	factorOtherRoute = 0.05
 )

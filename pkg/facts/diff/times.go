@@ -183,6 +183,11 @@ func (c *comparison) timeFact(s slowdown, subject string) *Fact {
 		text += c.formatBefore(Figure{})
 	}
 
+	// A mean hides that a few spans are far slower.
+	if slow := countAbove(&s.now, s.limit); slow >= 2 && 4*slow < s.now.Count {
+		text += fmt.Sprintf(" The slowest %.0f take about %s.", slow, formatSeconds(s.now.Quantile(1-slow/s.now.Count/2)))
+	}
+
 	return &Fact{
 		Kind: KindTime, Text: text + c.concentration(s.current(), c.spansOf(s.rows).current(), slowCount),
 		Notable: s.isNotable(), Entities: top.entities(), Onset: s.onset(), Source: s.source(),

@@ -41,10 +41,8 @@ const (
 	// A mild regression stays open for regressionHold, because the ordinary drift can hide it for that long. It
 	// stays open twice as long while there is new evidence of it.
 	regressionHold = 2 * time.Hour
-	// A first burst that has paged stays open for maxPause. In the trialTime of a new tenant, users inject one fault
-	// after another and wait for each to resolve. A first burst then stays open only for trialHold, and a regression not
-	// at all. Harm that lasted longer than a burst continues its alert only after baseline.Recurrence.
-	trialTime, trialHold = time.Hour, 2 * time.Minute
+	// A first burst that has paged stays open for burstHold, in case it is the first of many.
+	burstHold = 2 * time.Minute
 	// Failures that have paged may only have become rarer. At lastingShare, recoveryRequests include one of them in 99%
 	// of cases. Their alert waits for that many, but at most for maxRecovery.
 	recoveryRequests, maxRecovery = 90, 3 * time.Minute
@@ -89,6 +87,8 @@ type Alert struct {
 	// Adopted is true if the alert ended because its level became the usual one.
 	Adopted bool
 
+	// IsRepetition is true if an earlier alert had the same harm shortly before.
+	IsRepetition bool
 	// Pause is the longest time after which the harm has returned, and Burst the start of its latest period.
 	Pause time.Duration
 	Burst evidence.Time
@@ -367,7 +367,8 @@ func (st *step) alertFor(s Subject, t *Test, severity harm.Severity) *Alert {
 		Chronic: isChronic, Burst: t.Range.Start, Shape: shapeOf(s, t),
 	}
 	a.Range.Start = st.onset(s, t)
-	a.Traced = slices.ContainsFunc(st.byMetric[s.Metric], (*observation).isTraced)
+	a.IsRepetition = slices.ContainsFunc(ended, func(earlier *Alert) bool { return st.resembles(s, t, earlier) })
+	a.Traced = s.Kind != harm.Slow && slices.ContainsFunc(st.byMetric[s.Metric], (*observation).isTraced)
 	a.IsRegression = s.Kind == harm.Slow && st.isRegression(s, t, a.Range.Start)
 
 	st.Alerts = append(st.Alerts, a)
@@ -405,9 +406,6 @@ func (st *step) onset(s Subject, t *Test) evidence.Time {
 	}
 	return start
 }
-
-// isTrial reports whether a time is in the trialTime of the tenant.
-func (s *State) isTrial(t evidence.Time) bool { return t.Sub(s.Since) < trialTime }
 
 // hasEnded reports whether there is evidence that the harm of a firing test is over. A lack of requests is none,
 // unless the owner works for others or the requests have stopped for good.
@@ -492,10 +490,9 @@ func (st *step) mayReturn(a *Alert) bool {
 	var hold time.Duration
 
 	fix := evidence.Range{Start: a.Range.End.Add(-minHold), End: st.End}
-	isTrial := st.isTrial(a.Range.Start)
 
 	switch {
-	case a.IsRegression && a.Severity == harm.Info && !isTrial:
+	case a.IsRegression && a.Severity == harm.Info:
 		hold = regressionHold
 		fix.Start = max(a.Range.End.Add(-baseline.MaxRollout), a.Opened)
 
@@ -508,10 +505,7 @@ func (st *step) mayReturn(a *Alert) bool {
 		// Health after an edit is evidence of a fix only once the next burst is overdue.
 		fix.End = st.End.Add(-a.Pause - minHold)
 	case a.Severity > harm.Info && a.isBurst():
-		hold = maxPause
-		if isTrial {
-			hold = trialHold
-		}
+		hold = burstHold
 	}
 
 	// The queue of a saturated server drains by chance.

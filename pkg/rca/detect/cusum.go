@@ -267,18 +267,6 @@ func (st *step) updateTests() (firing []Subject) {
 	return firing
 }
 
-// IsCalm reports whether no gross test without an alert has half of the evidence that makes it fire. A new fault then
-// needs at least three more windows.
-func (s *State) IsCalm() bool {
-	for subject, t := range s.Tests {
-		if subject.Level == Gross && t.Alert == 0 && t.Evidence >= harmEvidence/2 {
-			return false
-		}
-	}
-
-	return true
-}
-
 // threshold returns the evidence at which a test fires. Harm that was to be expected needs less.
 func (st *step) threshold(s Subject, t *Test) float64 {
 	outlastsWindow := t.Range.Duration() > t.Step

@@ -44,6 +44,8 @@ const (
 	ordinaryCountFactor, ordinarySlowdownFactor = 2, 1.25
 	// A slowdown is ordinary up to ordinaryDrifts standard deviations of the level of its operations.
 	ordinaryDrifts = 3
+	// notableDrifts replaces it for an alert that does not page, if many requests lie far out in the tail.
+	notableDrifts = 2
 	// maxOrdinary is the time after which a run is no excursion, however small it is.
 	maxOrdinary = time.Hour
 
@@ -196,7 +198,7 @@ func minPage(isGross bool) (harmed float64) {
 func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bool) {
 	recent, length := &t.Recent, t.Range.Duration()
 	factor := t.confirmedSlowdown(s.Level)
-	drift := recent.Drift / recent.Requests
+	drift := math.Hypot(recent.Drift, math.Sqrt(recent.Variance)) / recent.Requests // with the sampling error of the run
 	t.Size = t.Total.slowdown(s.Level)
 
 	isGross := factor >= baseline.GrossFactor
@@ -215,6 +217,10 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 	hasAccumulated := length >= harm.MaxStall && (factor-1)*length.Seconds() >= slowdownBudget.Seconds()
 
 	if !exceedsOrdinary || !isPerceived || !hasAccumulated {
+		if s.Level == Gross {
+			ordinary = max(st.ordinary(s, length), math.Exp(notableDrifts*drift))
+		}
+
 		// The delay in the owner must be unusual by itself.
 		isUnusual := min(factor, 1+recent.AddedSeconds/recent.UsualSeconds) > ordinary
 

@@ -140,12 +140,20 @@ func (st *step) recurs(s Subject, t *Test, a *Alert) bool {
 	// Messages that waited briefly, as in a rebalance, are not the first burst of a later fault.
 	wasBriefBacklog := a.Kind == harm.Unfinished && a.Severity == harm.Info
 
-	longestPause := maxPause
-	if wasBriefBacklog || st.isTrial(t.Range.Start) && !a.isBurst() {
-		longestPause = baseline.Recurrence
+	// Two lasting faults may be unrelated, and an alert that stayed open after them would hide the next.
+	mayBeUnrelated := !a.isBurst() && !a.IsRepetition
+	if a.Status != Holding && pause > baseline.Recurrence && (wasBriefBacklog || mayBeUnrelated) {
+		return false
 	}
 
-	isSoon := a.Status == Holding || pause <= longestPause
+	return st.resembles(s, t, a)
+}
+
+// resembles reports whether a test has found harm like the harm of an alert, soon after its end.
+func (st *step) resembles(s Subject, t *Test, a *Alert) bool {
+	pause := t.Range.Start.Sub(a.Range.End)
+
+	isSoon := a.Status == Holding || pause <= maxPause
 	isSameOperation := s.isPooled() && a.coversNamespace(t.Operation) || a.Covers(s.Operation) || st.harmsMember(a, Gross)
 
 	// A fault can change its shape, as when a process hangs and then exits. Only a recovery separates it from the next.

@@ -65,7 +65,7 @@ func (st *step) addObservation(e Entry) *observation {
 	o.profile = st.referenceOf(o.operation)
 	o.isJudged = st.End.Sub(o.service.Since) >= max(baseline.MinHistory, coldStart+e.Step)
 
-	if o.hasDurations() && !e.isTraced() {
+	if o.hasDurations() && !st.hasDurationsInSpans(e) {
 		o.judgeDurations()
 	}
 

@@ -13,11 +13,18 @@ import (
 
 // Spans can look healthy while requests fail, so the request metrics of a traced service are tested for failures too.
 // Failures that spans show are left to the ledger, which knows their owner and whether a retry repaired them.
-// If a metric and the ledger both alert before either has claimed the failures,
-// package lifecycle joins their findings.
+// The same applies to the metrics of a proxy in front of such a service. If a metric and the ledger both alert before
+// either has claimed the failures, package group links them.
 
-// isTraced reports whether e is a window of a metric whose entity the ledger charges.
+// isTraced reports whether e is a window of a metric whose requests the ledger charges.
 func (e Entry) isTraced() bool { return e.Coverage != meter.Untraced }
+
+// hasDurationsInSpans reports whether the ledger measures the same time as e. The time of a proxy also has the wait in
+// front of its backend.
+func (st *step) hasDurationsInSpans(e Entry) bool {
+	_, isCharged := st.Meter.Charged[e.Entity]
+	return e.isTraced() && isCharged
+}
 
 // hasRoomFor reports whether an entry can have a profile. The metrics of traced services must not evict the profiles of
 // the ledger.

@@ -53,7 +53,7 @@ func (f *finder) scan(p *series.Prepared) []Episode {
 
 // isInLedger reports whether the ledger shows any harm that p could show, for all the time of p.
 func (f *finder) isInLedger(p *series.Prepared) bool {
-	charged, ok := f.charged[p.Entity]
+	charged, ok := f.chargedTime(p)
 	if !ok {
 		return false
 	}
@@ -63,10 +63,20 @@ func (f *finder) isInLedger(p *series.Prepared) bool {
 	return !precedesHarm(p.Kind) && !startsEarlier && !endsLater
 }
 
+// chargedTime returns the time in which the ledger charges the entity of p or, for the latency that a proxy without spans
+// measures, its backend.
+func (f *finder) chargedTime(p *series.Prepared) (evidence.Range, bool) {
+	charged, ok := f.charged[p.Entity]
+	if !ok && p.Kind == symptom.CallLatency {
+		charged, ok = f.charged[p.Peer]
+	}
+	return charged, ok
+}
+
 // beginsInLedger reports whether the ledger can judge the requests of the entity of p from the start of r. It cannot
 // before it has a baseline, or after tracing has stopped.
 func (f *finder) beginsInLedger(p *series.Prepared, r evidence.Range) bool {
-	charged, ok := f.charged[p.Entity]
+	charged, ok := f.chargedTime(p)
 	hasBaseline := r.Start.Sub(charged.Start) >= baseline.MinHistory
 	return ok && !precedesHarm(p.Kind) && hasBaseline && r.Start.Sub(charged.End) <= baseline.Smoothing
 }

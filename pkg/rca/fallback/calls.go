@@ -9,7 +9,7 @@ import (
 
 // splitIndependent divides each group in which an independent fault began at least one export interval after the
 // first. Faults that begin together may have a cause that no metric shows, such as a host. The result is sorted by start.
-func (f *finder) splitIndependent(groups []*group) (split []*group) {
+func (f *Finder) splitIndependent(groups []*group) (split []*group) {
 	for _, g := range groups {
 		var earlier, later episodes
 
@@ -35,7 +35,7 @@ func (f *finder) splitIndependent(groups []*group) (split []*group) {
 
 // isIndependent reports whether the call graph shows that the later alerts have an origin of their own. A common caller
 // does not relate two origins, and neither does a common callee without an alert.
-func (f *finder) isIndependent(later, earlier episodes) bool {
+func (f *Finder) isIndependent(later, earlier episodes) bool {
 	causes := f.origins(earlier)
 	if len(causes) == 0 {
 		return false
@@ -51,7 +51,7 @@ func (f *finder) isIndependent(later, earlier episodes) bool {
 }
 
 // mayShareCallPath reports whether e may be in a caller or a callee of the location of another alert.
-func (f *finder) mayShareCallPath(e episode.Episode, others episodes) bool {
+func (f *Finder) mayShareCallPath(e episode.Episode, others episodes) bool {
 	for _, other := range others {
 		origin := location(other)
 		if !f.graph.Has(origin) || !f.graph.Has(e.Entity) {
@@ -73,7 +73,7 @@ func (f *finder) mayShareCallPath(e episode.Episode, others episodes) bool {
 }
 
 // origins returns the alerts whose location depends on no other location with an alert.
-func (f *finder) origins(es episodes) (origins episodes) {
+func (f *Finder) origins(es episodes) (origins episodes) {
 	alerts := es.filter(isAlert)
 
 	for _, e := range alerts {

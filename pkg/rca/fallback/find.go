@@ -1,12 +1,11 @@
 // Package fallback finds the incidents of the entities without charges, such as those of systems without traces.
 //
-// It groups the alerts of request metrics and the episodes of other series by time, and ranks the causes of each
-// group once. The ranking does not change the groups, and confirms no cause.
+// It forms runs from the alerts of request metrics and the episodes of other series that begin together, and ranks the
+// causes of the runs of one incident. The ranking confirms no cause.
 // All functions are deterministic and safe for concurrent use.
 package fallback
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -26,10 +25,8 @@ type Input struct {
 	Episodes []episode.Episode
 	Model    rank.Model
 	Known    []incident.Known
-	// Charged has the incidents in the request ledger.
+	// Charged has the runs in the request ledger.
 	Charged []Diagnosed
-	// Observe returns the deviations and bad states in a window, without those of some entities.
-	Observe func(w symptom.Window, ignored []string) []symptom.Observation
 }
 
 // Diagnosed is an incident with its diagnosis.
@@ -40,9 +37,10 @@ type Diagnosed struct {
 
 type call struct{ caller, callee string }
 
-// finder holds the state of one call to Find.
-type finder struct {
+// Finder holds the runs of a snapshot. It is immutable.
+type Finder struct {
 	Input
+	groups    []*group
 	threshold float64
 	calls     map[call]bool
 	graph     incident.Graph
@@ -56,10 +54,10 @@ type finder struct {
 	abnormal []incident.Known
 }
 
-// Find returns the incidents that overlap the range of the snapshot, sorted by start.
-func Find(in Input) []Diagnosed {
+// Find returns the runs of the input.
+func Find(in Input) *Finder {
 	if len(in.Episodes) == 0 {
-		return nil
+		return &Finder{}
 	}
 
 	f := newFinder(in)
@@ -75,28 +73,23 @@ func Find(in Input) []Diagnosed {
 		f.abnormal = append(f.abnormal, incident.Known{Window: symptom.Window{Fault: fault}, Entities: g.episodes.entities()})
 	}
 
-	var incidents []Diagnosed
+	f.groups = slices.Concat(f.withRelapses(slices.DeleteFunc(groups, f.isHarmless)), chronic)
 
-	groups = f.join(slices.DeleteFunc(groups, f.isHarmless))
-	for _, g := range groups {
-		if g.overlaps(in.Snapshot.Range) {
-			incidents = append(incidents, f.diagnose(g, groups)...)
-		}
-	}
-
-	for _, g := range chronic {
-		if g.overlaps(in.Snapshot.Range) {
-			incidents = append(incidents, f.incident(g, result.Diagnosis{Window: f.window(g), Verdict: result.Inconclusive}))
-		}
-	}
-
-	slices.SortStableFunc(incidents, func(a, b Diagnosed) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
-	return incidents
+	return f
 }
 
-func newFinder(in Input) *finder {
+// Runs yields the runs that overlap the range of the snapshot, with the indexes by which other methods take them.
+func (f *Finder) Runs(yield func(int, incident.Incident) bool) {
+	for n, g := range f.groups {
+		if g.overlaps(f.Snapshot.Range) && !yield(n, f.assess(g, f.window(g))) {
+			return
+		}
+	}
+}
+
+func newFinder(in Input) *Finder {
 	s := in.Snapshot
-	f := &finder{Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End, calls: map[call]bool{}}
+	f := &Finder{Input: in, threshold: baseline.Threshold(len(s.Series)), first: s.Range.End, calls: map[call]bool{}}
 	f.graph = incident.NewGraph(s)
 	f.owners = s.Owners()
 	f.usual = episodes(in.Episodes).filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
@@ -133,7 +126,7 @@ func Abnormal(known []incident.Known, found []Diagnosed) []incident.Known {
 
 // followsFromCharged reports whether a fault in the request ledger explains an episode. Such a fault disturbs the
 // traffic and the resources around it.
-func (f *finder) followsFromCharged(e episode.Episode) bool {
+func (f *Finder) followsFromCharged(e episode.Episode) bool {
 	for _, c := range f.Charged {
 		if c.Chronic || !c.Window.Fault.Overlaps(e.Range) || f.separates(c.Impact.Entities, e.Entity) {
 			continue
@@ -154,14 +147,14 @@ func (f *finder) followsFromCharged(e episode.Episode) bool {
 }
 
 // isHarmless reports whether g has no significant harm.
-func (f *finder) isHarmless(g *group) bool {
+func (f *Finder) isHarmless(g *group) bool {
 	harms := g.episodes.filter(isHarm)
 	return len(harms) == 0 || f.corroborated(slices.MinFunc(harms, episode.BySignificance), g.episodes) < f.threshold
 }
 
 // withoutPauses omits brief delays next to a much longer episode. As a side effect or a coincidence, they
 // must not determine the time of an incident.
-func (f *finder) withoutPauses(all episodes) episodes {
+func (f *Finder) withoutPauses(all episodes) episodes {
 	const maxPause, minRatio = 5 * baseline.Resolution, 4
 
 	var lasting episodes
@@ -182,48 +175,46 @@ func (f *finder) withoutPauses(all episodes) episodes {
 	})
 }
 
-// diagnose ranks the causes of g. It returns one incident for each independent cause that has decisive
-// symptoms of its own, and otherwise one for the first cause.
-func (f *finder) diagnose(g *group, all []*group) []Diagnosed {
-	w := f.window(g)
-	if g.background.Duration() > 0 {
-		w.Baseline = []evidence.Range{g.background}
+// Diagnose ranks the causes of some runs, of which there is at least one. It ignores their harm before since. observe
+// returns the deviations and bad states in a window, without those of some entities.
+func (f *Finder) Diagnose(runs []int, since evidence.Time, observe func(w symptom.Window, ignored []string) []symptom.Observation) Diagnosed {
+	var own, others []*group
+
+	for n, g := range f.groups {
+		if slices.Contains(runs, n) {
+			own = append(own, g)
+		} else if !g.isChronic() {
+			others = append(others, g)
+		}
 	}
 
-	affected, ignored := g.episodes.entities(), slices.Concat(f.usualEntities(g), f.entitiesOfOtherFaults(g, all))
+	g := f.union(own)
+	g.fault.Start = max(g.fault.Start, since)
+
+	w := f.window(g)
+	if g.isChronic() {
+		return f.incident(g, result.Diagnosis{Window: w, Verdict: result.Inconclusive})
+	}
+
+	// An earlier fault hides this one, unless its time is the baseline.
+	earlier := latestReaching(f.related(others, g), g.fault.Start)
+	if earlier != nil && earlier.lastsInto(g) && !f.cannotSpread(earlier, g) {
+		w.Baseline = []evidence.Range{{Start: earlier.fault.Start, End: g.fault.Start}}
+	}
+
+	affected, ignored := g.episodes.entities(), slices.Concat(f.usualEntities(g), f.entitiesOfOtherFaults(g, others))
 	for _, e := range f.Snapshot.Entities {
 		if f.separates(affected, e.ID) {
 			ignored = append(ignored, e.ID)
 		}
 	}
 
-	first := rank.Rank(f.Snapshot, w, f.Observe(w, ignored), f.focus(g), f.Model)
-	others := first.Concurrent
-	first.Concurrent = nil
-
-	var incidents []Diagnosed
-	rest := g.episodes
-	for _, d := range others {
-		own := rest.at(d.Causes[0].Entity)
-		remaining := rest.filter(func(e episode.Episode) bool { return !isAt(e, d.Causes[0].Entity) })
-
-		hasOwnHarm := slices.ContainsFunc(own, f.isDecisive) && slices.ContainsFunc(own, isHarm)
-		leavesHarm := len(remaining.at(first.Causes[0].Entity)) > 0 && slices.ContainsFunc(remaining, isHarm)
-		if hasOwnHarm && leavesHarm {
-			incidents = append(incidents, f.incident(f.newGroup(own), d))
-			rest = remaining
-		}
-	}
-
-	if len(incidents) > 0 {
-		g = f.newGroup(rest)
-	}
-	return append(incidents, f.incident(g, first))
+	return f.incident(g, rank.Rank(f.Snapshot, w, observe(w, ignored), f.focus(g), f.Model))
 }
 
 // focus returns the entity of the significant episodes of g if they all have the same one. A cause
 // that does not affect that entity does not explain the incident.
-func (f *finder) focus(g *group) []string {
+func (f *Finder) focus(g *group) []string {
 	significant := g.episodes.filter(f.isSignificant)
 	if len(significant) == 0 || len(significant.at(location(significant[0]))) < len(significant) {
 		return nil
@@ -236,7 +227,7 @@ func (f *finder) focus(g *group) []string {
 }
 
 // entitiesOfOtherFaults returns the entities that have alerts only in groups that cannot have caused g.
-func (f *finder) entitiesOfOtherFaults(g *group, all []*group) (entities []string) {
+func (f *Finder) entitiesOfOtherFaults(g *group, all []*group) (entities []string) {
 	for _, other := range all {
 		beganLater := other.fault.Start.Sub(g.fault.Start) > g.tolerance()
 		isUnrelated := f.cannotSpread(other, g) || f.isIndependent(g.episodes, other.episodes)
@@ -256,7 +247,7 @@ func (f *finder) entitiesOfOtherFaults(g *group, all []*group) (entities []strin
 }
 
 // usualEntities returns the entities that deviate during g only as they did on earlier days.
-func (f *finder) usualEntities(g *group) (entities []string) {
+func (f *Finder) usualEntities(g *group) (entities []string) {
 	for _, e := range f.usual {
 		if e.Range.Overlaps(g.fault) && !slices.ContainsFunc(g.episodes.at(location(e)), f.isSignificant) {
 			entities = append(entities, location(e))
@@ -265,13 +256,13 @@ func (f *finder) usualEntities(g *group) (entities []string) {
 	return entities
 }
 
-func (f *finder) incident(g *group, d result.Diagnosis) Diagnosed {
+func (f *Finder) incident(g *group, d result.Diagnosis) Diagnosed {
 	return Diagnosed{f.assess(g, f.window(g)), d.Unconfirmed()}
 }
 
 // window returns the time of g with its baseline. That of a fault during a scheduled job is the earlier part of
 // that job, whose symptoms are no evidence.
-func (f *finder) window(g *group) symptom.Window {
+func (f *Finder) window(g *group) symptom.Window {
 	fault, affected := g.fault, g.episodes.entities()
 
 	first := f.first
@@ -292,7 +283,7 @@ func (f *finder) window(g *group) symptom.Window {
 }
 
 // separates reports whether the symptoms of an entity cannot belong to a fault of some others.
-func (f *finder) separates(others []string, entity string) bool {
+func (f *Finder) separates(others []string, entity string) bool {
 	for _, id := range others {
 		if !f.graph.Separates(id, entity) {
 			return false

@@ -48,7 +48,7 @@ func TestOneIncidentPerFault(t *testing.T) {
 		"escalating":        {api, db.slow(100, 240).failing(0.5, 160, 240), []outcome{{"db", 100, 240}}},
 		"consecutive":       {api.failing(0.5, 160, ongoing), db.slow(100, 160), []outcome{{"db", 100, 160}, {"api", 160, ongoing}}},
 		"same service":      {api, db.slow(100, 160).failing(0.5, 160, 220), []outcome{{"db", 100, 160}, {"db", 160, 220}}},
-		"simultaneous":      {api.failing(0.5, 100, 200), db.slow(100, 200), []outcome{{"db", 100, 200}, {"api", 100, 200}}},
+		"simultaneous":      {api.failing(0.5, 100, 200), db.slow(100, 200), []outcome{{"api", 100, 200}}},
 		"errors at startup": {api.failing(1, 0, 10).failing(0.1, 100, 160), db, []outcome{{"api", 100, 160}}},
 		"brief pauses":      {api.slow(100, 115).failing(1, 200, 210), db.slow(300, 310), nil},
 	} {
@@ -438,7 +438,16 @@ func TestSimultaneousFaultsInMetrics(t *testing.T) {
 			s.gauge("api", "error_ratio", 5, constant(0))
 			s.gauge("search", "latency_ms", 5, constant(30).with(test.searchLatency, test.onset, ongoing))
 			s.gauge("search", "error_ratio", 5, constant(0).with(0.4, test.onset, ongoing))
-			checkCauses(t, s.analyze(), test.want...)
+
+			// Without traces, faults that begin together are one incident with several causes.
+			incidents := s.analyze()
+			require.Len(t, incidents, 1)
+
+			for _, other := range incidents[0].Diagnosis.Concurrent {
+				incidents = append(incidents, rca.Incident{Diagnosis: other})
+			}
+
+			checkCauses(t, incidents, test.want...)
 		})
 	}
 }

@@ -109,15 +109,13 @@ func startOf(e episode.Episode) evidence.Time { return e.Range.Start }
 func endOf(e episode.Episode) evidence.Time   { return e.Range.End }
 func isOngoing(e episode.Episode) bool        { return e.Ongoing }
 
-// group is a candidate incident.
+// group is a candidate run.
 type group struct {
 	episodes episodes
 	fault    evidence.Range
 	ongoing  bool
 	// step is the uncertainty of the ends of fault.
 	step time.Duration
-	// background, if set, is the time of an earlier fault that hides this one unless it is the baseline.
-	background evidence.Range
 	// longestPause is the longest time after which the harm has returned, or 0.
 	longestPause time.Duration
 }
@@ -125,12 +123,14 @@ type group struct {
 // hasAlert reports whether alerts decide when g pages and ends.
 func (g *group) hasAlert() bool { return slices.ContainsFunc(g.episodes, isAlert) }
 
+func (g *group) isChronic() bool { return isChronic(g.episodes[0]) }
+
 // tolerance returns the difference below which two times of the group are considered the same.
 func (g *group) tolerance() time.Duration { return max(propagation, g.step) }
 
 // newGroup returns the group of a set that is not empty. Its times are those of the most precise
 // significant episodes.
-func (f *finder) newGroup(es episodes) *group {
+func (f *Finder) newGroup(es episodes) *group {
 	significant := es.prefer(f.isSignificant)
 	fine := significant.finest()
 	// Noise just before a fault moves the start of a few episodes, so the earliest is too early.
@@ -163,22 +163,36 @@ func (f *finder) newGroup(es episodes) *group {
 	return g
 }
 
+// union returns a group with the episodes of some groups, which are sorted by start.
+func (f *Finder) union(groups []*group) *group {
+	all := *groups[0]
+
+	for _, g := range groups[1:] {
+		both := f.newGroup(slices.Concat(all.episodes, g.episodes))
+		all.episodes = both.episodes
+		all.ongoing = both.ongoing
+		all.fault.End = max(all.fault.End, both.fault.End)
+	}
+
+	return &all
+}
+
 // mayOutlastFault reports whether e can continue after a recovery. A runtime may keep its memory, and
 // scaling out gives CPU usage a new normal level.
-func (f *finder) mayOutlastFault(e episode.Episode) bool {
+func (f *Finder) mayOutlastFault(e episode.Episode) bool {
 	return e.Kind == symptom.Memory || e.Kind == symptom.CPU && slices.ContainsFunc(f.Snapshot.Changes, func(c evidence.Change) bool {
 		return c.Kind == evidence.Scale && c.Entity == e.Entity && e.Range.Contains(c.Time)
 	})
 }
 
-func (f *finder) isSignificant(e episode.Episode) bool { return e.Significance >= f.threshold }
+func (f *Finder) isSignificant(e episode.Episode) bool { return e.Significance >= f.threshold }
 
 // isDecisive reports whether e justifies a second incident while another is open. A fault disturbs
 // its surroundings, so the usual threshold is too low.
-func (f *finder) isDecisive(e episode.Episode) bool { return e.Significance >= 2*f.threshold }
+func (f *Finder) isDecisive(e episode.Episode) bool { return e.Significance >= 2*f.threshold }
 
 // groupByOnset returns the significant sets of episodes that belong together, sorted by start.
-func (f *finder) groupByOnset(all episodes, belongTogether func(a, b episode.Episode) bool) []*group {
+func (f *Finder) groupByOnset(all episodes, belongTogether func(a, b episode.Episode) bool) []*group {
 	// Each set forms around its first element, so precise and significant episodes go first.
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b episode.Episode) int {
@@ -202,22 +216,24 @@ func (f *finder) groupByOnset(all episodes, belongTogether func(a, b episode.Epi
 
 func byStart(a, b *group) int { return cmp.Compare(a.fault.Start, b.fault.Start) }
 
-func (f *finder) mayBeOneFault(a, b episode.Episode) bool {
+func (f *Finder) mayBeOneFault(a, b episode.Episode) bool {
 	return episode.BeganTogether(a, b) && !f.areApart(a, b)
 }
 
-// areApart reports whether two episodes cannot be one fault. The alerts of two namespaces need a known call, because
-// either may page another team.
-func (f *finder) areApart(a, b episode.Episode) bool {
+// areApart reports whether two episodes cannot be one fault. Two alerts need a call or a host in common if their calls are
+// known, or if they are in two namespaces. Either may page another team.
+func (f *Finder) areApart(a, b episode.Episode) bool {
 	if isAlert(a) && isAlert(b) {
-		return f.graph.MaySeparate(a.Entity, b.Entity)
+		areUnrelated := f.graph.Has(a.Entity) && f.graph.Has(b.Entity) && f.graph.Relation(a.Entity, b.Entity) == ""
+
+		return areUnrelated || f.graph.MaySeparate(a.Entity, b.Entity)
 	}
 
 	return f.graph.Separates(a.Entity, b.Entity)
 }
 
 // areConnected reports whether two episodes are in one entity, or in a caller and its callee.
-func (f *finder) areConnected(a, b episode.Episode) bool {
+func (f *Finder) areConnected(a, b episode.Episode) bool {
 	return a.Entity == b.Entity || location(a) == location(b) || f.calls[call{a.Entity, b.Entity}] || f.calls[call{b.Entity, a.Entity}]
 }
 
@@ -225,12 +241,12 @@ func (f *finder) areConnected(a, b episode.Episode) bool {
 // adjacent entity. Unrelated entities do not count, because their coincidences grow with the size of
 // the system. Without a call graph, any entity may be adjacent, so its gauges count after a correction
 // for the number of entities.
-func (f *finder) significance(es episodes) float64 {
+func (f *Finder) significance(es episodes) float64 {
 	return f.corroborated(slices.MinFunc(es, episode.BySignificance), es)
 }
 
 // corroborated is like significance, with a given first episode.
-func (f *finder) corroborated(first episode.Episode, es episodes) float64 {
+func (f *Finder) corroborated(first episode.Episode, es episodes) float64 {
 	var second float64
 	for _, e := range es {
 		if e.Entity == first.Entity && e.Kind != first.Kind || f.calls[call{e.Entity, first.Entity}] || f.calls[call{first.Entity, e.Entity}] {

@@ -11,7 +11,7 @@ import (
 )
 
 // assess returns the incident of the harms of g.
-func (f *finder) assess(g *group, w symptom.Window) incident.Incident {
+func (f *Finder) assess(g *group, w symptom.Window) incident.Incident {
 	all := g.harms(w)
 
 	var entries, inner []harm.Harm
@@ -88,6 +88,10 @@ func (g *group) applyAlerts(found *incident.Incident) {
 			severity = max(severity, e.Severity)
 			found.Chronic = found.Chronic && e.Alert.Chronic
 			found.Adopted = found.Adopted || e.Alert.Adopted && !g.ongoing
+
+			if e.Alert.Pause > 0 {
+				found.Returned = max(found.Returned, e.Alert.Burst)
+			}
 		case isStoppedWork(e):
 			severity = max(severity, e.Shows.Severity())
 		}
@@ -127,7 +131,7 @@ func (g *group) harms(w symptom.Window) (harms []harm.Harm) {
 
 // hasHarmedCaller reports whether a synchronous caller of an entity has measured harm. Of two entities that
 // call each other, the one with the lower ID is the caller.
-func (f *finder) hasHarmedCaller(entity string, harms []harm.Harm) bool {
+func (f *Finder) hasHarmedCaller(entity string, harms []harm.Harm) bool {
 	for _, e := range f.Snapshot.Edges {
 		isCallee := f.calls[call{entity, e.Caller}] && entity < e.Caller
 		if e.Async || e.Callee != entity || e.Caller == entity || isCallee {

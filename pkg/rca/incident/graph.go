@@ -1,6 +1,8 @@
 package incident
 
 import (
+	"slices"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
@@ -12,6 +14,7 @@ type Graph struct {
 	components map[string]int
 	// callees has the edges by caller.
 	callees map[string][]string
+	hosts   map[string][]string
 }
 
 // NewGraph returns the graph of the edges and the request ledger of s.
@@ -35,7 +38,16 @@ func NewGraph(s *evidence.Snapshot) Graph {
 		}
 	}
 
-	g := Graph{components: make(map[string]int, len(neighbors)), callees: callees}
+	g := Graph{components: make(map[string]int, len(neighbors)), callees: callees, hosts: map[string][]string{}}
+
+	for _, e := range s.Entities {
+		for _, i := range e.Instances {
+			if i.Host != "" {
+				g.hosts[e.ID] = append(g.hosts[e.ID], i.Host)
+			}
+		}
+	}
+
 	for id := range neighbors {
 		component := len(g.components) + 1
 
@@ -47,6 +59,24 @@ func NewGraph(s *evidence.Snapshot) Graph {
 		}
 	}
 	return g
+}
+
+// Relation returns a clause that says how a fault can reach both of two entities, or "" if nothing shows that.
+func (g Graph) Relation(a, b string) string {
+	switch {
+	case a == b:
+		return "both concern " + entity.ServiceName(a)
+	case g.Has(a) && g.components[a] == g.components[b]:
+		return "calls connect their services"
+	}
+
+	for _, host := range g.hosts[a] {
+		if slices.Contains(g.hosts[b], host) {
+			return "their services run on " + host
+		}
+	}
+
+	return ""
 }
 
 // Has reports whether any call from or to an entity is known.

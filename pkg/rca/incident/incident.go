@@ -21,6 +21,11 @@ type Incident struct {
 	Impact   Impact   `json:"impact"`
 	// Episodes has the harms and their symptoms, most significant first. It is not empty.
 	Episodes []symptom.Episode `json:"episodes"`
+	// Title and Detected are set by the detectors that can state their harm, and know when live data shows it.
+	Title    string        `json:"-"`
+	Detected evidence.Time `json:"-"`
+	// Returned is the last time at which the harm returned after a pause, or 0.
+	Returned evidence.Time `json:"-"`
 	// Operations has the harmed entry operations, once for each harm. See Harmed.
 	Operations []Operation `json:"-"`
 	// Chronic is true if the operations have failed since they were first seen.
@@ -121,6 +126,11 @@ const (
 	Warning  Severity = "warning"
 	Critical Severity = "critical"
 )
+
+// Level returns s as a number.
+func (s Severity) Level() harm.Severity {
+	return harm.Severity(max(0, slices.Index([]Severity{Info, Warning, Critical}, s)))
+}
 
 // MaxSeverity returns the higher of two severities. Either may be empty.
 func MaxSeverity(a, b Severity) Severity {

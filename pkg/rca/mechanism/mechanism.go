@@ -87,6 +87,9 @@ type Result struct {
 	outages []string
 	// resolver is the address of the DNS resolver that the error names, or empty.
 	resolver string
+	// failure is the error of the harmed calls, if they fail. isOwnFailure is true if it begins in a service.
+	failure      string
+	isOwnFailure bool
 }
 
 // analysis holds the state of one call to Find.
@@ -143,8 +146,13 @@ func Find(in Input) Result {
 	r.outages = a.outagesOf(found)
 	r.resolver = symptom.ResolverIn(r.Charged.ErrorText)
 	r.Hotspot = found.hotspot
+	r.isOwnFailure = a.isOwnFailure()
 	r.Origin = found.origin
 	r.CallerErrors = a.callerErrors()
+
+	if a.isFailure() {
+		r.failure = r.Charged.ErrorText
+	}
 
 	if isInCalls := found.Entity == a.main.Owner || found.Entity == a.client(); isInCalls && r.Hotspot == nil {
 		r.Hotspot = a.hotspot()

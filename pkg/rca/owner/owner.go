@@ -1,8 +1,7 @@
 // Package owner answers the second question of a diagnosis: where does the harm arise?
 //
-// It measures the share of each operation in the alerts of package detect. The alerts of one owner
-// form a fault. Faults are joined only where one of them explains the other, so an unrelated fault changes
-// neither the owner nor the size of another. All functions are deterministic and safe for concurrent use.
+// It measures the share of each operation in the alerts of package detect, and tells which of these faults follow
+// from others. All functions are deterministic and safe for concurrent use.
 package owner
 
 import (
@@ -44,32 +43,61 @@ type Fault struct {
 	Ongoing bool
 	// FaultyDependency is an owner that Owner depends on and that had a fault when this one began, if any.
 	FaultyDependency string
-	// Stalled is the number of services whose own work became much slower together, if that joined the fault.
+	// Stalled is the number of services whose own work became much slower together, or 0.
 	Stalled int
+	// Returned is as in incident.Incident.
+	Returned evidence.Time
 	// Chronic and Adopted are as in detect.Alert.
 	Chronic, Adopted bool
+
+	alert *detect.Alert
 }
 
-// Find returns the faults that the alerts of a state and the absent requests of a snapshot show, sorted by start.
-func Find(s *evidence.Snapshot, f *harm.Finder, state *detect.State) []Fault {
-	var faults []Fault
+// Measure returns one fault for each alert of a state and for each period of absent requests in a snapshot, sorted by start.
+func Measure(s *evidence.Snapshot, f *harm.Finder, state *detect.State) (faults []*Fault) {
 	for _, a := range state.Alerts {
-		if shares := sharesOf(s, f, state, a); len(shares) > 0 {
-			faults = append(faults, Fault{Owner: a.Owner, Range: a.Range, Chronic: a.Chronic, Adopted: a.Adopted})
-			faults[len(faults)-1].add(shares...)
+		if fault := measureAlert(s, f, state, a); fault != nil {
+			faults = append(faults, fault)
 		}
 	}
 
 	for _, h := range f.Missing(state) {
 		share := Share{Harm: h, Owner: cmp.Or(h.Stopped, h.Entry.Entity), Grade: h.Severity(), OwnGrade: h.Severity()}
-		faults = append(faults, Fault{Owner: share.Owner, Shares: []Share{share}, Range: h.Window.Fault, Ongoing: h.Ongoing})
+		faults = append(faults, &Fault{Owner: share.Owner, Shares: []Share{share}, Range: h.Window.Fault, Ongoing: h.Ongoing})
 	}
 
-	faults = join(s, joinKinds(s, faults))
-	for i := range faults {
-		faults[i].sortShares()
-	}
+	slices.SortStableFunc(faults, byStart)
+
 	return faults
+}
+
+// Since measures the part of a fault from a time on. It returns fault unless that has returned after a pause.
+func Since(s *evidence.Snapshot, f *harm.Finder, state *detect.State, fault *Fault, start evidence.Time) *Fault {
+	if fault.Returned == 0 || start <= fault.Range.Start {
+		return fault
+	}
+
+	a := *fault.alert
+	a.Range.Start = start
+
+	return cmp.Or(measureAlert(s, f, state, &a), fault)
+}
+
+// measureAlert returns nil if the snapshot has no harm of the alert.
+func measureAlert(s *evidence.Snapshot, f *harm.Finder, state *detect.State, a *detect.Alert) *Fault {
+	shares := sharesOf(s, f, state, a)
+	if len(shares) == 0 {
+		return nil
+	}
+
+	fault := &Fault{Owner: a.Owner, Range: a.Range, Chronic: a.Chronic, Adopted: a.Adopted, alert: a}
+	if a.Pause > 0 {
+		fault.Returned = a.Burst
+	}
+
+	fault.Add(shares...)
+
+	return fault
 }
 
 // sharesOf measures the harm of an alert in each of its operations that the snapshot has.
@@ -182,41 +210,22 @@ func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
 	return false
 }
 
-// joinKinds joins the faults of an owner that overlap or follow each other closely. Detection has kept two alerts of
-// one kind apart on purpose.
-func joinKinds(s *evidence.Snapshot, faults []Fault) (joined []Fault) {
-	slices.SortStableFunc(faults, byStart)
-
-	for _, f := range faults {
-		earlier := lastContinuedBy(joined, &f)
-		if earlier == nil || f.interruptsSlowdown(s, earlier) {
-			joined = append(joined, f)
-			continue
-		}
-
-		earlier.add(f.Shares...)
+// continues reports whether f is further harm of the owner of an earlier fault, which it overlaps or follows closely.
+// Detection has kept two alerts of one kind apart on purpose.
+func (f *Fault) continues(s *evidence.Snapshot, earlier *Fault) bool {
+	isAdjacent := f.Range.Start >= earlier.Range.Start && f.Range.Start.Sub(earlier.Range.End) <= baseline.Propagation
+	if f.Owner != earlier.Owner || !isAdjacent || f.Chronic || earlier.IsBackgroundOf(f) || earlier.closedBefore(f) || f.closedBefore(earlier) {
+		return false
 	}
-	return joined
-}
 
-// lastContinuedBy returns the last of some faults that a later alert of the same owner belongs to, or nil.
-func lastContinuedBy(faults []Fault, later *Fault) *Fault {
-	kind := later.Shares[0].Kind
+	kind := f.Shares[0].Kind
+	isNews := kind != harm.Missing && earlier.Size(kind, "") > 0 && (kind == harm.Failed || !earlier.Range.Overlaps(f.Range))
 
-	for i := range slices.Backward(faults) {
-		f := &faults[i]
-		isAdjacent := f.Owner == later.Owner && later.Range.Start.Sub(f.Range.End) <= baseline.Propagation
-		isNews := kind != harm.Missing && f.Size(kind, "") > 0 && (kind == harm.Failed || !f.Range.Overlaps(later.Range))
+	// Requests that fail at once hold nothing that other operations need.
+	mayHaveSpread := earlier.mayHaveSpreadTo(f) && (!earlier.onlyFailsFast() || BeganTogether(earlier, f))
+	isElsewhere := !mayHaveSpread && kind != harm.Missing && !earlier.sharesOperation(f) && !f.drainsBacklogOf(earlier)
 
-		// Requests that fail at once hold nothing that other operations need.
-		mayHaveSpread := f.mayHaveSpreadTo(later) && (!f.onlyFailsFast() || beganTogether(f, later))
-		isElsewhere := !mayHaveSpread && kind != harm.Missing && !f.sharesOperation(later) && !later.drainsBacklogOf(f)
-
-		if isAdjacent && !isNews && !isElsewhere && !later.Chronic && !f.IsBackgroundOf(later) && !f.closedBefore(later) {
-			return f
-		}
-	}
-	return nil
+	return !isNews && !isElsewhere && !f.interruptsSlowdown(s, earlier)
 }
 
 // mayHaveSpreadTo reports whether another fault began early enough to follow from f without further evidence. In
@@ -306,32 +315,14 @@ func (f *Fault) sharesOperation(other *Fault) bool {
 	return false
 }
 
-// Absorb adds the shares of another fault, which follows from f, if the two began together. It reports
-// whether they did.
-func (f *Fault) Absorb(effect *Fault) bool {
-	if !beganTogether(f, effect) {
+// Reaches reports whether another fault began during f or as f ended. The operations of f may have had no request in a
+// short time between the two.
+func (f *Fault) Reaches(later *Fault) bool {
+	if later.Range.Start < f.Range.Start || f.closedBefore(later) {
 		return false
 	}
 
-	f.add(effect.Shares...)
-	f.sortShares()
-	return true
-}
-
-// Extend adds the shares of another fault if that began during f or as f ended. It reports whether it did.
-func (f *Fault) Extend(later *Fault) bool {
-	if later.Range.Start < f.Range.Start || !f.reaches(later.Range.Start) || f.closedBefore(later) {
-		return false
-	}
-
-	f.add(later.Shares...)
-	f.sortShares()
-	return true
-}
-
-// reaches reports whether f lasted until a time, or its operations had no request in the short time between the two.
-func (f *Fault) reaches(t evidence.Time) bool {
-	pause := evidence.Range{Start: f.Range.End, End: t}
+	pause := evidence.Range{Start: f.Range.End, End: later.Range.Start}
 	if pause.Duration() <= baseline.Resolution {
 		return true
 	}
@@ -342,8 +333,8 @@ func (f *Fault) reaches(t evidence.Time) bool {
 }
 
 // During returns the part of f whose shares overlap r, or f if there is none.
-func (f *Fault) During(r evidence.Range) Fault {
-	part := Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency, Stalled: f.Stalled, Chronic: f.Chronic}
+func (f *Fault) During(r evidence.Range) *Fault {
+	part := &Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency, Stalled: f.Stalled, Chronic: f.Chronic}
 	for _, s := range f.Shares {
 		if !s.Window.Fault.Overlaps(r) {
 			continue
@@ -352,21 +343,24 @@ func (f *Fault) During(r evidence.Range) Fault {
 			part.Range = s.Window.Fault
 		}
 
-		part.add(s)
+		part.Add(s)
 	}
 	if len(part.Shares) == 0 {
-		return *f
+		return f
 	}
 	return part
 }
 
-func (f *Fault) add(shares ...Share) {
+// Add adds shares to f.
+func (f *Fault) Add(shares ...Share) {
 	for _, s := range shares {
 		f.Shares = append(f.Shares, s)
 		f.Range.Start = min(f.Range.Start, s.Window.Fault.Start)
 		f.Range.End = max(f.Range.End, s.Window.Fault.End)
 		f.Ongoing = f.Ongoing || s.Ongoing
 	}
+
+	f.sortShares()
 }
 
 // sortShares puts first the share that the fault is described by.

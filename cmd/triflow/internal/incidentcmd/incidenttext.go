@@ -27,7 +27,7 @@ func FormatIncidents(incidents []*diagnosisv1.Incident) string {
 	return t.Format("")
 }
 
-// FormatMessages returns a table of the messages of some incidents, oldest first, or "" if they have none.
+// FormatMessages returns a table and the texts of the messages of some incidents, oldest first, or "" if they have none.
 func FormatMessages(incidents []*diagnosisv1.Incident) string {
 	all := incidentreport.Messages(incidents...)
 	if len(all) == 0 {
@@ -38,7 +38,19 @@ func FormatMessages(incidents []*diagnosisv1.Incident) string {
 	for _, m := range all {
 		t.Row(incidentreport.FormatTime(m.GetTime()), m.IncidentID, m.Delay.String(), m.Label(), incidentreport.EnumWord(m.GetSeverity()), m.GetTitle())
 	}
-	return cli.Section("Messages that would have been sent", t)
+
+	sections := []string{cli.Section("Messages that would have been sent", t)}
+
+	for _, m := range all {
+		var lines cli.Table
+		for line := range strings.Lines(m.GetText()) {
+			lines.Row(strings.TrimSpace(line))
+		}
+
+		sections = append(sections, cli.Section("Message at "+incidentreport.FormatTime(m.GetTime())+" about "+m.IncidentID, lines))
+	}
+
+	return cli.Join("\n", sections...)
 }
 
 // formatChanges returns a table with one row per change.

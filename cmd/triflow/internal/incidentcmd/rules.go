@@ -95,10 +95,10 @@ func formatRules(list rules.List) string {
 
 	pattern := func(s string) string { return cmp.Or(s, "*") }
 
-	t := cli.Table{{"RULE", "ENVIRONMENT", "NAMESPACE", "SERVICE", "ROUTE", "IMPORTANCE", "TEAM"}}
+	t := cli.Table{{"RULE", "ENVIRONMENT", "NAMESPACE", "SERVICE", "ROUTE", "LOG", "IMPORTANCE", "TEAM"}}
 	for i, r := range list {
 		t.Row(strconv.Itoa(i+1), pattern(r.GetEnvironment()), pattern(r.GetNamespace()), pattern(r.GetService()), pattern(r.GetRoute()),
-			cmp.Or(r.GetImportance(), "-"), cmp.Or(r.GetTeam(), "-"))
+			cmp.Or(r.GetLog(), "-"), cmp.Or(r.GetImportance(), "-"), cmp.Or(r.GetTeam(), "-"))
 	}
 	return t.Format("")
 }

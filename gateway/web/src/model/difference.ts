@@ -30,9 +30,10 @@ export function searchScope(query: string): Scope {
   return { service: exact(selectedService(query)), route: exact(quoted ?? bare) };
 }
 
-/** Returns the scope of stored facts. The view has at most one service, so it shows several with the whole system. */
-export function storedScope({ services, route, environment }: Difference): Scope {
-  return { service: services.length === 1 ? services[0] : "", route, environment };
+/** Returns the scope of stored facts. The view selects at most one service and one route, so it omits longer lists. */
+export function storedScope({ services, routes, environment }: Difference): Scope {
+  const only = (names: string[]) => (names.length === 1 ? names[0] : "");
+  return { service: only(services), route: only(routes), environment };
 }
 
 export function periodBounds({ startTime, endTime }: Period): Bounds {

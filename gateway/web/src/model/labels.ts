@@ -91,6 +91,10 @@ export const messageLabels: Record<IncidentMessageKind, string> = {
   [IncidentMessageKind.ESCALATED]: "Escalated",
   [IncidentMessageKind.CAUSE_CHANGED]: "Cause changed",
   [IncidentMessageKind.RESOLVED]: "Resolved",
+  [IncidentMessageKind.SPREAD]: "Spread",
+  [IncidentMessageKind.LOWERED]: "Lowered",
+  [IncidentMessageKind.COHORT_FOUND]: "Cohort found",
+  [IncidentMessageKind.REVERT_UNDONE]: "Revert undone",
 };
 
 export const traceLabels: Record<TraceState, [Tone, string]> = {

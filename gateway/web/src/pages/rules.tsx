@@ -21,6 +21,7 @@ const patterns = [
   ["namespace", "Namespace"],
   ["service", "Service"],
   ["route", "Route"],
+  ["log", "New error log"],
 ] as const;
 
 const importances = {
@@ -99,7 +100,12 @@ function AddRuleDialog({ initial, onClose }: { initial: Rule; onClose: () => voi
         {patterns.map(([name, label]) => (
           <label key={name} class="field">
             {label}
-            <input autocomplete="off" placeholder="All" defaultValue={initial[name]} onInput={edit(name)} />
+            <input
+              autocomplete="off"
+              placeholder={name === "log" ? "Not set" : "All"}
+              defaultValue={initial[name]}
+              onInput={edit(name)}
+            />
           </label>
         ))}
         <label class="field">

@@ -43,7 +43,7 @@ func (s *subject) hash() uint64 {
 	r := &s.resource
 	return xxhash.Sum64String(strings.Join([]string{
 		r.id, r.kind, r.instance, r.version, r.host, r.pod, r.container, r.containerID, r.namespace,
-		r.workload, r.ip, r.process, r.executable, r.target, r.cluster, r.commit, r.workloadKind, r.criticality,
+		r.workload, r.ip, r.process, r.executable, r.target, r.cluster, r.commit, r.workloadKind, r.criticality, r.hostname,
 		s.peer.id, s.peer.kind, s.operation, s.name, strconv.FormatBool(s.async),
 	}, "\xff"))
 }
@@ -52,13 +52,13 @@ func (s *subject) hash() uint64 {
 type resource struct {
 	id, kind, instance, version, host, pod, container, containerID, namespace string
 	workload, ip, process, executable, target, cluster, commit, workloadKind  string
-	criticality                                                               string
+	criticality, hostname                                                     string
 }
 
 func resourceOf(r *entity.Resource) resource {
 	return resource{
 		r.Service.ID(), r.Dependency, r.Instance, r.Version, r.Host, r.Pod, r.Container, r.ContainerID, r.Namespace,
-		r.Workload.Name, r.IP, r.Process, r.Executable, r.Target, r.Cluster, r.Commit, r.Workload.Kind, r.Criticality,
+		r.Workload.Name, r.IP, r.Process, r.Executable, r.Target, r.Cluster, r.Commit, r.Workload.Kind, r.Criticality, r.Hostname,
 	}
 }
 
@@ -70,7 +70,7 @@ func (r resource) proto() *evidencev1.Resource {
 		ServiceId: r.id, Kind: r.kind, Instance: r.instance, Version: r.version,
 		Host: r.host, Pod: r.pod, Container: r.container, ContainerId: r.containerID, Namespace: r.namespace,
 		Workload: r.workload, Ip: r.ip, Process: r.process, Executable: r.executable, Target: r.target, Cluster: r.cluster, Commit: r.commit,
-		WorkloadKind: r.workloadKind, Criticality: r.criticality,
+		WorkloadKind: r.workloadKind, Criticality: r.criticality, Hostname: r.hostname,
 	}
 }
 

@@ -74,6 +74,10 @@ func (g *graphBuilder) placeSpan(i int32) placement {
 		p.measures |= 1 << summary.Stalled
 	}
 
+	if g.isBackground(i, p.request) {
+		p.flags |= summary.Background
+	}
+
 	switch p.role {
 	case summary.Request:
 		p.measures |= 1 << summary.Duration
@@ -92,6 +96,19 @@ func (g *graphBuilder) placeSpan(i int32) placement {
 	}
 
 	return p
+}
+
+// isBackground reports whether no caller waits for span i, which belongs to a request or to tree.None.
+func (g *graphBuilder) isBackground(i, request int32) bool {
+	root := &g.spans[i]
+	if request != tree.None {
+		root = &g.spans[request]
+	}
+
+	// A span without a kind may be a server span.
+	mayServe := root.op.Kind == otlp.KindServer || root.op.Kind == otlp.KindUnspecified
+
+	return root.op.consumes() || root.parent.IsZero() && !mayServe
 }
 
 func (g *graphBuilder) roleInSummary(i int32) summary.Role {

@@ -96,7 +96,7 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
 		a.Diagnosis = nil
 		a.ServiceId, a.Reason = findEntity(entities, a.GetLabels())
 		if a.GetServiceId() != "" {
-			a.Diagnosis, a.Reason = selectFault(found, a.GetServiceId())
+			a.Diagnosis, a.Reason = selectFault(found, a.GetServiceId(), matchedCause(d.Store.View(name), a))
 		}
 	}
 
@@ -152,18 +152,37 @@ func (d *Diagnoser) analyze(ctx context.Context, r evidence.Range) (entities []e
 	return entities, found, err
 }
 
-// selectFault returns a summary of the fault that affects an entity, or else the reason why there is none.
-func selectFault(found *diagnosisv1.DiagnoseResponse, id string) (fault *diagnosisv1.Incident, reason string) {
+// selectFault returns a summary of the fault that affects an entity, or else the reason why there is none. Among
+// several, it prefers the fault with the given cause.
+func selectFault(found *diagnosisv1.DiagnoseResponse, id, cause string) (fault *diagnosisv1.Incident, reason string) {
 	if report.FirstCause(found.GetDiagnosis()) == nil {
 		return nil, found.GetDiagnosis().GetTitle() + "."
 	}
 
 	for _, i := range append([]*diagnosisv1.Incident{found.GetDiagnosis()}, found.GetConcurrent()...) {
-		if report.FirstCause(i).GetServiceId() == id || slices.Contains(i.GetServiceIds(), id) {
-			return report.Summary(i), ""
+		own := report.FirstCause(i).GetServiceId()
+
+		if affects := own == id || slices.Contains(i.GetServiceIds(), id); affects && (fault == nil || own == cause) {
+			fault = i
 		}
 	}
-	return nil, "The faults at that time do not affect this entity."
+
+	if fault == nil {
+		return nil, "The faults at that time do not affect this entity."
+	}
+	return report.Summary(fault), ""
+}
+
+// matchedCause returns the cause of the incident of an alert, or "".
+func matchedCause(view store.View, a *diagnosisv1.Alert) string {
+	id := MatchIncident(view, a)
+
+	for _, e := range view.Entries {
+		if e.ID == id {
+			return e.Cause
+		}
+	}
+	return ""
 }
 
 // findEntity returns the ID of the entity that the labels of an alert identify, or else the reason why

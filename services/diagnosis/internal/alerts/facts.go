@@ -55,13 +55,10 @@ func (d *Diagnoser) addFacts(ctx context.Context, batch []*diagnosisv1.Alert, no
 		if byScope[s] == nil {
 			req := facts.Request{
 				Start: startOf(a, d.Store.View(tenant.FromContext(ctx))), End: settleTime(a), Limit: maxFacts,
-				Scope: diff.Scope{Route: s.route, Environment: s.environment},
+				Scope: diff.Scope{Services: facts.ListOf(s.service), Routes: facts.ListOf(s.route), Environment: s.environment},
 			}
 			if req.End.After(now) {
 				req.End = now
-			}
-			if s.service != "" {
-				req.Scope.Services = []string{s.service}
 			}
 
 			byScope[s] = d.Facts.Nearest(ctx, req)

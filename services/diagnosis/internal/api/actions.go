@@ -167,7 +167,7 @@ func (srv *server) applyUserAction(ctx context.Context, id, comment string, appl
 // edit stores and logs a change to an incident, unless apply returns errUnchanged.
 func (srv *server) edit(ctx context.Context, id string, apply func(*diagnosisv1.IncidentRecord) error) error {
 	var before, after *diagnosisv1.Incident
-	err := srv.Store.Edit(tenant.FromContext(ctx), id, func(r *diagnosisv1.IncidentRecord) error {
+	err := srv.Store.Edit(tenant.FromContext(ctx), id, srv.Now(), func(r *diagnosisv1.IncidentRecord) error {
 		before = report.Public(r)
 		r.Incident.UpdateTime = timestamppb.New(srv.Now())
 		err := apply(r)

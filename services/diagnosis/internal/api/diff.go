@@ -38,7 +38,7 @@ func (srv *server) Diff(ctx context.Context, in *diagnosisv1.DiffRequest) (*diag
 
 	req := facts.Request{
 		Start: timeOrZero(in.GetStartTime()), End: timeOrZero(in.GetEndTime()), Limit: int(in.GetLimit()),
-		Scope: diff.Scope{Route: in.GetRoute(), Environment: in.GetEnvironment()},
+		Scope: diff.Scope{Routes: facts.ListOf(in.GetRoute()), Environment: in.GetEnvironment()},
 	}
 	if in.GetService() != "" {
 		req.Scope.Services = []string{in.GetService()}

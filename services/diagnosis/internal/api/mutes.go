@@ -1,17 +1,14 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
@@ -65,7 +62,7 @@ func (srv *server) ListMutes(ctx context.Context, _ *diagnosisv1.ListMutesReques
 
 	out := new(diagnosisv1.ListMutesResponse)
 	for _, m := range mutes {
-		if isActive(m, now) {
+		if report.IsActive(m, now) {
 			out.Mutes = append(out.Mutes, m)
 		}
 	}
@@ -83,60 +80,11 @@ func (srv *server) EndMute(ctx context.Context, in *diagnosisv1.EndMuteRequest) 
 	return &diagnosisv1.EndMuteResponse{Mute: m}, nil
 }
 
-func isActive(m *diagnosisv1.Mute, t time.Time) bool {
-	return !t.Before(m.GetCreateTime().AsTime()) && t.Before(m.GetEndTime().AsTime())
-}
-
 // setMutes sets the field Mute of incidents.
 func (srv *server) setMutes(ctx context.Context, incidents ...*diagnosisv1.Incident) error {
 	mutes, err := srv.Store.Mutes(tenant.FromContext(ctx))
 	for _, i := range incidents {
-		i.Mute = muteOf(i, mutes, srv.Now())
+		i.Mute = report.MuteOf(i, mutes, srv.Now())
 	}
 	return err
-}
-
-// muteOf returns the mute that holds i, or nil. A muted caller does not hide the fault of its
-// dependency, and a muted dependency covers its effects on the callers.
-func muteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (found *diagnosisv1.Mute) {
-	if !report.IsOpen(i) {
-		now = i.GetEndTime().AsTime()
-	}
-
-	services := i.GetServiceIds()
-	if cause := report.FirstCause(i); cause != nil {
-		services = []string{cause.GetServiceId()}
-	}
-
-	at := location{namespace: i.GetNamespace(), environment: i.GetEnvironment()}
-	if f := i.GetFeedback(); f != nil && !slices.Equal(services, []string{f.GetServiceId()}) {
-		services = []string{f.GetServiceId()}
-		at = location{}
-	}
-
-	for _, service := range services {
-		found = findMute(mutes, service, at, now)
-		if found == nil {
-			return nil
-		}
-	}
-	return found
-}
-
-// location has the Kubernetes namespace and the environment of an incident. Either may be empty.
-type location struct{ namespace, environment string }
-
-// findMute returns the first active mute that matches a service in the given location, or nil.
-func findMute(mutes []*diagnosisv1.Mute, service string, at location, now time.Time) *diagnosisv1.Mute {
-	parsed := entity.ParseService(service)
-	namespaces := []string{"", at.namespace, parsed.Namespace}
-	environments := []string{"", cmp.Or(parsed.Environment, at.environment)}
-
-	for _, m := range mutes {
-		matchesLocation := slices.Contains(namespaces, m.GetNamespace()) && slices.Contains(environments, m.GetEnvironment())
-		if isActive(m, now) && entity.MatchService(m.GetService(), service) && matchesLocation {
-			return m
-		}
-	}
-	return nil
 }

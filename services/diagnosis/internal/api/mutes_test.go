@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
 func TestMuteFollowsTheCause(t *testing.T) {
@@ -65,7 +66,7 @@ func TestMuteFollowsTheCause(t *testing.T) {
 				m.EndTime = at(10)
 			}
 		}
-		assert.Equal(t, test.want, muteOf(i, test.mutes, now) != nil, name)
+		assert.Equal(t, test.want, report.MuteOf(i, test.mutes, now) != nil, name)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func (in *reading) toProto(facts []*diff.Fact, limit int) *diagnosisv1.Difference {
 	out := &diagnosisv1.Difference{
 		Period: periodToProto(in.Period), Summary: in.summarize(facts), OmittedFacts: int32(max(0, len(facts)-limit)), Warnings: in.warnings,
-		Services: in.Scope.Services, Route: in.Scope.Route, Environment: in.Scope.Environment,
+		Services: in.Scope.Services, Routes: in.Scope.Routes, Environment: in.Scope.Environment,
 	}
 	if in.endsEarly {
 		out.Summary = "There is no telemetry after " + formatTime(in.Period.End) + ". Until then: " + out.GetSummary()

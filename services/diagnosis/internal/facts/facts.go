@@ -81,6 +81,17 @@ type Request struct {
 	Remember bool
 
 	mayWiden bool
+	// until, if set, hides the later telemetry from a replay.
+	until time.Time
+}
+
+// ListOf returns a list for diff.Scope with one name, or an empty list for "".
+func ListOf(name string) []string {
+	if name == "" {
+		return nil
+	}
+
+	return []string{name}
 }
 
 // reading holds the state of one request.
@@ -205,6 +216,9 @@ func (in *reading) warn(warning string) {
 // setPeriod limits the requested period to the time with telemetry, so that its rates are right.
 func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 	all := in.hull(stored)
+	if !req.until.IsZero() {
+		all.End = min(all.End, req.until.UnixMilli())
+	}
 
 	end := cmp.Or(req.End, time.UnixMilli(all.End))
 	start := cmp.Or(req.Start, end.Add(-defaultPeriod))
@@ -226,7 +240,7 @@ func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 	}
 
 	overdue := min(end.UnixMilli(), in.Now().UnixMilli()) - all.End
-	in.endsEarly = overdue > 2*settleTime.Milliseconds()
+	in.endsEarly = req.until.IsZero() && overdue > 2*settleTime.Milliseconds()
 
 	return nil
 }

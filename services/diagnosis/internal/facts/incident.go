@@ -22,8 +22,9 @@ const (
 )
 
 // ForIncident returns the facts for the next version of an incident. stored is the previous version, or nil. It keeps
-// the stored facts if they are still current, or cannot be replaced. route may be empty. The result is never nil.
-func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, route string) *diagnosisv1.Difference {
+// the stored facts if they are still current, or cannot be replaced. routes may be empty. until, if set, is the end of the
+// telemetry to use. The result is never nil.
+func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, routes []string, until time.Time) *diagnosisv1.Difference {
 	old := stored.GetDifference()
 	oldStart, oldEnd := old.GetPeriod().GetStartTime().AsTime(), old.GetPeriod().GetEndTime().AsTime()
 	start, last := next.GetStartTime().AsTime(), next.GetLastTime().AsTime()
@@ -45,8 +46,8 @@ func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Inci
 	}
 
 	found := r.Nearest(ctx, Request{
-		Start: start, End: start.Add(length), Remember: true,
-		Scope: diff.Scope{Services: next.GetServiceIds(), Route: route, Environment: next.GetEnvironment()},
+		Start: start, End: start.Add(length), Remember: true, until: until,
+		Scope: diff.Scope{Services: next.GetServiceIds(), Routes: routes, Environment: next.GetEnvironment()},
 	})
 	if found.GetPeriod() == nil && old != nil {
 		return old

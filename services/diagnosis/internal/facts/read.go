@@ -129,6 +129,20 @@ func (in *reading) baselineCandidates(stored summary.Ranges) summary.Ranges {
 	return healthy
 }
 
+// Rows returns the summary of a short range. It returns no rows if some are unreadable, so that their absence is not
+// taken for harm.
+func (r *Reader) Rows(ctx context.Context, period summary.Range) ([]*summary.Row, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	out, err := r.deps.Series.ReadSummary(ctx, &evidencev1.ReadSummaryRequest{Ranges: rangesToProto(summary.Ranges{period})})
+	if err != nil || out.GetIncomplete() || len(out.GetRows()) == 0 {
+		return nil, err
+	}
+
+	return summary.DecodeRows(out.GetRows())
+}
+
 func (in *reading) readRows(ctx context.Context, ranges summary.Ranges) ([]*summary.Row, error) {
 	out, err := in.Series.ReadSummary(ctx, &evidencev1.ReadSummaryRequest{Ranges: rangesToProto(ranges), Settled: in.Settled})
 	if err != nil {
@@ -260,7 +274,8 @@ func (in *reading) meaningOf(s *evidencev1.Series, known map[string]*semantics.M
 func toMetric(s *evidencev1.Series, meaning *semantics.Meaning) diff.Metric {
 	r := s.GetResource()
 	sender := entity.Resource{
-		Instance: r.GetInstance(), Host: r.GetHost(), Pod: r.GetPod(), ContainerID: r.GetContainerId(), Process: r.GetProcess(), Target: r.GetTarget(),
+		Instance: r.GetInstance(), Host: r.GetHost(), Hostname: r.GetHostname(), Pod: r.GetPod(),
+		ContainerID: r.GetContainerId(), Process: r.GetProcess(), Target: r.GetTarget(),
 	}
 	m := diff.Metric{
 		Service: r.GetServiceId(), Replica: sender.Replica(), Name: s.GetName(), Unit: s.GetUnit(), Attributes: s.GetAttributes(),

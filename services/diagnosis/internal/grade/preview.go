@@ -70,7 +70,12 @@ func (p *Preview) Result() *diagnosisv1.PreviewRulesResponse {
 
 	for i, r := range p.proposed {
 		isNew := !slices.ContainsFunc(p.current, func(old *diagnosisv1.Rule) bool { return proto.Equal(old, r) })
-		if isNew && !p.isUsed[i+1] && p.compared > 0 {
+
+		switch {
+		case !isNew:
+		case r.GetLog() != "":
+			out.Warnings = append(out.Warnings, fmt.Sprintf("Rule %d is not compared, because incidents do not store log messages.", i+1))
+		case !p.isUsed[i+1] && p.compared > 0:
 			const format = "Rule %d applies to no past incident. Earlier rules take precedence, and importance belongs to the entry operation."
 			out.Warnings = append(out.Warnings, fmt.Sprintf(format, i+1))
 		}

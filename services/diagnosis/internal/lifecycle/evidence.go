@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -34,9 +35,13 @@ func CanReplay(record *diagnosisv1.IncidentRecord, written evidence.Range, s *ev
 
 // isSeen reports whether a notification or a user's action may refer to an incident.
 func isSeen(record *diagnosisv1.IncidentRecord) bool {
+	return record.GetIncident().GetLive() || hasUserInput(record)
+}
+
+func hasUserInput(record *diagnosisv1.IncidentRecord) bool {
 	i := record.GetIncident()
 
-	return i.GetLive() || i.GetAcknowledgement() != nil || len(i.GetNotes()) > 0 || isPinned(record)
+	return i.GetAcknowledgement() != nil || len(i.GetNotes()) > 0 || isPinned(record)
 }
 
 // isPinned reports whether a user or a remediation has acted on the diagnosis of an incident.
@@ -51,11 +56,6 @@ func (st *step) isExplainable(old *diagnosisv1.IncidentRecord) bool {
 	return !isPinned(old) && st.coversStart(old) && hasSupport(st.Snapshot, old.GetSupport())
 }
 
-// isRemovable reports whether the pass may remove an incident that has become a part of another one.
-func (st *step) isRemovable(old *diagnosisv1.IncidentRecord) bool {
-	return !isSeen(old) && !st.Snapshot.Partial && st.isExplainable(old) && fault(old).End <= st.Snapshot.Range.End
-}
-
 func (st *step) coversStart(old *diagnosisv1.IncidentRecord) bool {
 	return st.Snapshot.Range.Start <= fault(old).Start
 }
@@ -68,10 +68,10 @@ func (st *step) hasNewEvidence(old, next *diagnosisv1.IncidentRecord) bool {
 	return isWritten || hasMoreSupport(st.Snapshot, old.GetSupport()) || addsChange(next.GetIncident(), old.GetIncident())
 }
 
-// showsRecovery reports whether the snapshot has later data in which an incident would be visible.
-func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
-	s, end := st.Snapshot, fault(old).End
-	if s.Partial || st.awaitsHealth(old) {
+// showsRecovery reports whether the snapshot has later data in which an alert of an incident would be visible.
+func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord, a *alert.Alert) bool {
+	s, end := st.Snapshot, a.Range.End
+	if s.Partial || st.awaitsHealth(a) {
 		return false
 	}
 
@@ -90,47 +90,19 @@ func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
 	return false
 }
 
-// awaitsHealth reports whether detection has not yet seen the end of an incident.
-func (st *step) awaitsHealth(old *diagnosisv1.IncidentRecord) bool {
-	detection := detect.Resume(st.Snapshot)
-	detection.Advance(st.Snapshot, st.Snapshot.Range.End, nil)
-
-	return hasEarlierAlert(st.Snapshot, detection, old) || hasChangedPath(detection, old)
-}
-
-// hasChangedPath reports whether the code path of a minor incident may still differ from the usual one.
-func hasChangedPath(detection *detect.State, old *diagnosisv1.IncidentRecord) bool {
-	if old.GetIncident().GetSeverity() != diagnosisv1.Severity_SEVERITY_INFO {
-		return false
-	}
-
-	for _, signal := range old.GetSignals() {
-		kind := symptom.Kind(signal.GetKind())
-
-		isPath := kind == symptom.CodePath || kind == symptom.LostContext
-		if isPath && detection.Paths.MayContinue(signal.GetEntity(), fault(old)) {
-			return true
-		}
-	}
-
-	return false
-}
-
-// hasEarlierAlert reports whether an alert of an incident is open, although its last harm precedes the snapshot. Its
+// awaitsHealth reports whether the test of an alert has not ended, although its last harm precedes the snapshot. Its
 // operation is then rarely used, or its harm is expected to return.
-func hasEarlierAlert(s *evidence.Snapshot, detection *detect.State, old *diagnosisv1.IncidentRecord) bool {
-	for _, a := range detection.Alerts {
-		isOwn := func(signal *diagnosisv1.IncidentRecord_Signal) bool {
-			return signal.GetPeer() == a.Owner && signal.GetHarm() == string(a.Kind)
-		}
+func (st *step) awaitsHealth(a *alert.Alert) bool {
+	state := st.Detection.State
 
-		isEarlier := a.Range.End <= s.Range.Start && a.Range.Overlaps(fault(old))
-		if a.Status != detect.Resolved && isEarlier && slices.ContainsFunc(old.GetSignals(), isOwn) {
-			return true
-		}
+	if kind := symptom.Kind(a.Kind); kind == symptom.CodePath || kind == symptom.LostContext {
+		return !a.Pages() && state.Paths.MayContinue(a.Service, a.Range)
 	}
 
-	return false
+	return slices.ContainsFunc(state.Alerts, func(run *detect.Alert) bool {
+		isEarlier := run.Range.End <= st.Snapshot.Range.Start && run.Range.Overlaps(a.Range)
+		return run.Status != detect.Resolved && isEarlier && run.Owner == a.Owner && string(run.Kind) == a.Kind
+	})
 }
 
 // hasMoreSupport reports whether s has telemetry that was missing from an earlier measurement.
@@ -144,7 +116,7 @@ func hasMoreSupport(s *evidence.Snapshot, earlier *diagnosisv1.IncidentRecord_Su
 // outlasts reports whether the symptoms of next continue after those of old.
 func outlasts(next, old *diagnosisv1.IncidentRecord) bool {
 	excess := fault(next).End.Sub(fault(old).End)
-	if excess > onsetTolerance {
+	if excess > alert.OnsetTolerance {
 		return true
 	}
 	return excess > 0 && report.IsOpen(next.GetIncident())
@@ -153,7 +125,7 @@ func outlasts(next, old *diagnosisv1.IncidentRecord) bool {
 // addsChange reports whether after has a new change that is implicated or coincides with the incident.
 func addsChange(after, before *diagnosisv1.Incident) bool {
 	during := report.Fault(before)
-	during.Start = during.Start.Add(-onsetTolerance)
+	during.Start = during.Start.Add(-alert.OnsetTolerance)
 
 	for _, c := range after.GetChanges() {
 		if findChange(before, c) != nil {

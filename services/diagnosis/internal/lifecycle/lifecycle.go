@@ -1,15 +1,12 @@
-// Package lifecycle is the state machine of incidents. It is the same for harm in the request ledger, for harm in
-// metrics and for bad states, and for live and replayed telemetry. This file has all transitions:
+// Package lifecycle applies one analysis to the stored incidents of a tenant, for live and for replayed telemetry.
 //
-//	(none)   → open      an analysis finds harm that no incident has
-//	open     → open      its harm continues; the explanation, the severity and the figures may change
-//	open     → resolved  later telemetry shows that all its harm has ended
-//	resolved → open      its harm has continued after its resolution, or has returned because its remediation was undone
-//
-// An incident is identified by its harm; see identity.go. All decisions use event time. Only live.go reads the clock.
+// Package alert follows what the detectors report, package group forms incidents from the alerts, and package dispatch
+// decides their messages. The diagnosis only describes an incident, so its failure withholds no page. All decisions
+// use event time. Only live.go reads the clock.
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -19,7 +16,9 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/group"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -31,16 +30,20 @@ import (
 const (
 	// HoldTime is how long analyses must contradict an incident before it changes. It spans three live analyses.
 	HoldTime = 10 * time.Second
-	// minDuration is the length of symptoms from which an incident opens with an unconfirmed cause. Before that,
+	// minDuration is the age from which an incident opens with an unconfirmed cause. Before that,
 	// some senders have not exported their part of the evidence.
 	minDuration = 15 * time.Second
+	// gradingTime is the age by which a gross slowdown has paged.
+	gradingTime = harm.MaxStall + minDuration
 )
 
 // Pass is the result of one analysis with its context.
 type Pass struct {
 	// Snapshot ends at the event time of the pass.
-	Snapshot *evidence.Snapshot
-	Found    []rca.Incident
+	Snapshot  *evidence.Snapshot
+	Detection *rca.Detection
+	// Explain is like rca.Detection.Explain, but may fail. The text of its error completes a sentence. It may be nil.
+	Explain func(parts []rca.Part, isPageDue bool) (*rca.Finding, error)
 	// Stored has the incidents that are open, or overlap the snapshot or its RemediatedRanges. They are not modified.
 	Stored []*diagnosisv1.IncidentRecord
 	// IDs has those of all incidents of the tenant, including the ones that are not in Stored.
@@ -80,45 +83,82 @@ func (u Update) ID() string {
 // step holds the state of one call to Step.
 type step struct {
 	Pass
-	updates  []Update
-	deferred bool
+	now evidence.Time
+	// grouping.Incidents begins with one element for each of Stored.
+	grouping      *rca.Grouping
+	explainErrors map[*group.Incident]error
+
+	updates []Update
+	due     evidence.Time
 }
 
-// Step returns the updates that follow from p, and whether it deferred any to a later pass. It is deterministic.
-func Step(p Pass) (updates []Update, deferred bool) {
-	st := step{Pass: p}
+// Step returns the next versions of the incidents of p, which may be unchanged, without their new messages. If it has
+// postponed a decision, it also returns the event time at which that is due. It is deterministic.
+func Step(p Pass) (updates []Update, due evidence.Time) {
+	st := step{Pass: p, now: p.Snapshot.Range.End, explainErrors: map[*group.Incident]error{}}
 
-	tracks, unclaimed := st.assign()
-	for _, t := range tracks {
-		switch {
-		case fault(t.old).End > p.Snapshot.Range.End:
-			// The incident has seen later data than this pass.
-		case len(t.found) > 0:
-			st.follow(t)
-		case t.successor != nil:
-			st.handOver(t)
-		default:
-			st.resolveUnfound(t.old)
+	var stored []*group.Incident
+	for _, old := range p.Stored {
+		stored = append(stored, loadGroup(old))
+	}
+
+	added := st.advanceAlerts(stored)
+	st.grouping = p.Detection.Group(stored, added, st.explain)
+	st.linkUndone()
+
+	for n, g := range st.grouping.Incidents {
+		if n < len(p.Stored) {
+			st.follow(p.Stored[n], g)
+		} else {
+			st.open(g)
 		}
 	}
 
-	for _, next := range unclaimed {
-		st.open(next)
-	}
-
-	for _, old := range p.Stored {
-		st.recordUndos(old)
-	}
-
-	return st.updates, st.deferred
+	return st.updates, st.due
 }
 
-func (st *step) open(next *diagnosisv1.IncidentRecord) {
+// advanceAlerts applies the observations to the stored alerts, and returns the new alerts.
+func (st *step) advanceAlerts(stored []*group.Incident) (added []*group.Member) {
+	var (
+		members []*group.Member
+		alerts  []*alert.Alert
+	)
+
+	hadPaged := map[*group.Member]bool{}
+
+	for _, g := range stored {
+		for _, m := range g.Members {
+			members = append(members, m)
+			alerts = append(alerts, m.Alert)
+			hadPaged[m] = m.Pages()
+		}
+	}
+
+	for _, a := range alert.Step(alerts, observe(st.Snapshot, st.Detection), st.now) {
+		added = append(added, &group.Member{Alert: a})
+	}
+
+	for _, m := range append(members, added...) {
+		m.HasEscalated = m.Pages() && !hadPaged[m]
+		m.IsYoung = st.now.Sub(m.Range.Start) < gradingTime
+	}
+
+	return added
+}
+
+func (st *step) postpone(until evidence.Time) { st.due = min(cmp.Or(st.due, until), until) }
+
+func (st *step) open(g *group.Incident) {
+	next := st.describe(g)
+	if next == nil {
+		return
+	}
+
 	i := next.GetIncident()
 
-	isTentative := fault(next).Duration() < minDuration && i.GetVerdict() != diagnosisv1.Verdict_VERDICT_CONFIRMED
-	if st.Provisional && report.IsOpen(i) && isTentative {
-		st.deferred = true
+	isTentative := st.now.Sub(fault(next).Start) < minDuration && i.GetVerdict() != diagnosisv1.Verdict_VERDICT_CONFIRMED
+	if st.Provisional && g.IsOpen() && isTentative {
+		st.postpone(st.now.Add(eventtime.Step))
 		return
 	}
 
@@ -133,209 +173,100 @@ func (st *step) open(next *diagnosisv1.IncidentRecord) {
 		i.Id = id.New(i.GetStartTime().AsTime(), n)
 	}
 
-	i.Live = st.isLive(i)
-
-	st.put(Update{New: next, Diagnosed: true})
+	st.put(Update{New: next, Diagnosed: true}, g)
 }
 
-// follow updates an incident whose harm was found again.
-func (st *step) follow(t *track) {
-	t.dropEarlierFindings()
-
-	old, next := t.old, t.combined()
-
-	if reason := history.Outgrows(next, old.GetAtDisposition()); reason != "" && outlasts(next, old) {
-		old = proto.CloneOf(old)
-		report.VoidDisposition(old, reason)
+// follow updates a stored incident from its alerts.
+func (st *step) follow(old *diagnosisv1.IncidentRecord, g *group.Incident) {
+	if isMerged := len(g.Members) == 0 && !g.IsKept && !g.HasPaged; isMerged {
+		st.updates = append(st.updates, Update{Old: old})
+		return
 	}
 
-	u := st.revise(old, next)
-	u.Old = t.old
+	st.retractUnobserved(old, g)
 
-	if t.recursIn(next) {
-		addOnsets(u.New, next)
+	if young := g.Awaited(); young != nil {
+		st.postpone(young.Range.Start.Add(gradingTime))
 	}
 
-	i := u.New.GetIncident()
-	i.Live = report.IsOpen(i) && st.isLive(next.GetIncident())
+	u := Update{New: proto.CloneOf(old)}
+	hasSeenLaterData := fault(old).End > st.now
 
-	for _, absorbed := range t.absorbed {
-		if st.isRemovable(absorbed) {
-			addMessages(i, absorbed.GetIncident().GetMessages()...)
+	if next := st.describe(g); next != nil && !hasSeenLaterData {
+		if reason := history.Outgrows(next, old.GetAtDisposition()); reason != "" && outlasts(next, old) {
+			report.VoidDisposition(u.New, reason)
+		}
+
+		if n := st.grouping.CauseOf(g); g.HasPaged && n >= 0 {
+			setPartOf(u.New, st.Stored[n])
+		} else {
+			u = st.revise(u.New, next, g.IsOpen(), st.grouping.Findings[g] != nil)
 		}
 	}
 
-	st.put(u)
+	u.Old = old
+	st.addUndos(u.New)
+	st.put(u, g)
 }
 
-// revise returns the update of an incident to what was found of its harm.
-func (st *step) revise(old, next *diagnosisv1.IncidentRecord) Update {
-	before, after := old.GetIncident(), next.GetIncident()
-	kept := proto.CloneOf(old)
+// retractUnobserved handles the firing alerts that no detector reports.
+func (st *step) retractUnobserved(old *diagnosisv1.IncidentRecord, g *group.Incident) {
+	for _, m := range g.Members {
+		if m.Observation != nil || !m.IsFiring() || !st.showsRecovery(old, m.Alert) {
+			continue
+		}
 
-	// Two analyses may place the end of the same harm one window apart.
-	hasContinued := fault(next).End.Sub(fault(old).End) > eventtime.Step
-
-	// Reopening pages again. Minor harm or a condition that outlasts the fault must not do that.
-	isSideEffect := after.GetSeverity() == diagnosisv1.Severity_SEVERITY_INFO && before.GetSeverity() > after.GetSeverity()
-
-	// Nor must harm from before the resolution. Analyses of different ranges can disagree about it in turn.
-	isStale := report.IsOpen(after) && fault(next).End <= lastResolution(before)
-	staysResolved := !report.IsOpen(before) && (!hasContinued || isSideEffect || isStale)
-
-	switch {
-	case staysResolved && (report.IsOpen(after) || !st.isExplainable(old) || !st.hasNewEvidence(old, next)):
-		report.ContinueChart(kept.GetIncident(), after)
-	case !st.isExplainable(old), losesCause(after, before), showsOnlyBacklog(after, before), blamesRejectedChange(after, before):
-		st.extend(kept, next)
-	case contradicts(after, before) && st.hold(kept):
-	default:
-		after.Id = before.GetId()
-		after.Anomalies = before.GetAnomalies()
-		after.Difference = before.GetDifference()
-		after.Messages = slices.Clone(before.GetMessages())
-		next.CreateTime = old.GetCreateTime()
-		report.KeepUserInput(after, before)
-		report.KeepDetails(after, before)
-		report.RecordRevisions(after, before)
-
-		return Update{Old: old, New: next, Diagnosed: true}
-	}
-
-	return Update{Old: old, New: kept}
-}
-
-// losesCause reports whether a named cause would be replaced by no explanation.
-func losesCause(after, before *diagnosisv1.Incident) bool {
-	return report.FirstCause(before) != nil && report.IsUnexplained(after)
-}
-
-// showsOnlyBacklog reports whether the outage of a consumer would be replaced by the backlog that it has left.
-func showsOnlyBacklog(after, before *diagnosisv1.Incident) bool {
-	was, is := report.FirstCause(before), report.FirstCause(after)
-
-	isBacklog := was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_DOWN && is.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONSUMER_LAG
-	isDraining := after.GetImpact().GetHarm() == string(harm.Slow)
-
-	return was.GetServiceId() == is.GetServiceId() && isBacklog && isDraining
-}
-
-// blamesRejectedChange reports whether a cause would be replaced, without confirmation, by a change of another entity
-// that was rejected when the telemetry of the onset was complete. The sample of that time only shrinks afterward, and
-// loses the successful calls that cleared the change.
-func blamesRejectedChange(after, before *diagnosisv1.Incident) bool {
-	isSettled := report.Fault(before).Duration() > lastExport+onsetTolerance && before.GetVerdict() != diagnosisv1.Verdict_VERDICT_INCONCLUSIVE
-	if !isSettled || report.SameEntity(after, before) || after.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED {
-		return false
-	}
-
-	for _, c := range after.GetChanges() {
-		if earlier := findChange(before, c); c.GetImplicated() && earlier != nil && !earlier.GetImplicated() {
-			return true
+		if m.Retract(st.now, !st.Provisional); m.IsFiring() && g.IsOpen() {
+			st.postpone(m.Unobserved.Add(alert.RetractionTime))
 		}
 	}
-
-	return false
 }
 
-// contradicts reports whether the first cause changed other than by becoming more specific.
-func contradicts(after, before *diagnosisv1.Incident) bool {
-	was, is := report.FirstCause(before), report.FirstCause(after)
-	if was == nil {
-		return false
-	}
-
-	refined := was.GetServiceId() == is.GetServiceId() && was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_UNKNOWN
-
-	return !refined && !report.SameCause(after, before)
-}
-
-// extend updates the state, the harm and the figures of a record, and keeps its diagnosis.
-func (st *step) extend(record, next *diagnosisv1.IncidentRecord) {
-	i, found := record.GetIncident(), next.GetIncident()
-
-	i.Severity = max(i.GetSeverity(), found.GetSeverity())
-	i.Adopted = found.GetAdopted()
-	report.AddOperations(record, next)
-	report.SetEnd(i, max(fault(next).End, fault(record).End), report.IsOpen(found))
-
-	record.DisputeTime = nil
-	if record.GetManualEnd() == 0 && len(record.GetRemediations()) == 0 { // verification checks the harm that an action was for
-		addSignals(record, next.GetSignals())
-	}
-
-	if st.coversStart(record) {
-		i.Impact = found.GetImpact()
+// setPartOf records that an open incident has the cause of another one, so that no plan acts on its earlier cause.
+func setPartOf(record, other *diagnosisv1.IncidentRecord) {
+	i := record.GetIncident()
+	if !report.IsOpen(i) {
 		return
 	}
 
-	report.ContinueChart(i, found)
-	report.ContinueErrors(i, found)
-	report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
-}
+	report.Warn(i, "The harm of this incident is now explained as a part of incident "+other.GetIncident().GetId()+".")
 
-// handOver updates an incident whose harm is now explained as a part of another one. If nobody has seen it, only its
-// messages remain. Otherwise it lasts as long as that harm, because resolving it would announce a recovery.
-func (st *step) handOver(t *track) {
-	if st.isRemovable(t.old) {
-		st.updates = append(st.updates, Update{Old: t.old})
-		return
-	}
-
-	if !report.IsOpen(t.old.GetIncident()) {
-		return
-	}
-
-	next := proto.CloneOf(t.old)
-	i := next.GetIncident()
-
-	report.SetEnd(i, max(fault(t.joined).End, fault(next).End), report.IsOpen(t.joined.GetIncident()))
-	report.Warn(i, "The harm of this incident is now explained as a part of incident "+t.successor.GetIncident().GetId()+".")
-
-	next.DisputeTime = nil
-
-	// No remediation may act on a cause that has been replaced.
-	if !isPinned(next) {
+	if !isPinned(record) {
 		i.Verdict = diagnosisv1.Verdict_VERDICT_INCONCLUSIVE
 	}
-
-	st.put(Update{Old: t.old, New: next})
 }
 
-// resolveUnfound resolves an open incident whose harm was not found, if the snapshot would have shown it.
-func (st *step) resolveUnfound(old *diagnosisv1.IncidentRecord) {
-	if !report.IsOpen(old.GetIncident()) || !st.showsRecovery(old) {
-		return
+// applyAlerts sets the state, the end and the severity of an incident.
+func (st *step) applyAlerts(record *diagnosisv1.IncidentRecord, g *group.Incident) {
+	i := record.GetIncident()
+
+	var end evidence.Time
+
+	var severity diagnosisv1.Severity
+
+	isObserved := false
+
+	for _, m := range g.Deciding() {
+		end = max(end, m.Range.End)
+		severity = max(severity, severityOf(m))
+		isObserved = isObserved || m.Observation != nil && m.Range.End <= st.now
 	}
 
-	next := proto.CloneOf(old)
-	if !st.hold(next) {
-		report.SetEnd(next.GetIncident(), fault(old).End, false)
-	}
+	i.Severity = cmp.Or(severity, i.GetSeverity())
+	report.SetEnd(i, cmp.Or(end, fault(record).End), g.IsOpen())
+	report.SetOwnAlerts(record, storedAlerts(g, st.Snapshot))
+	i.Live = isObserved && st.isLive(i)
 
-	st.put(Update{Old: old, New: next})
+	record.ResolveTime = 0
+	if !g.IsOpen() {
+		record.ResolveTime = int64(cmp.Or(g.Resolved, st.now))
+	}
 }
 
-// hold records that the pass contradicts an incident, and reports whether to keep the incident as it is for now.
-func (st *step) hold(record *diagnosisv1.IncidentRecord) bool {
-	now := st.Snapshot.Range.End.UTC()
+// put completes an update with the alerts and the rules, and adds it.
+func (st *step) put(u Update, g *group.Incident) {
+	st.applyAlerts(u.New, g)
 
-	if record.GetDisputeTime() == nil {
-		record.DisputeTime = timestamppb.New(now)
-	}
-
-	if !st.Provisional || now.Sub(record.GetDisputeTime().AsTime()).Abs() >= HoldTime {
-		record.DisputeTime = nil
-		return false
-	}
-
-	st.deferred = true
-
-	return true
-}
-
-// put adds an update with its messages, unless it changes nothing.
-func (st *step) put(u Update) {
 	before, after := u.Old.GetIncident(), u.New.GetIncident()
 
 	// Later rules do not change the grade of an incident that has ended.
@@ -344,10 +275,6 @@ func (st *step) put(u Update) {
 		u.New.Grade = u.Old.GetGrade()
 	} else {
 		u.New.Grade = grade.Of(u.New, st.Rules)
-	}
-
-	if isSilenced := u.New.GetManualEnd() != 0 || after.GetDisposition() != nil; !isSilenced {
-		addMessages(after, messagesFor(report.Public(u.Old), report.Graded(u.New), st.Snapshot.Range.End)...)
 	}
 
 	reopened := !report.IsOpen(before) && report.IsOpen(after)
@@ -359,7 +286,28 @@ func (st *step) put(u Update) {
 		after.UpdateTime = timestamppb.New(st.Now)
 	}
 
-	if !proto.Equal(u.Old, u.New) {
+	// An open incident may have a message that waits.
+	if report.IsOpen(after) || !proto.Equal(u.Old, u.New) {
 		st.updates = append(st.updates, u)
 	}
+}
+
+// predecessor returns the replayed incident whose ID a new one takes, or nil.
+func (st *step) predecessor(next *diagnosisv1.IncidentRecord) (best *diagnosisv1.IncidentRecord) {
+	isAffected := func(service string) bool { return slices.Contains(next.GetIncident().GetServiceIds(), service) }
+
+	for _, old := range st.Replayed {
+		mayBeSame := fault(old).Overlaps(fault(next)) && slices.ContainsFunc(old.GetIncident().GetServiceIds(), isAffected)
+
+		if mayBeSame && !st.isTaken(old.GetIncident().GetId()) && (best == nil || shareCause(old, next)) {
+			best = old
+		}
+	}
+
+	return best
+}
+
+// isTaken reports whether any incident of the tenant has an ID.
+func (st *step) isTaken(id string) bool {
+	return slices.Contains(st.IDs, id) || slices.ContainsFunc(st.updates, func(u Update) bool { return u.ID() == id })
 }

@@ -73,11 +73,30 @@ func live(now int, found ...rca.Incident) Pass {
 		times = append(times, seconds(0, second).End)
 	}
 
+	detection := &rca.Detection{State: detect.NewState()}
+	for _, f := range found {
+		detection.Runs = append(detection.Runs, rca.Run{Incident: f.Incident})
+	}
+
+	// An incident has the diagnosis of its first run, or of a later one that outlasts it.
+	explain := func(parts []rca.Part, _ bool) (*rca.Finding, error) {
+		finding := detection.Describe(parts)
+
+		for n, p := range parts {
+			if n == 0 || found[p.Run].Ongoing && !found[parts[0].Run].Ongoing {
+				finding.Diagnosis = found[p.Run].Diagnosis
+			}
+		}
+
+		return finding, nil
+	}
+
 	return Pass{
 		Snapshot: &evidence.Snapshot{
 			Range: r, Complete: r.End, Series: []evidence.Series{{Entity: "web", Times: times}},
 		},
-		Found: found, Written: seconds(now-5, now), Provisional: true, Now: r.End.UTC(),
+		Detection: detection, Explain: explain,
+		Written: seconds(now-5, now), Provisional: true, Now: r.End.UTC(),
 	}
 }
 
@@ -91,6 +110,18 @@ func isFinal(p *Pass)    { p.Provisional = false }
 func isPartial(p *Pass)  { p.Snapshot.Partial = true }
 func isRepeated(p *Pass) { p.Written = evidence.Range{} }
 
+func stepAndDispatch(p Pass) []Update {
+	updates, _ := Step(p)
+
+	for _, u := range updates {
+		if u.New != nil {
+			Policy{Now: p.Now}.Dispatch(u.New, p.Snapshot.Range.End, !p.Provisional)
+		}
+	}
+
+	return updates
+}
+
 // apply returns the cause and the messages of each incident, in the order of their first messages.
 func apply(passes ...Pass) (incidents []string) {
 	stored := map[string]*diagnosisv1.IncidentRecord{}
@@ -103,8 +134,7 @@ func apply(passes ...Pass) (incidents []string) {
 			p.Stored = append(p.Stored, stored[id])
 		}
 
-		updates, _ := Step(p)
-		for _, u := range updates {
+		for _, u := range stepAndDispatch(p) {
 			stored[u.ID()] = u.New
 			if u.New == nil {
 				delete(stored, u.ID())
@@ -216,14 +246,14 @@ func TestStep(t *testing.T) {
 		},
 		"cause with a later onset does not split": {
 			[]Pass{first, live(230, joined(ongoing("b", 200, 230), ended("a", 100, 120))), live(240, joined(ongoing("b", 200, 240), ended("a", 100, 120)))},
-			[]string{"125 opened, 240 cause_changed: b"},
+			[]string{"125 opened, 230 spread, 240 cause_changed: b"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, tc.want, apply(tc.passes...)) })
 	}
 }
 
-func TestFindingReopensItsOwnIncidentIfALaterOnePrecedesTheSnapshot(t *testing.T) {
+func TestHarmThatCoversTwoAlertsReopensOnlyTheLaterIncident(t *testing.T) {
 	returned := live(720, ongoing("a", 100, 720))
 	returned.Snapshot.Range = seconds(420, 720)
 
@@ -231,10 +261,10 @@ func TestFindingReopensItsOwnIncidentIfALaterOnePrecedesTheSnapshot(t *testing.T
 		live(125, ongoing("a", 100, 120)), live(210, ended("a", 100, 190)),
 		live(320, ongoing("a", 300, 320)), live(400, ended("a", 300, 380)), returned,
 	)
-	require.Equal(t, []string{"125 opened, 210 resolved, 720 opened: a", "320 opened, 400 resolved: a"}, got)
+	require.Equal(t, []string{"125 opened, 210 resolved: a", "320 opened, 400 resolved, 720 opened: a"}, got)
 }
 
-func TestJoinedIncidentIsKeptOnlyIfItWasLive(t *testing.T) {
+func TestIncidentsThatHavePagedStayApart(t *testing.T) {
 	both := func(now int) Pass { return live(now, joined(ongoing("a", 100, now), ongoing("b", 110, now))) }
 	passes := []Pass{live(125, ongoing("a", 100, 125)), live(130, ongoing("a", 100, 130), ongoing("b", 110, 130)), both(140), both(150)}
 
@@ -247,7 +277,7 @@ func TestJoinedIncidentIsKeptOnlyIfItWasLive(t *testing.T) {
 		passes[i].Now = passes[i].Now.AddDate(0, 0, 1)
 	}
 
-	require.Equal(t, []string{"125 opened, 130 opened: a"}, apply(passes...))
+	require.Equal(t, []string{"125 opened: a", "130 opened: b"}, apply(passes...), "a replay has the same incidents")
 }
 
 func TestIncidentOfRareOperationFollowsItsAlert(t *testing.T) {
@@ -255,12 +285,9 @@ func TestIncidentOfRareOperationFollowsItsAlert(t *testing.T) {
 		state := detect.NewState()
 		state.Alerts = []*detect.Alert{{Owner: "a", Kind: harm.Failed, Status: status, Range: seconds(100, 120)}}
 
-		checkpoint, err := state.Encode()
-		require.NoError(t, err)
-
 		p := edited(live(now), isFinal)
 		p.Snapshot.Range.Start = seconds(0, now-300).End
-		p.Snapshot.Checkpoint = checkpoint
+		p.Detection.State = state
 
 		return p
 	}
@@ -283,17 +310,6 @@ func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
 	require.Equal(t, []string{": a"}, apply(first, edited(later(), isRepeated)), "restart")
 	require.Equal(t, []string{": b"}, apply(first, late), "late data")
 	require.Equal(t, []string{": b"}, apply(first, grown), "late data before a restart")
-}
-
-func TestIncidentKeepsItsFirstAndLatestMessages(t *testing.T) {
-	i := new(diagnosisv1.Incident)
-	for n := range 2 * maxMessages {
-		addMessages(i, &diagnosisv1.IncidentMessage{Title: fmt.Sprint(n)})
-	}
-
-	require.Len(t, i.GetMessages(), maxMessages)
-	require.Equal(t, "0", i.GetMessages()[0].GetTitle())
-	require.Equal(t, "99", i.GetMessages()[maxMessages-1].GetTitle())
 }
 
 func TestRiseOfChronicFailuresInAMetricIsAnotherIncident(t *testing.T) {

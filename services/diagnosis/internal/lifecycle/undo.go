@@ -4,11 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/group"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -45,20 +43,50 @@ func undoesRemediationOf(record *diagnosisv1.IncidentRecord, edit *diagnosisv1.C
 	return slices.ContainsFunc(report.RemediationTimes(record.GetIncident()), func(t time.Time) bool { return t.Sub(written).Abs() <= maxWriteDelay })
 }
 
-// recursIn reports whether a finding is the return of the harm of the incident, after its remediation was undone.
-func (t *track) recursIn(next *diagnosisv1.IncidentRecord) bool {
+// linkUndone moves each new incident that follows the undo of a remediation into the incident of that remediation.
+func (st *step) linkUndone() {
+	for _, added := range st.grouping.Incidents[len(st.Stored):] {
+		n := slices.IndexFunc(st.Stored, func(old *diagnosisv1.IncidentRecord) bool { return st.recursIn(old, added) })
+		if n < 0 {
+			continue
+		}
+
+		for _, m := range added.Members {
+			m.Link = "the harm has returned after the remediation was undone"
+		}
+
+		g := st.grouping.Incidents[n]
+		g.Members = append(g.Members, added.Members...)
+		added.Members = nil
+
+		if g.IsOpen() {
+			g.Resolved = 0
+		}
+	}
+
+	st.grouping.Explain(st.explain)
+}
+
+// recursIn reports whether some alerts are the return of the harm of an incident, after its remediation was undone.
+func (st *step) recursIn(old *diagnosisv1.IncidentRecord, added *group.Incident) bool {
+	found := st.grouping.Findings[added]
+
 	// An incident that a user has closed would hide the harm.
-	if t.old.GetManualEnd() != 0 || t.old.GetIncident().GetDisposition() != nil {
+	if found == nil || len(old.GetRemediations()) == 0 || old.GetManualEnd() != 0 || old.GetIncident().GetDisposition() != nil {
 		return false
 	}
 
-	for _, c := range next.GetIncident().GetChanges() {
-		if !c.GetImplicated() && !shareHarm(t.old, next) {
+	hasKey := slices.ContainsFunc(loadGroup(old).Members, func(own *group.Member) bool {
+		return slices.ContainsFunc(added.Members, func(m *group.Member) bool { return own.Key == m.Key })
+	})
+
+	for _, c := range report.Diagnosis(st.Snapshot, found.Diagnosis).GetChanges() {
+		if !c.GetImplicated() && !hasKey {
 			continue
 		}
 
 		for _, e := range incidentreport.Edits(c) {
-			if undoesRemediationOf(t.old, e) && evidence.TimeOf(e.GetTime().AsTime()) < fault(next).End {
+			if undoesRemediationOf(old, e) && timeOf(e.GetTime()) < found.Window.Fault.End {
 				return true
 			}
 		}
@@ -67,42 +95,14 @@ func (t *track) recursIn(next *diagnosisv1.IncidentRecord) bool {
 	return false
 }
 
-// dropEarlierFindings removes the findings that had ended before a recurrence, which are no concurrent faults.
-func (t *track) dropEarlierFindings() {
-	var start evidence.Time
-
-	for _, next := range t.found {
-		if t.recursIn(next) {
-			start = max(start, fault(next).Start)
-		}
-	}
-
-	t.found = slices.DeleteFunc(t.found, func(next *diagnosisv1.IncidentRecord) bool { return fault(next).End < start })
-}
-
-// recordUndos adds the edits that have undone a remediation to its incident. The findings do not suffice, because the
-// harm may not return until a pod starts.
-func (st *step) recordUndos(old *diagnosisv1.IncidentRecord) {
-	if len(old.GetRemediations()) == 0 || len(st.Snapshot.Edits) == 0 {
-		return
-	}
-
-	n := slices.IndexFunc(st.updates, func(u Update) bool { return u.Old == old })
-	if n >= 0 {
-		st.addUndos(st.updates[n].New) // it is not nil, because the incident is pinned
-		return
-	}
-
-	next := proto.CloneOf(old)
-	if st.addUndos(next); !proto.Equal(old, next) {
-		st.updates = append(st.updates, Update{Old: old, New: next})
-	}
-}
-
-// addUndos adds each undo in the snapshot to a record, and the first edit that supersedes it.
+// addUndos adds each undo in the snapshot to a record, and the first edit that supersedes it. Alerts do not
+// suffice, because the harm may not return until a pod starts.
 func (st *step) addUndos(record *diagnosisv1.IncidentRecord) {
+	if len(record.GetRemediations()) == 0 {
+		return
+	}
+
 	i := record.GetIncident()
-	listed := len(i.GetChanges())
 	undo := incidentreport.UndoneRevert(i)
 
 	for n := range st.Snapshot.Edits {
@@ -121,22 +121,4 @@ func (st *step) addUndos(record *diagnosisv1.IncidentRecord) {
 			report.AddEditAfterUndo(i, edit)
 		}
 	}
-
-	if len(i.GetChanges()) > listed {
-		i.UpdateTime = timestamppb.New(st.Now)
-	}
-}
-
-// addOnsets adds the onsets at which the harms of a record have returned, which identify it once the undo has left the
-// snapshot. It adds no other harm, because verification checks the harm that an action was for.
-func addOnsets(record, next *diagnosisv1.IncidentRecord) {
-	var returned []*diagnosisv1.IncidentRecord_Signal
-
-	for _, s := range next.GetSignals() {
-		if slices.ContainsFunc(record.GetSignals(), func(own *diagnosisv1.IncidentRecord_Signal) bool { return isSameHarm(own, s) }) {
-			returned = append(returned, s)
-		}
-	}
-
-	addSignals(record, returned)
 }

@@ -31,14 +31,16 @@ func (all *timeline) step(p Pass, edits ...evidence.Edit) []Update {
 		}
 	}
 
-	updates, _ := Step(p)
+	updates := stepAndDispatch(p)
 	for _, u := range updates {
-		if n := slices.Index(*all, u.Old); n >= 0 {
+		if n := slices.Index(*all, u.Old); u.Old != nil {
 			(*all)[n] = u.New
 		} else {
 			*all = append(*all, u.New)
 		}
 	}
+
+	*all = slices.DeleteFunc(*all, func(r *diagnosisv1.IncidentRecord) bool { return r == nil })
 
 	return updates
 }
@@ -76,12 +78,12 @@ func TestUndoneRevertReopensItsIncident(t *testing.T) {
 			require.Equal(t, "Revert", history.Describe(all[0]).GetFix())
 
 			for _, now := range []int{at + 30, at + 35} {
-				p := live(now, after(undo, ongoing("a", at+5, now)))
+				found := []rca.Incident{after(undo, ongoing("a", at+5, now))}
 				if at < 900 {
-					p.Found = append(p.Found, ended("a", 100, 160))
+					found = append(found, ended("a", 100, 160))
 				}
 
-				all.step(p, undo)
+				all.step(live(now, found...), undo)
 			}
 
 			require.Len(t, all, 1)

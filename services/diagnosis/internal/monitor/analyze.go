@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/redact"
@@ -32,7 +33,7 @@ const (
 	// healthInterval is how often service states are assessed while no incident changes.
 	healthInterval = 15 * time.Second
 	// The time between analyses of healthy live data is proportional to their size.
-	idlePerSeries = 5 * time.Millisecond
+	waitPerSeries = 5 * time.Millisecond
 	// uncachedCostFactor applies to a large system, whose series are read again for each of them.
 	uncachedCostFactor = 3
 )
@@ -46,12 +47,7 @@ var (
 func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome schedule.Outcome, err error) {
 	defer recoverAsError(&err)
 
-	view := m.deps.Store.View(task.Tenant)
-	state := m.prepare(task.Tenant, view)
-
-	run := &taskRun{Monitor: m, task: task, state: state, started: task.Started}
-	run.draft = &draft{view: view, changes: map[string]*change{}}
-	run.snapshotRange = schedule.Expand(task.Range, view.Known())
+	run := m.newRun(task)
 
 	if outcome, err = run.analyze(ctx); err != nil {
 		return outcome, err
@@ -61,6 +57,15 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	outcome.Until = run.replayEnd()
 
 	return outcome, nil
+}
+
+func (m *Monitor) newRun(task schedule.Task) *taskRun {
+	view := m.deps.Store.View(task.Tenant)
+
+	return &taskRun{
+		Monitor: m, task: task, state: m.prepare(task.Tenant, view), started: task.Started,
+		draft: &draft{view: view, changes: map[string]*change{}}, snapshotRange: schedule.Expand(task.Range, view.Known()),
+	}
 }
 
 // recoverAsError turns a panic into an error, because the same stored telemetry would otherwise crash the process
@@ -88,13 +93,15 @@ type taskRun struct {
 type findings struct {
 	source.Reading
 	model     rca.Model
-	incidents []rca.Incident
+	detection *rca.Detection
 	// points is the most that a series has in the range of the task.
 	points int
 }
 
 // analyze advances detection, replays the range unless it is live, and updates the incidents at its end.
 func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
+	t.state.forgetWindows(t.task.Range)
+
 	if err := t.resume(ctx); err != nil {
 		return schedule.Outcome{}, err
 	}
@@ -156,54 +163,70 @@ func (t *taskRun) find(ctx context.Context) (f findings, err error) {
 		return f, err
 	}
 
-	f.incidents, err = t.findUnusual(ctx, t.state, f.Input, f.model)
+	if f.detection, err = t.findUnusual(ctx, t.state, f.Input, f.model); err != nil {
+		return f, err
+	}
+
+	runs, err := t.findSteadyHarm(ctx, f)
+	f.detection.Runs = append(f.detection.Runs, runs...)
+
 	return f, err
 }
 
-// step adds the changes to incidents that follow from f to the draft. It returns the findings that it has used, and
-// whether it deferred a decision.
-func (t *taskRun) step(ctx context.Context, f findings) (_ findings, deferred bool, err error) {
-	task, state := t.task, t.state
+// step adds the changes to incidents that follow from f to the draft. It returns the findings that it has used.
+func (t *taskRun) step(ctx context.Context, f findings) (_ findings, err error) {
+	state := t.state
 
 	// An analysis that finds harmed requests is repeated with attributes, so that a new incident has its cohort.
-	if hasHarmedRequests(f.incidents) && f.Snapshot.AttributesSince == 0 {
+	if hasHarmedRequests(f.detection.Runs) && f.Snapshot.AttributesSince == 0 {
 		state.attributesSince = collect.AllTraces
 
 		if f, err = t.find(ctx); err != nil {
-			return f, false, err
+			return f, err
 		}
 	}
 
 	state.attributesSince = 0
-	if hasHarmedRequests(f.incidents) {
+	if hasHarmedRequests(f.detection.Runs) {
 		state.attributesSince = collect.AllTraces
 	}
 
+	return f, t.apply(ctx, f, t.explainer(ctx, f.detection))
+}
+
+// apply passes the detected harm of f through the alerts, their groups and the dispatcher, into the draft.
+func (t *taskRun) apply(ctx context.Context, f findings, explain func([]rca.Part, bool) (*rca.Finding, error)) error {
+	task, state := t.task, t.state
+
 	near := f.Snapshot.Range
-	for _, i := range f.incidents {
+	for _, i := range f.detection.Runs {
 		near.Start = min(near.Start, i.Window.Fault.Start)
 	}
 
 	stored, err := t.storedNear(append(lifecycle.RemediatedRanges(f.Snapshot), near)...)
 	if err != nil {
-		return f, false, err
+		return err
 	}
 
-	updates, deferred := lifecycle.Step(lifecycle.Pass{
-		Snapshot: f.Snapshot, Found: f.incidents, Stored: stored, IDs: t.view.IDs(), Replayed: t.replayed, Written: task.Written,
+	updates, due := lifecycle.Step(lifecycle.Pass{
+		Snapshot: f.Snapshot, Detection: f.detection, Explain: explain,
+		Stored: stored, IDs: t.view.IDs(), Replayed: t.replayed, Written: task.Written,
 		Provisional: task.Provisional, Truncated: state.coverage.Continues(near.End), WriteTime: task.WriteTime,
 		Streams: state.streams.endsAt(task.WriteTime), Now: t.deps.Now(), Rules: t.view.Rules,
 	})
 	t.addUpdates(updates, f)
 
-	return f, deferred, nil
+	t.decisionDue = due
+	t.messageDue, err = t.dispatch(ctx, updates, f.Snapshot.Range.End)
+
+	return err
 }
 
 // conclude stores the changes to incidents and service states that follow from f.
 func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Outcome, err error) {
 	task, state := t.task, t.state
 
-	f, deferred, err := t.step(ctx, f)
+	f, err = t.step(ctx, f)
 	if err != nil {
 		return outcome, err
 	}
@@ -218,25 +241,28 @@ func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Ou
 		t.assess(task.Tenant, state, f)
 	}
 
+	deferred := t.decisionDue != 0
 	outcome = schedule.Outcome{
-		Unsettled: task.Range.End.Sub(f.Snapshot.Complete), Partial: f.Snapshot.Partial, Sparse: f.points <= sparsePoints, Urgent: deferred,
+		Unsettled: task.Range.End.Sub(f.Snapshot.Complete), Partial: f.Snapshot.Partial, Sparse: f.points <= sparsePoints, IsUndecided: deferred,
 	}
 
-	if deferred || !healthDue {
+	isWaiting := deferred || t.messageDue != 0
+	if isWaiting || !healthDue {
 		outcome.Unsettled = task.Range.Duration()
 	}
 
-	if !deferred && !hasActiveIncident(f.incidents) {
-		outcome.Idle = idleTime(f.Whole)
-	}
+	state.wakeTime = time.Time{}
 
-	state.wakeTime = t.started.Add(outcome.Idle / anomalySpeedup)
+	if !isWaiting && !hasActiveIncident(f.detection.Runs) {
+		outcome.Wait = healthyInterval(f.Whole)
+		state.wakeTime = t.started.Add(max(outcome.Wait/anomalySpeedup, eventtime.Step))
+	}
 
 	return outcome, nil
 }
 
-// idleTime returns the time between analyses of a healthy system, given its snapshot.
-func idleTime(s *evidence.Snapshot) time.Duration {
+// healthyInterval returns the time between analyses of a healthy system, given its snapshot.
+func healthyInterval(s *evidence.Snapshot) time.Duration {
 	n := len(s.Series)
 	for i := range s.Entries {
 		n += len(s.Entries[i].Charges)
@@ -246,13 +272,13 @@ func idleTime(s *evidence.Snapshot) time.Duration {
 		n *= uncachedCostFactor
 	}
 
-	return min(time.Duration(n)*idlePerSeries, schedule.MaxIdle)
+	return min(time.Duration(n)*waitPerSeries, schedule.MaxWait)
 }
 
-// hasActiveIncident reports whether any incident is ongoing. It ignores a chronic bad state, which has
+// hasActiveIncident reports whether any run is ongoing. It ignores a chronic bad state, which has
 // no baseline and changes slowly.
-func hasActiveIncident(incidents []rca.Incident) bool {
-	for _, i := range incidents {
+func hasActiveIncident(runs []rca.Run) bool {
+	for _, i := range runs {
 		if i.Ongoing && len(i.Window.Baseline) > 0 {
 			return true
 		}
@@ -260,9 +286,9 @@ func hasActiveIncident(incidents []rca.Incident) bool {
 	return false
 }
 
-// hasHarmedRequests reports whether the request ledger shows harm in any incident.
-func hasHarmedRequests(incidents []rca.Incident) bool {
-	for _, i := range incidents {
+// hasHarmedRequests reports whether the request ledger shows harm in any run.
+func hasHarmedRequests(runs []rca.Run) bool {
+	for _, i := range runs {
 		for _, e := range i.Episodes {
 			if e.Harm != "" && e.Peer != "" {
 				return true
@@ -280,6 +306,7 @@ func (m *Monitor) prepare(name string, view store.View) *tenantState {
 	state := m.state(name)
 	if state.redactions != view.Redactions {
 		m.deps.Source.Forget(name)
+		clear(state.windows)
 
 		state.redactions, state.health = view.Redactions, HealthReport{Services: state.health.Services}
 		state.assessed = time.Time{}

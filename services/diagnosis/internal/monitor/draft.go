@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -26,7 +28,8 @@ const factsTimeout = 10 * time.Second
 
 // FactReader is implemented by facts.Reader.
 type FactReader interface {
-	ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, route string) *diagnosisv1.Difference
+	Rows(ctx context.Context, period summary.Range) ([]*summary.Row, error)
+	ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, routes []string, until time.Time) *diagnosisv1.Difference
 }
 
 // draft holds the changes of one task to the incidents of a tenant. They are stored together, so that users do not see
@@ -36,6 +39,8 @@ type draft struct {
 	view store.View
 	// changes is keyed by incident ID.
 	changes map[string]*change
+	// decisionDue and messageDue are the event times for which the last step has postponed something, or 0.
+	decisionDue, messageDue evidence.Time
 	// replayed is lifecycle.Pass.Replayed.
 	replayed []*diagnosisv1.IncidentRecord
 }
@@ -101,7 +106,11 @@ func (t *taskRun) storedNear(ranges ...evidence.Range) (records []*diagnosisv1.I
 // commit stores the changes with their bundles, and reports whether there were any. Missing anomalies or bundles do
 // not prevent it.
 func (t *taskRun) commit(ctx context.Context) (hasChanged bool, err error) {
-	t.addFacts(ctx)
+	if t.isReplay() {
+		for _, id := range slices.Sorted(maps.Keys(t.changes)) {
+			t.addFacts(ctx, t.changes[id].Update)
+		}
+	}
 
 	var updates []lifecycle.Update
 
@@ -130,36 +139,71 @@ func (t *taskRun) commit(ctx context.Context) (hasChanged bool, err error) {
 	return true, t.store(ctx, t.view, updates)
 }
 
-func (t *taskRun) addFacts(ctx context.Context) {
+// dispatch adds the facts and the messages to updates. It returns the time at which the next message is due, or 0.
+func (t *taskRun) dispatch(ctx context.Context, updates []lifecycle.Update, at evidence.Time) (due evidence.Time, err error) {
+	policy, err := t.deps.Store.Policy(t.task.Tenant, t.view, t.deps.Now())
+	if err != nil {
+		return 0, err
+	}
+
 	// Nobody waits for a message about a replay.
-	if !t.isReplay() {
+	isLive := !t.isStop && !t.isReplay()
+	if isLive {
 		var cancel context.CancelFunc
 
 		ctx, cancel = context.WithTimeout(ctx, factsTimeout)
 		defer cancel()
 	}
 
-	for _, id := range slices.Sorted(maps.Keys(t.changes)) {
-		if c := t.changes[id]; c.New != nil {
-			c.New.Incident.Difference = t.deps.Facts.ForIncident(ctx, c.Old.GetIncident(), c.New.GetIncident(), t.routeOf(c.New))
+	for _, u := range updates {
+		if u.New == nil {
+			continue
 		}
+
+		if isLive && !proto.Equal(u.Old, u.New) || policy.NeedsFacts(u.New) {
+			t.addFacts(ctx, u)
+		}
+
+		due = earliest(due, policy.Dispatch(u.New, at, !t.task.Provisional && !t.state.coverage.Continues(at)))
 	}
+
+	return due, nil
 }
 
-// routeOf returns the worst operation of an incident if a concurrent incident affects one of its services, and
-// otherwise "". Its message would otherwise begin with the facts of the other incident.
-func (t *taskRun) routeOf(record *diagnosisv1.IncidentRecord) string {
+// earliest ignores a time that is 0.
+func earliest(a, b evidence.Time) evidence.Time { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+func (t *taskRun) addFacts(ctx context.Context, u lifecycle.Update) {
+	if u.New == nil {
+		return
+	}
+
+	var until time.Time
+	if t.isStop {
+		until = t.task.Range.End.UTC()
+	}
+
+	u.New.Incident.Difference = t.deps.Facts.ForIncident(ctx, u.Old.GetIncident(), u.New.GetIncident(), t.routesOf(u.New), until)
+}
+
+// routesOf returns the harmed operations of an incident if a concurrent incident affects one of its services, and
+// otherwise nil. Its message would otherwise begin with the facts of the other incident.
+func (t *taskRun) routesOf(record *diagnosisv1.IncidentRecord) (routes []string) {
 	i := record.GetIncident()
 	fault := lifecycle.Known(record).Window.Fault
 	isAffected := func(service string) bool { return slices.Contains(i.GetServiceIds(), service) }
 
-	for _, e := range t.view.Entries {
-		if e.ID != i.GetId() && e.Window.Fault.Overlaps(fault) && slices.ContainsFunc(e.Services, isAffected) {
-			return i.GetImpact().GetOperation()
+	isShared := slices.ContainsFunc(t.view.Entries, func(e store.Entry) bool {
+		return e.ID != i.GetId() && e.Window.Fault.Overlaps(fault) && slices.ContainsFunc(e.Services, isAffected)
+	})
+
+	for _, op := range record.GetOperations() {
+		if isShared && op.GetOperation() != "" {
+			routes = append(routes, op.GetOperation())
 		}
 	}
 
-	return ""
+	return routes
 }
 
 func (t *taskRun) storeEvidence(ctx context.Context, c *change) (err error) {

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -21,10 +22,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/internal/instrument"
+	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
@@ -60,6 +61,7 @@ type Deps struct {
 	Now         func() time.Time
 	Source      *source.Source
 	Facts       FactReader
+	Explain     Explainer
 	Store       *store.Store
 	Checkpoints *checkpoint.Store
 	Anomaly     anomalies.Client
@@ -112,13 +114,19 @@ type tenantState struct {
 	redactions  int
 	invalidated []evidence.Time
 	// usual has the ongoing deviations that are no incidents, because earlier days had them too.
-	usual []incident.Incident
+	usual []rca.Run
 	// assessed is the wall-clock time at which health last changed.
 	assessed time.Time
 	// attributesSince is the next collect.Request.AttributesSince. It is 0 unless requests are harmed.
 	attributesSince evidence.Time
 	// suspects has those of the last snapshot, and those that the watch has found since.
 	suspects rca.Suspects
+	// windows caches the input of package steady, by the end of each window.
+	windows map[int64]*steady.Window
+	// isExplaining is true while a diagnosis runs.
+	isExplaining atomic.Bool
+	// hasFailedToExplain is true if the last one has panicked.
+	hasFailedToExplain bool
 	watchState
 }
 
@@ -262,18 +270,27 @@ func (m *Monitor) reportDelay(delay time.Duration) {
 // state returns the state of a tenant, adding it if necessary. The caller holds m.mu.
 func (m *Monitor) state(name string) *tenantState {
 	if m.tenants[name] == nil {
-		m.tenants[name] = &tenantState{polled: m.polled}
+		m.tenants[name] = &tenantState{polled: m.polled, windows: map[int64]*steady.Window{}}
 	}
 	return m.tenants[name]
 }
 
 // run analyzes a task and reports the outcome to the schedule.
 func (m *Monitor) run(ctx context.Context, task schedule.Task) {
-	ctx, cancel := m.deps.Memory.WithInterrupt(tenant.NewContext(ctx, task.Tenant))
+	uninterrupted := tenant.NewContext(ctx, task.Tenant)
+
+	ctx, cancel := m.deps.Memory.WithInterrupt(uninterrupted)
 	defer cancel()
 
 	started := m.deps.Now()
+
 	outcome, err := m.analyze(ctx, task)
+	if err != nil && !errors.Is(err, store.ErrConflict) && uninterrupted.Err() == nil {
+		if err := m.alertFromLedger(uninterrupted, task); err != nil {
+			m.deps.Log.Debug("failed to update alerts from the request ledger", "tenant", task.Tenant, "error", err)
+		}
+	}
+
 	now := m.deps.Now()
 	m.duration.Record(ctx, now.Sub(started).Seconds())
 	m.deps.Log.Debug("analyzed a time range", "tenant", task.Tenant, "data_end", task.Range.End.UTC(), "duration", now.Sub(started))
@@ -305,7 +322,7 @@ func isInterrupted(ctx context.Context) bool {
 // retryInterrupted schedules the repetition of a task that lacked memory. The caller holds m.mu.
 func (m *Monitor) retryInterrupted(task schedule.Task, now time.Time) {
 	if task.Failures == 0 {
-		m.deps.Log.Warn("an analysis lacked memory and is repeated; incidents may open or resolve late",
+		m.deps.Log.Warn("an analysis lacked memory and is repeated; incidents may lack a cause or resolve late",
 			"tenant", task.Tenant, "start", task.Range.Start.UTC(), "end", task.Range.End.UTC())
 	}
 

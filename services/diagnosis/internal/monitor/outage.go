@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -73,10 +72,20 @@ func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time
 		return err
 	}
 
-	found := rca.Incident{Incident: outage, Diagnosis: rca.Diagnosis{Window: outage.Window, Verdict: result.Inconclusive}}
+	policy, err := m.deps.Store.Policy(name, view, now)
+	if err != nil {
+		return err
+	}
+
 	updates, _ := lifecycle.Step(lifecycle.Pass{
-		Snapshot: &evidence.Snapshot{Range: silent}, Found: []rca.Incident{found}, Stored: stored, IDs: view.IDs(), Now: now, Rules: view.Rules,
+		Snapshot: &evidence.Snapshot{Range: silent, Partial: true}, Detection: &rca.Detection{Runs: []rca.Run{{Incident: outage}}},
+		Stored: stored, IDs: view.IDs(), Now: now, Rules: view.Rules,
 	})
+
+	for _, u := range updates {
+		policy.Dispatch(u.New, silent.End, true)
+	}
+
 	return m.store(ctx, view, updates)
 }
 

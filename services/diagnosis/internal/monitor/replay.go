@@ -24,6 +24,8 @@ const (
 	firstLook = 20 * time.Second
 	// A fault that will page is looked at every pageInterval, or after one part in pagePrecision of its age.
 	pageInterval, pagePrecision = 10 * time.Second, 10
+	// steadyRecovery is the time after its end at which package steady reports that harm other than a log has ended.
+	steadyRecovery = 50 * time.Second
 	// maxExplained is the age up to which an incident is explained again, each time its age has doubled.
 	maxExplained = 16 * time.Minute
 	// maxStops limits the stops of one task, so that other tenants get their turn.
@@ -58,12 +60,11 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 
 	detection := detect.Resume(found.Whole)
 	at := t.task.Range.Start
-	isDeferred := false
 
 	for stops := 0; ; stops++ {
-		next := nextStop(at, events, found.incidents, t.view.Entries)
-		if isDeferred {
-			next = min(next, at.Add(eventtime.Step))
+		next := nextStop(at, events, found.detection.Runs, t.view.Entries)
+		if due := earliest(t.decisionDue, t.messageDue); due != 0 {
+			next = min(next, max(due, at.Add(eventtime.Step)))
 		}
 
 		if next >= t.task.Range.End || t.delaysLiveData() {
@@ -80,7 +81,7 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 
 		detection.Advance(found.Whole, settledAt(found.Whole, next), incident.Dismissals(found.Known))
 
-		if isDeferred, err = t.stopAt(ctx, next, detection); err != nil {
+		if err := t.stopAt(ctx, next, detection); err != nil {
 			return false, err
 		}
 
@@ -189,8 +190,8 @@ func (t *taskRun) setAsideRewritten(s *evidence.Snapshot) error {
 	return nil
 }
 
-// stopAt updates the draft with the telemetry up to a time. It reports whether a decision was deferred.
-func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, detection *detect.State) (isDeferred bool, err error) {
+// stopAt updates the draft with the telemetry up to a time.
+func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, detection *detect.State) (err error) {
 	stop := *t
 	stop.isStop = true
 	stop.task.Range = evidence.Range{Start: at.Add(-lifecycle.HoldTime), End: at}
@@ -201,22 +202,22 @@ func (t *taskRun) stopAt(ctx context.Context, at evidence.Time, detection *detec
 	stop.resumed.Time = detection.Time
 
 	if stop.resumed.State, err = detection.Encode(); err != nil {
-		return false, err
+		return err
 	}
 
 	found, err := stop.find(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
 
-	_, isDeferred, err = stop.step(ctx, found)
+	_, err = stop.step(ctx, found)
 
-	return isDeferred, err
+	return err
 }
 
 // nextStop returns the first time after the previous stop at which an incident may change. found has the incidents
 // of the whole range, and recorded those of the stops so far.
-func nextStop(previous evidence.Time, events []detect.Event, found []rca.Incident, recorded []store.Entry) evidence.Time {
+func nextStop(previous evidence.Time, events []detect.Event, found []rca.Run, recorded []store.Entry) evidence.Time {
 	var times []evidence.Time
 
 	for _, e := range events {
@@ -242,7 +243,10 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 	}
 
 	for _, f := range found {
-		if !hasEvent(events, f) {
+		if f.Detected != 0 {
+			// The ledger of a stop may end before the stop does.
+			times = append(times, f.Detected, f.Detected.Add(pageInterval), f.Window.Fault.End.Add(steadyRecovery))
+		} else if !hasEvent(events, f) {
 			times = append(times, looksAt(f, previous, recorded)...)
 		}
 	}
@@ -259,7 +263,7 @@ func nextStop(previous evidence.Time, events []detect.Event, found []rca.Inciden
 }
 
 // looksAt returns the stops for an incident whose harm is in metrics, in states or in absent requests.
-func looksAt(f rca.Incident, previous evidence.Time, recorded []store.Entry) (times []evidence.Time) {
+func looksAt(f rca.Run, previous evidence.Time, recorded []store.Entry) (times []evidence.Time) {
 	fault := f.Window.Fault
 
 	if end := fault.End.Add(firstLook); !f.Ongoing && end > recordedUntil(recorded, fault.Start, f.Episodes[0].Entity) {
@@ -296,7 +300,7 @@ func withoutInfo(recorded []store.Entry) (paged []store.Entry) {
 }
 
 // hasEvent reports whether an incident began with the alert of an event.
-func hasEvent(events []detect.Event, f rca.Incident) bool {
+func hasEvent(events []detect.Event, f rca.Run) bool {
 	return slices.ContainsFunc(events, func(e detect.Event) bool {
 		return e.Alert.Range.Start == f.Window.Fault.Start && slices.Contains(f.Impact.Entities, entity.Identified(e.Alert.Owner))
 	})

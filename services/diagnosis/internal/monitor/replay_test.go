@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/detect"
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -28,14 +28,14 @@ func TestOnlyItsOwnIncidentSkipsTheStopOfAnEvent(t *testing.T) {
 }
 
 func TestInfoIncidentDoesNotSkipTheStopsForAPage(t *testing.T) {
-	backlog := rca.Incident{Incident: incident.Incident{Severity: incident.Warning, Ongoing: true, Episodes: []symptom.Episode{{Entity: "worker"}}}}
+	backlog := incident.Incident{Severity: incident.Warning, Ongoing: true, Episodes: []symptom.Episode{{Entity: "worker"}}}
 	backlog.Window.Fault = evidence.Range{Start: 100_000, End: 900_000}
 
 	recorded := []store.Entry{{Services: []string{"worker"}, Severity: diagnosisv1.Severity_SEVERITY_INFO}}
 	recorded[0].Window.Fault = evidence.Range{End: 110_000}
 
-	assert.Equal(t, []evidence.Time{130_000}, looksAt(backlog, 110_000, recorded))
+	assert.Equal(t, []evidence.Time{130_000}, looksAt(rca.Run{Incident: backlog}, 110_000, recorded))
 
 	recorded[0].Severity = diagnosisv1.Severity_SEVERITY_WARNING
-	assert.Empty(t, looksAt(backlog, 110_000, recorded))
+	assert.Empty(t, looksAt(rca.Run{Incident: backlog}, 110_000, recorded))
 }

@@ -34,24 +34,24 @@ func (m *Monitor) read(ctx context.Context, state *tenantState, req collect.Requ
 	return in, err
 }
 
-// findUnusual returns the incidents of in that did not also occur at the same time on earlier days. It
+// findUnusual returns the harm in the input that did not also occur at the same time on earlier days. It
 // adds those days to the snapshot.
-func (m *Monitor) findUnusual(ctx context.Context, state *tenantState, in analysis.Input, model rca.Model) (unusual []rca.Incident, err error) {
+func (m *Monitor) findUnusual(ctx context.Context, state *tenantState, in analysis.Input, model rca.Model) (unusual *rca.Detection, err error) {
 	s := in.Snapshot
-	all := rca.Analyze(s, model, in.Known...)
-	if s.Earlier, err = m.deps.Source.Earlier(ctx, s, all, state.coverage); err != nil {
+	all := rca.Detect(s, model, in.Known...)
+	if s.Earlier, err = m.deps.Source.Earlier(ctx, s, all.Runs, state.coverage); err != nil {
 		return nil, err
 	}
 
-	state.usual = slices.DeleteFunc(state.usual, func(u incident.Incident) bool { return s.Range.Contains(u.Window.Fault.End) })
+	state.usual = slices.DeleteFunc(state.usual, func(u rca.Run) bool { return s.Range.Contains(u.Window.Fault.End) })
 	if len(s.Earlier) == 0 {
 		return all, nil
 	}
 
-	unusual = rca.Analyze(s, model, in.Known...)
-	for _, i := range all {
-		if i.Ongoing && !anyStartsAt(unusual, i.Window.Fault.Start) {
-			state.usual = append(state.usual, i.Incident)
+	unusual = rca.Detect(s, model, in.Known...)
+	for _, i := range all.Runs {
+		if i.Ongoing && !anyStartsAt(unusual.Runs, i.Window.Fault.Start) {
+			state.usual = append(state.usual, i)
 		}
 	}
 
@@ -59,9 +59,9 @@ func (m *Monitor) findUnusual(ctx context.Context, state *tenantState, in analys
 	return unusual, nil
 }
 
-// anyStartsAt reports whether any incident has the given start.
-func anyStartsAt(incidents []rca.Incident, start evidence.Time) bool {
-	for _, i := range incidents {
+// anyStartsAt reports whether any run has the given start.
+func anyStartsAt(runs []rca.Run, start evidence.Time) bool {
+	for _, i := range runs {
 		if i.Window.Fault.Start == start {
 			return true
 		}

@@ -16,15 +16,11 @@ import (
 )
 
 const (
-	// The request ledger of a tenant is watched for at most one part in watchCostFactor of the time.
-	watchCostFactor = 4
-	// While detection is calm, that is one part in calmCostFactor, unless the looks would be more than maxCalm apart.
-	calmCostFactor, maxCalm = 100, eventtime.Step
-	// An anomaly divides the idle time between analyses by anomalySpeedup.
+	// The request ledger of a tenant is watched for one part in watchCostFactor of the time, but once in each window
+	// unless that takes more than one part in minWatchCostFactor.
+	watchCostFactor, minWatchCostFactor = 100, 4
+	// An anomaly divides the time between the analyses of a healthy tenant by anomalySpeedup.
 	anomalySpeedup = 3
-	// alertWait is how long anomalies cause no analysis after detection has ceased to be calm. An alert is then likely
-	// to follow, and its diagnosis would have to wait for that analysis.
-	alertWait = 3 * eventtime.Step
 )
 
 // watchState is the result of watching the request ledger of a tenant.
@@ -34,10 +30,9 @@ type watchState struct {
 	// seen describes the ledger at the last look, and alerts has its open alerts.
 	seen   requestCount
 	alerts []*detect.Alert
-	isCalm bool
 	// progress spares a look most of the windows after the checkpoint.
 	progress watchProgress
-	// wakeTime is the earliest time at which an anomaly causes an analysis.
+	// wakeTime is the earliest time at which an anomaly causes an analysis. It is zero if analyses do not wait.
 	wakeTime time.Time
 }
 
@@ -46,7 +41,6 @@ type watchState struct {
 func (m *Monitor) watch(ctx context.Context) {
 	m.mu.Lock()
 	waiting := m.schedule.Waiting(m.deps.Now())
-	idle := m.schedule.Idle(m.deps.Now())
 	m.mu.Unlock()
 
 	for name, r := range waiting {
@@ -57,39 +51,29 @@ func (m *Monitor) watch(ctx context.Context) {
 			continue
 		}
 
-		hasNews := m.watchLedger(ctx, state, r)
-
-		if _, isIdle := idle[name]; isIdle && !hasNews {
-			m.watchAnomalies(ctx, state, r.End)
+		if m.watchLedger(ctx, state, r) || m.hasNewAnomaly(ctx, state, r.End) {
+			m.mu.Lock()
+			m.schedule.Wake(name, m.deps.Now())
+			m.mu.Unlock()
 		}
 	}
 }
 
-// watchLedger hastens the analysis of a tenant if the request ledger has a new alert, or one is more severe. It
-// reports whether it did.
+// watchLedger reports whether the request ledger of a tenant has a new alert, or one is more severe.
 func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written evidence.Range) bool {
 	started := m.deps.Now()
 	if state.written.Equal(state.watched) || started.Before(state.nextWatch) {
 		return false
 	}
 
-	earlier, wasCalm := state.alerts, state.isCalm
+	earlier := state.alerts
 	err := m.updateAlerts(ctx, state, written)
 
 	now := m.deps.Now()
 	cost := now.Sub(started)
 
-	pause := watchCostFactor * cost
-	if state.isCalm {
-		pause = max(pause, min(calmCostFactor*cost, maxCalm))
-	}
-
-	if wasCalm && !state.isCalm {
-		state.wakeTime = now.Add(alertWait)
-	}
-
 	state.watched = state.written
-	state.nextWatch = started.Add(pause)
+	state.nextWatch = started.Add(max(minWatchCostFactor*cost, min(watchCostFactor*cost, eventtime.Step)))
 
 	if err != nil {
 		state.nextWatch = now.Add(retryDelay)
@@ -116,11 +100,6 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 	if state.attributesSince == 0 {
 		state.attributesSince = news.Range.Start.Add(-collect.FirstBaseline)
 	}
-
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	m.schedule.Hasten(tenant.FromContext(ctx), now)
 
 	return true
 }
@@ -169,22 +148,17 @@ func (m *Monitor) updateAlerts(ctx context.Context, state *tenantState, written 
 	}
 
 	state.seen = seen
-	state.isCalm = detection.IsCalm()
 	state.alerts = slices.DeleteFunc(detection.Alerts, func(a *detect.Alert) bool { return a.Status == detect.Resolved })
 
 	return nil
 }
 
-// watchAnomalies brings forward the analysis of a tenant in which the streaming detector has found a symptom.
-// This covers the harm that the entries do not show, such as that in metrics.
-func (m *Monitor) watchAnomalies(ctx context.Context, state *tenantState, end evidence.Time) {
-	now := m.deps.Now()
-	if now.Before(state.wakeTime) || !anomalies.HasNewHarm(ctx, m.deps.Anomaly, m.deps.Knowledge.Metrics, end.UTC()) {
-		return
+// hasNewAnomaly reports whether the streaming detector has found a symptom in a tenant whose analysis can wait. This
+// covers the harm that the entries do not show, such as that in metrics.
+func (m *Monitor) hasNewAnomaly(ctx context.Context, state *tenantState, end evidence.Time) bool {
+	if state.wakeTime.IsZero() || m.deps.Now().Before(state.wakeTime) {
+		return false
 	}
 
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	m.schedule.Wake(tenant.FromContext(ctx), now)
+	return anomalies.HasNewHarm(ctx, m.deps.Anomaly, m.deps.Knowledge.Metrics, end.UTC())
 }

@@ -80,6 +80,7 @@ func KeepUserInput(i, previous *diagnosisv1.Incident) {
 	i.Notes = previous.GetNotes()
 	i.ReopenReason = previous.GetReopenReason()
 	setEvents(i, disposed, eventsOf(previous, disposed)...)
+	setEvents(i, withheld, eventsOf(previous, withheld)...)
 }
 
 func userEvent(kind diagnosisv1.TimelineEventKind, verb string, a *diagnosisv1.UserAction) *diagnosisv1.TimelineEvent {

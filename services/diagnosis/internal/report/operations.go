@@ -19,7 +19,7 @@ func Record(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.IncidentRecord {
 	for _, op := range in.Harmed() {
 		addOperation(record, &diagnosisv1.HarmedOperation{
 			ServiceId: op.Entity, Operation: text(op.Name), Summary: text(op.Summary),
-			Severity: enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", op.Severity),
+			Severity: Severity(op.Severity),
 		})
 	}
 

@@ -50,7 +50,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out, fault := Diagnosis(s, in.Diagnosis), in.Window.Fault
 	out.Id = id.New(fault.Start.UTC(), crc32.ChecksumIEEE([]byte(FirstCause(out).GetServiceId())))
 	out.StartTime = timestamp(fault.Start)
-	out.Severity = enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", in.Severity)
+	out.Severity = Severity(in.Severity)
 	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
 	out.Impact.Chart = impactChart(s, in)
 	out.Impact.OtherOperations = text(otherOperations(s, in))
@@ -62,7 +62,7 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
 	} else {
 		setServices(out, in.Impact.Entities)
-		out.Title = cmp.Or(in.Diagnosis.Title, unexplainedPrefix+entity.ServiceName(in.Episodes[0].Entity))
+		out.Title = cmp.Or(in.Diagnosis.Title, text(in.Title), unexplainedPrefix+entity.ServiceName(in.Episodes[0].Entity))
 	}
 	if in.TelemetryLost {
 		out.TelemetryLost = true
@@ -361,6 +361,8 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	i.RejectedCauses = nil
 	i.Timeline = nil
 	i.Notes = nil
+	i.Alerts = slices.DeleteFunc(i.GetAlerts(), func(a *diagnosisv1.IncidentAlert) bool { return a.GetResolveTime() != nil })
+	removeMessageTexts(i)
 
 	if d := i.GetDifference(); len(d.GetFacts()) > incidentreport.MessageFacts {
 		d.OmittedFacts += int32(len(d.GetFacts()) - incidentreport.MessageFacts)
@@ -376,8 +378,16 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	return i
 }
 
+func removeMessageTexts(i *diagnosisv1.Incident) {
+	for _, m := range i.GetMessages() {
+		m.Text = ""
+	}
+}
+
 // Redact removes everything from i that may quote a span or log record.
 func Redact(i *diagnosisv1.Incident) {
+	removeMessageTexts(i)
+
 	if d := i.GetDifference(); d != nil {
 		i.Difference = &diagnosisv1.Difference{Period: d.GetPeriod(), Summary: "The facts were deleted with the telemetry."}
 	}

@@ -25,6 +25,8 @@ const (
 	alerted      = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_ALERT
 	noted        = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_NOTE
 	disposed     = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_DISPOSITION
+	linked       = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_LINK
+	withheld     = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_WITHHELD
 )
 
 // maxEventsPerKind limits the symptoms, revisions, remediation events and alerts in a timeline.
@@ -165,16 +167,4 @@ func SetAlerts(i *diagnosisv1.Incident, alerts []*diagnosisv1.Alert) {
 		}
 	}
 	setEvents(i, alerted, events...)
-}
-
-// AddConcurrent adds the time and the services of another fault to i, and names its cause in a warning.
-func AddConcurrent(i, other *diagnosisv1.Incident) {
-	i.StartTime = timestamp(min(Fault(i).Start, Fault(other).Start))
-	i.Severity = max(i.GetSeverity(), other.GetSeverity())
-	setServices(i, slices.Concat(i.GetServiceIds(), other.GetServiceIds()))
-	Warn(i, "A part of the harm has another explanation: "+other.GetTitle())
-
-	if Fault(other).End > Fault(i).End {
-		SetEnd(i, Fault(other).End, IsOpen(i))
-	}
 }

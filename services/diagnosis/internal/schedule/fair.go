@@ -5,12 +5,9 @@ import (
 	"time"
 )
 
-// maxRunning limits the concurrent tasks, each of which holds a snapshot. At most one is not urgent, so that a first
-// notification does not wait for the replay or the known incidents of another tenant.
+// maxRunning limits the concurrent tasks, each of which holds a snapshot. Only a tenant that was woken starts
+// beside another, so that a first page does not wait for the replay or the known incidents of that tenant.
 const maxRunning = 2
-
-// MaxIdle is the longest time between analyses of healthy live data. Service states expire soon after it.
-const MaxIdle = 45 * time.Second
 
 // share is the state of a tenant in start-time fair queueing (Goyal, Vin and Cheng, SIGCOMM 1996). Tenants with work
 // get equal time, however long their tasks take. A tenant runs one task at a time.
@@ -20,19 +17,17 @@ type share struct {
 	// liveCost is the duration of the last live task.
 	liveCost  time.Duration
 	isRunning bool
-	// isUrgent is true from the detection of new harm until an analysis has decided about it.
-	isUrgent bool
-	// isHealthy is true if the last analysis of live data found no harm.
-	isHealthy bool
+	// isWoken is true from the detection of new harm until an analysis has decided about it.
+	isWoken bool
 }
 
 // candidate is a tenant with a job that is due.
 type candidate struct {
-	tenant   string
-	job      *job
-	isUrgent bool
-	used     time.Duration
-	served   time.Time
+	tenant  string
+	job     *job
+	isWoken bool
+	used    time.Duration
+	served  time.Time
 }
 
 func (c candidate) precedes(other candidate) bool {
@@ -40,15 +35,15 @@ func (c candidate) precedes(other candidate) bool {
 		return true
 	}
 
-	if c.isUrgent != other.isUrgent {
-		return c.isUrgent
+	if c.isWoken != other.isWoken {
+		return c.isWoken
 	}
 	return cmp.Or(cmp.Compare(c.used, other.used), c.served.Compare(other.served), cmp.Compare(c.tenant, other.tenant)) < 0
 }
 
 // selectJob returns the job to start with its tenant, or nil.
 func (s *Schedule) selectJob(now time.Time) (string, *job) {
-	var best, bestHealthy candidate
+	var best candidate
 
 	for name, q := range s.tenants {
 		if q.isRunning {
@@ -60,32 +55,20 @@ func (s *Schedule) selectJob(now time.Time) (string, *job) {
 			continue
 		}
 
-		c := candidate{tenant: name, job: j, isUrgent: s.isUrgent(q, j, now), used: max(q.used, s.virtualTime), served: q.served}
+		c := candidate{tenant: name, job: j, isWoken: s.goesFirst(q, j, now), used: max(q.used, s.virtualTime), served: q.served}
 		if c.precedes(best) {
 			best = c
 		}
-
-		if q.isHealthy && !c.isUrgent && !j.replay && c.precedes(bestHealthy) {
-			bestHealthy = c
-		}
 	}
 
-	switch {
-	case s.running == 0:
-		return best.tenant, best.job
-	case s.running == maxRunning:
-		return "", nil
-	case s.regular == nil && bestHealthy.job != nil:
-		// Only an analysis finds harm that is not in the request ledger, so urgent tasks must not displace it.
-		return bestHealthy.tenant, bestHealthy.job
-	case best.isUrgent:
+	if s.running == 0 || s.running < maxRunning && best.isWoken {
 		return best.tenant, best.job
 	}
 	return "", nil
 }
 
-func (s *Schedule) isUrgent(q *queue, j *job, now time.Time) bool {
-	return q.isUrgent && s.isProvisional(j, now)
+func (s *Schedule) goesFirst(q *queue, j *job, now time.Time) bool {
+	return q.isWoken && s.isProvisional(j, now)
 }
 
 func (s *Schedule) begin(q *queue, j *job, now time.Time) {
@@ -93,10 +76,8 @@ func (s *Schedule) begin(q *queue, j *job, now time.Time) {
 	q.isRunning = true
 	s.running++
 
-	// An urgent task runs out of turn.
-	if !s.isUrgent(q, j, now) {
+	if isInTurn := !s.goesFirst(q, j, now); isInTurn {
 		s.virtualTime = q.used
-		s.regular = q
 	}
 }
 
@@ -104,17 +85,18 @@ func (s *Schedule) end(q *queue, cost time.Duration) {
 	q.used += cost
 	q.isRunning = false
 	s.running--
-
-	if s.regular == q {
-		s.regular = nil
-	}
 }
 
-// idleTime extends the idle time of a healthy tenant, so that the live analyses of all tenants together take about one
-// part in liveCostFactor of the time.
-func (s *Schedule) idleTime(q *queue, own time.Duration, now time.Time) time.Duration {
-	if own == 0 {
-		return 0
+// interval returns the time from the start of a live task to the start of the next. A tenant that can wait does so until the
+// live analyses of all tenants together take about one part in liveCostFactor of the time.
+func (s *Schedule) interval(q *queue, o Outcome, now time.Time) time.Duration {
+	if o.IsUndecided {
+		return minInterval
+	}
+
+	own := min(max(liveCostFactor*q.liveCost, minInterval), maxInterval)
+	if o.Wait == 0 {
+		return own
 	}
 
 	var others time.Duration
@@ -124,7 +106,7 @@ func (s *Schedule) idleTime(q *queue, own time.Duration, now time.Time) time.Dur
 			others += other.liveCost
 		}
 	}
-	return max(own, min(liveCostFactor*others, MaxIdle))
+	return min(max(own, o.Wait, liveCostFactor*others), MaxWait)
 }
 
 // IsRunning reports whether a task of a tenant has started and not ended.

@@ -53,11 +53,11 @@ func TestNewHarmPrecedesTheKnownIncidentsOfOtherTenants(t *testing.T) {
 	require.Empty(t, start().Tenant, "regular tasks run one at a time")
 	require.Len(t, s.Waiting(now), 19, "the others are watched meanwhile")
 
-	s.Hasten("t18", now)
-	s.Hasten("t19", now)
+	s.Wake("t18", now)
+	s.Wake("t19", now)
 
-	urgent := start()
-	require.Equal(t, "t18", urgent.Tenant)
+	woken := start()
+	require.Equal(t, "t18", woken.Tenant)
 	require.Empty(t, start().Tenant)
 
 	s.Done(refresh, Outcome{}, now)
@@ -66,8 +66,8 @@ func TestNewHarmPrecedesTheKnownIncidentsOfOtherTenants(t *testing.T) {
 	require.Equal(t, "t19", last.Tenant)
 
 	// Only the tenant whose decision was deferred keeps its priority.
-	s.Done(urgent, Outcome{}, now)
-	s.Done(last, Outcome{Urgent: true}, now)
+	s.Done(woken, Outcome{}, now)
+	s.Done(last, Outcome{IsUndecided: true}, now)
 
 	now = second(10)
 	s.Add("t18", seconds(5, 10), now, now)
@@ -78,53 +78,6 @@ func TestNewHarmPrecedesTheKnownIncidentsOfOtherTenants(t *testing.T) {
 
 	s.Done(deferred, Outcome{}, now)
 	require.Equal(t, "t01", start().Tenant)
-}
-
-func TestHarmInMetricsDoesNotWaitForUrgentTenants(t *testing.T) {
-	s := New(settleTime)
-	now := second(5)
-
-	start := func() Task {
-		task, _ := s.Start(now)
-		return task
-	}
-
-	s.Add("metrics", seconds(0, 5), now, now)
-	s.Done(start(), Outcome{Idle: time.Second}, now)
-
-	now = second(10)
-
-	for _, name := range []string{"known", "metrics", "urgent-1", "urgent-2"} {
-		s.Add(name, seconds(5, 10), now, now)
-	}
-
-	s.Hasten("urgent-1", now)
-	s.Hasten("urgent-2", now)
-
-	require.Equal(t, "urgent-1", start().Tenant)
-
-	first := start()
-	require.Equal(t, "metrics", first.Tenant)
-	require.Empty(t, start().Tenant)
-
-	s.Done(first, Outcome{Urgent: true}, now)
-
-	other := start()
-	require.Equal(t, "urgent-2", other.Tenant)
-
-	s.Done(other, Outcome{}, now)
-
-	now = second(15)
-	s.Add("metrics", seconds(10, 15), now, now)
-
-	decision := start()
-	require.Equal(t, "metrics", decision.Tenant, "its deferred decision is urgent")
-
-	s.Done(decision, Outcome{}, now)
-
-	now = second(20)
-	s.Add("metrics", seconds(15, 20), now, now)
-	require.Empty(t, start().Tenant, "its known incident is not")
 }
 
 func TestHealthyTenantsLeaveMostOfTheTimeUnused(t *testing.T) {
@@ -141,7 +94,7 @@ func TestHealthyTenantsLeaveMostOfTheTimeUnused(t *testing.T) {
 
 		if task, ok := s.Start(now); ok {
 			busy += cost
-			s.Done(task, Outcome{Idle: time.Second}, now.Add(cost))
+			s.Done(task, Outcome{Wait: time.Second}, now.Add(cost))
 		}
 	}
 

@@ -1,8 +1,7 @@
 // Package schedule decides which event-time range of which tenant to analyze next.
 //
-// A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
-// which is analyzed in chunks once its writes pause. The live data of a large tenant without symptoms
-// waits longer, until Wake is called. The history of a tenant is analyzed in order, and takes turns with
+// A short range of new data is live. Each live analysis sets the time of the next, which Wake brings forward. A long range
+// is a replay, which is analyzed in chunks once its writes pause. The history of a tenant is analyzed in order, and takes turns with
 // its current data. See fair.go for the order of tenants.
 package schedule
 
@@ -21,6 +20,8 @@ const (
 	// The interval between live analyses is liveCostFactor times their duration, within limits.
 	minInterval, maxInterval = 5 * time.Second, 15 * time.Second
 	liveCostFactor           = 4
+	// MaxWait limits Outcome.Wait. Service states expire soon after it.
+	MaxWait = 45 * time.Second
 	// A replay waits until it has not been written for quietTime, but at most for maxDelay.
 	quietTime, maxDelay = 2 * time.Second, 10 * time.Second
 	// MinChunk is the range analyzed at once. It doubles up to maxChunk while the data is sparse.
@@ -54,12 +55,12 @@ type job struct {
 func (j *job) isHistory(now time.Time) bool { return now.Sub(j.End.UTC()) > historyAge }
 
 type queue struct {
-	jobs             []*job // sorted by start
-	served, nextLive time.Time
+	jobs   []*job // sorted by start
+	served time.Time
 	// historyServed is the time of the last task of any history job.
 	historyServed time.Time
-	// idleUntil delays provisional tasks.
-	idleUntil time.Time
+	// nextLive is the earliest time of the next provisional task.
+	nextLive time.Time
 	share
 }
 
@@ -70,9 +71,7 @@ type Schedule struct {
 	tenants    map[string]*queue
 	// running is the number of tasks that have started and not ended.
 	running int
-	// regular is the queue of the running task that is not urgent, or nil.
-	regular *queue
-	// virtualTime is the largest share.used with which a regular task has started.
+	// virtualTime is the largest share.used with which a task has started in its turn.
 	virtualTime time.Duration
 }
 
@@ -104,11 +103,14 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 
 	j.chunk = retryChunk(max(0, j.failures-1))
 	j.replay = j.Duration() > MaxLive
+
+	j.due = earlier(now, j.deadline)
 	if j.replay {
 		j.due = earlier(now.Add(quietTime), j.deadline)
-	} else {
-		j.due = earlier(q.nextLive, j.deadline)
+	} else if j.failures > 0 {
+		j.due = earlier(q.served.Add(minInterval), j.deadline)
 	}
+
 	q.insert(j)
 }
 
@@ -194,17 +196,12 @@ func (s *Schedule) isProvisional(j *job, now time.Time) bool {
 	return !j.replay && now.Sub(j.written) < s.settleTime
 }
 
-// Idle returns the tenants whose live data is due but may wait, with the end of that data.
-func (s *Schedule) Idle(now time.Time) map[string]evidence.Time {
-	idle := map[string]evidence.Time{}
-	for name, q := range s.tenants {
-		for _, j := range q.jobs {
-			if q.idleUntil.After(now) && !j.due.After(now) && s.isProvisional(j, now) {
-				idle[name] = j.End
-			}
-		}
+// dueTime returns the earliest time of the next task of a job.
+func (s *Schedule) dueTime(q *queue, j *job) time.Time {
+	if j.replay {
+		return j.due
 	}
-	return idle
+	return later(j.due, earlier(q.nextLive, j.written.Add(s.settleTime)))
 }
 
 // Waiting returns, by tenant, the live ranges whose next analysis is not due yet or waits for that of another tenant.
@@ -213,7 +210,7 @@ func (s *Schedule) Waiting(now time.Time) map[string]evidence.Range {
 
 	for name, q := range s.tenants {
 		for _, j := range q.jobs {
-			mustWait := later(j.due, q.idleUntil).After(now) || s.running > 0 && !q.isUrgent
+			mustWait := s.dueTime(q, j).After(now) || s.running > 0 && !q.isWoken
 
 			if s.isProvisional(j, now) && mustWait && !q.isRunning {
 				waiting[name] = j.Range
@@ -223,16 +220,14 @@ func (s *Schedule) Waiting(now time.Time) map[string]evidence.Range {
 	return waiting
 }
 
-// Hasten makes the live data of a tenant due at once, and gives it priority over other tenants.
-func (s *Schedule) Hasten(tenant string, now time.Time) {
+// Wake makes the live data of a tenant due at once, and gives it priority over other tenants.
+func (s *Schedule) Wake(tenant string, now time.Time) {
 	q := s.tenants[tenant]
 	if q == nil {
 		return
 	}
 
-	s.Wake(tenant, now)
-
-	q.isUrgent = true
+	q.isWoken = true
 	q.nextLive = earlier(q.nextLive, now)
 
 	for _, j := range q.jobs {
@@ -242,19 +237,11 @@ func (s *Schedule) Hasten(tenant string, now time.Time) {
 	}
 }
 
-// Wake ends the wait of the live data of a tenant.
-func (s *Schedule) Wake(tenant string, now time.Time) {
-	if q := s.tenants[tenant]; q != nil {
-		q.idleUntil = earlier(q.idleUntil, now)
-	}
-}
-
 func (s *Schedule) next(q *queue, now time.Time) (next *job) {
 	hasHistory := false
 
 	for _, j := range q.jobs {
-		isIdle := q.idleUntil.After(now) && s.isProvisional(j, now)
-		if j.due.After(now) || isIdle {
+		if s.dueTime(q, j).After(now) {
 			continue
 		}
 		if j.isHistory(now) {
@@ -266,7 +253,7 @@ func (s *Schedule) next(q *queue, now time.Time) (next *job) {
 			j.served = q.historyServed
 		}
 
-		if s.isUrgent(q, j, now) {
+		if s.goesFirst(q, j, now) {
 			return j
 		}
 
@@ -285,15 +272,14 @@ type Outcome struct {
 	Partial bool
 	// Sparse is true if a longer range would have been affordable.
 	Sparse bool
-	// Urgent is true if a decision about an incident awaits the next analysis.
-	Urgent bool
+	// IsUndecided is true if a decision about an incident awaits the next analysis.
+	IsUndecided bool
 	// Skipped is the length of the last part of the range that was left for the next task.
 	Skipped time.Duration
 	// Until, if set, is the time up to which the job must continue, because the task has changed incidents that last.
 	Until evidence.Time
-	// Idle is the time from the start of a provisional task for which the next one can wait. It is 0 unless the
-	// tenant is healthy.
-	Idle time.Duration
+	// Wait is the time from the start of a live task for which the next one can wait. It is 0 while there is harm.
+	Wait time.Duration
 }
 
 // Done records that a task has completed.
@@ -307,20 +293,9 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 		j.replay = j.replay || j.Duration() > MaxLive
 	}
 
-	// The first notification may be the decision that awaits the next analysis.
-	if !t.job.replay {
-		isFirstDecision := q.isUrgent || q.isHealthy
-		q.isUrgent = isFirstDecision && o.Urgent && t.Provisional
-		q.isHealthy = o.Idle > 0
-	}
-
-	if t.Provisional {
-		q.idleUntil = t.Started.Add(s.idleTime(q, o.Idle, now))
-		if o.Urgent || q.idleUntil.After(q.nextLive) {
-			// An incident may be about to open, so the next analysis must not wait for the regular
-			// interval. For an idle tenant, that is the analysis that follows Wake.
-			q.nextLive = t.Started.Add(minInterval)
-		}
+	if !j.replay {
+		q.isWoken = q.isWoken && o.IsUndecided && t.Provisional
+		q.nextLive = t.Started.Add(s.interval(q, o, now))
 	}
 
 	j.chunk = min(2*j.chunk, maxChunk)
@@ -365,8 +340,7 @@ func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 	q := s.charge(t, now)
 
 	// A task that keeps failing must not displace others.
-	q.isUrgent = false
-	q.isHealthy = false
+	q.isWoken = false
 
 	t.job.due = now.Add(delay)
 	t.job.deadline = t.job.due
@@ -388,7 +362,6 @@ func (s *Schedule) charge(t Task, now time.Time) *queue {
 
 	if !t.job.replay {
 		q.liveCost = cost
-		q.nextLive = t.Started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
 	}
 	return q
 }
@@ -411,13 +384,8 @@ func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
 func (s *Schedule) Delay(now time.Time) (longest time.Duration) {
 	for _, q := range s.tenants {
 		for _, j := range q.jobs {
-			due := j.due
-			if !j.replay {
-				due = later(due, q.idleUntil)
-			}
-
 			// A live job can be due before it was added, which is maxDelay before its deadline.
-			longest = max(longest, now.Sub(later(due, j.deadline.Add(-maxDelay))))
+			longest = max(longest, now.Sub(later(s.dueTime(q, j), j.deadline.Add(-maxDelay))))
 		}
 	}
 	return longest

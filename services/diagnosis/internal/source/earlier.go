@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
@@ -21,11 +22,11 @@ const (
 	maxStep = time.Hour
 )
 
-// Earlier returns the series of the entities of the incidents at the same time on earlier days, for
+// Earlier returns the series of the entities of some runs at the same time on earlier days, for
 // Snapshot.Earlier. It returns nil if too few of those days have telemetry. coverage has the ranges
 // in which the tenant has any.
-func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incidents []rca.Incident, coverage []evidence.Range) ([]evidence.Earlier, error) {
-	today := scope(snapshot, incidents)
+func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, runs []rca.Run, coverage []evidence.Range) ([]evidence.Earlier, error) {
+	today := scope(snapshot, runs)
 
 	// Four days reach across a weekend. The others show weekly jobs.
 	var lags []time.Duration
@@ -71,11 +72,11 @@ func shift(r evidence.Range, lag time.Duration) evidence.Range {
 
 // scope returns the times and the sorted entities that a comparison of the incidents needs. Incidents
 // that consist of bad states are never usual, and detection remembers the earlier days of the request ledger.
-func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request) {
-	var compared []rca.Incident
-	for _, i := range incidents {
-		if len(i.Window.Baseline) > 0 && !isAlert(i) {
-			compared = append(compared, i)
+func scope(s *evidence.Snapshot, runs []rca.Run) (req collect.Request) {
+	var compared []incident.Incident
+	for _, i := range runs {
+		if len(i.Window.Baseline) > 0 && !isAlert(i.Incident) {
+			compared = append(compared, i.Incident)
 			req.Services = append(req.Services, i.Impact.Entities...)
 		}
 	}
@@ -109,6 +110,6 @@ func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request)
 }
 
 // isAlert reports whether the profiles of its operations have shown the harm of an incident.
-func isAlert(i rca.Incident) bool {
+func isAlert(i incident.Incident) bool {
 	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Harm != "" })
 }

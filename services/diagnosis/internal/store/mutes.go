@@ -49,7 +49,7 @@ func (s *Store) AddMute(tenant string, m *diagnosisv1.Mute) error {
 	if len(all) == maxMutes { // the table would evict the oldest mute, which may be active
 		rows[ended[len(ended)-1].GetId()] = nil
 	}
-	return s.commitMutes(tenant, rows)
+	return s.commitMutes(tenant, rows, m.GetCreateTime().AsTime())
 }
 
 // EndMute ends a mute at now, unless it has ended. It returns the mute, or ErrNotFound.
@@ -63,16 +63,19 @@ func (s *Store) EndMute(tenant, id string, now time.Time) (*diagnosisv1.Mute, er
 	}
 
 	m.EndTime = timestamppb.New(now)
-	return m, s.commitMutes(tenant, map[string]*diagnosisv1.Mute{id: m})
+	return m, s.commitMutes(tenant, map[string]*diagnosisv1.Mute{id: m}, now)
 }
 
 // commitMutes stores rows and announces the incidents that they may affect. The caller holds s.mu.
-func (s *Store) commitMutes(tenant string, rows map[string]*diagnosisv1.Mute) error {
-	err := s.mutes.Commit(tenant, rows, nil)
+func (s *Store) commitMutes(tenant string, rows map[string]*diagnosisv1.Mute, now time.Time) error {
+	if err := s.mutes.Commit(tenant, rows, nil); err != nil {
+		return err
+	}
+
 	for _, e := range s.views[tenant].Entries {
 		if e.Ongoing {
 			s.onChange(tenant, e.ID)
 		}
 	}
-	return err
+	return s.regrade(tenant, now)
 }

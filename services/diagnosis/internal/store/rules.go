@@ -6,12 +6,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 )
 
 // rulesKey identifies the only row of a tenant.
@@ -75,16 +76,21 @@ func (s *Store) UpdateRules(tenant string, list rules.List, etag string, now tim
 
 	s.ownRules[tenant] = list
 
-	// An analysis that has used the old rules must not commit.
+	return s.regrade(tenant, now)
+}
+
+// regrade applies the current rules and mutes to the ongoing incidents of a tenant. The caller holds s.mu.
+func (s *Store) regrade(tenant string, now time.Time) error {
+	// An analysis that has used the earlier ones must not commit.
 	v := s.views[tenant]
 	v.Edits++
 	s.views[tenant] = v
 
-	return s.regrade(tenant, now)
-}
+	policy, err := s.Policy(tenant, v, now)
+	if err != nil {
+		return err
+	}
 
-// regrade applies the current rules to the ongoing incidents of a tenant. The caller holds s.mu.
-func (s *Store) regrade(tenant string, now time.Time) error {
 	rows := map[string]*diagnosisv1.IncidentRecord{}
 
 	for _, e := range s.views[tenant].Entries {
@@ -97,7 +103,11 @@ func (s *Store) regrade(tenant string, now time.Time) error {
 			return err
 		}
 
-		if lifecycle.Regrade(r, s.rulesOf(tenant)) {
+		old := proto.CloneOf(r)
+		r.Grade = grade.Of(r, s.rulesOf(tenant))
+		policy.DispatchEdit(r)
+
+		if !proto.Equal(old, r) {
 			r.Incident.UpdateTime = timestamppb.New(now)
 			rows[e.ID] = r
 		}

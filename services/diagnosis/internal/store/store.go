@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/facts/steady"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -17,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -46,6 +49,8 @@ type Entry struct {
 	Severity   diagnosisv1.Severity
 	Live       bool
 	Updated    time.Time
+	// SteadyOnset is the start of the first firing alert of package steady, or 0.
+	SteadyOnset evidence.Time
 	// Example is set if the incident has feedback that names an entity with telemetry.
 	Example *faulttype.Example
 	// Outcomes has one element per remediated cause. Feedback replaces them.
@@ -143,7 +148,13 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	e := Entry{
 		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
-		Operations: i.GetHarmedOperations(),
+		Operations: r.GetOperations(),
+	}
+
+	for _, a := range i.GetAlerts() {
+		if start := evidence.TimeOf(a.GetStartTime().AsTime()); a.GetResolveTime() == nil && steady.Kind(a.GetKind()).IsKnown() {
+			e.SteadyOnset = min(cmp.Or(e.SteadyOnset, start), start)
+		}
 	}
 
 	switch f := i.GetFeedback(); {
@@ -289,8 +300,8 @@ func (s *Store) Commit(tenant string, base View, updates []lifecycle.Update) err
 	return s.write(tenant, rows)
 }
 
-// Edit applies edit to an incident and stores the result, unless edit fails.
-func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) error) error {
+// Edit applies edit to an incident and stores the result with its messages, unless edit fails.
+func (s *Store) Edit(tenant, id string, now time.Time, edit func(*diagnosisv1.IncidentRecord) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -306,13 +317,26 @@ func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) e
 
 	// The team follows a corrected cause.
 	if r.GetIncident().GetFeedback().GetServiceId() != stated && report.IsOpen(r.GetIncident()) {
-		lifecycle.Regrade(r, s.rulesOf(tenant))
+		r.Grade = grade.Of(r, s.rulesOf(tenant))
 	}
+
+	policy, err := s.Policy(tenant, s.views[tenant], now)
+	if err != nil {
+		return err
+	}
+
+	policy.DispatchEdit(r)
 
 	v := s.views[tenant]
 	v.Edits++
 	s.views[tenant] = v
 	return s.write(tenant, map[string]*diagnosisv1.IncidentRecord{id: r})
+}
+
+// Policy returns the policy for the messages of a tenant.
+func (s *Store) Policy(tenant string, view View, now time.Time) (lifecycle.Policy, error) {
+	mutes, err := s.Mutes(tenant)
+	return lifecycle.Policy{Precedents: view.Precedents(), Mutes: mutes, Now: now}, err
 }
 
 // Redact deletes the bundles and alerts of a tenant and the parts of its incidents that quote telemetry.

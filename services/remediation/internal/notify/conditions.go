@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/tenant"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/pkg/notification/event"
 )
 
 func (f *fixture) setConditions(d time.Duration, conditions ...event.Condition) {

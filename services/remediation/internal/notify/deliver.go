@@ -8,9 +8,10 @@ import (
 	"github.com/cenkalti/backoff/v5"
 
 	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/tenant"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 const (
@@ -98,7 +99,7 @@ func (n *Notifier) sendEvent(ctx context.Context, r receiver.Receiver, o *outbox
 
 	switch {
 	case !isSelected:
-	case n.deps.Now().Sub(e.Time) > event.MaxAge:
+	case n.deps.Now().Sub(e.Time) > relay.MaxAge:
 		n.reportDropped(ctx, r, "expired", 1)
 	default:
 		if err := n.post(ctx, r, o, e); receiver.IsRejected(err) {

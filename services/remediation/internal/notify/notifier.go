@@ -1,6 +1,6 @@
 // Package notify reports incidents and plans to external receivers.
 //
-// Observe compares the state of a tenant with a durable record and appends the differences to the
+// Observe appends the new messages of incidents, and the progress of plans, to the
 // tenant's event log. Each webhook reads the log through its own cursor, so delivery is ordered and
 // at least once. It skips the events of incidents that it has not selected. An Alertmanager instead
 // receives its current alerts after each change and every minute, because it loses them on restart.
@@ -24,12 +24,13 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 const defaultExternalURL = "http://127.0.0.1:8080"
@@ -149,7 +150,7 @@ func (n *Notifier) Observe(ctx context.Context, incidents []*diagnosisv1.Inciden
 	if incidents, err = n.addUnlisted(ctx, incidents, state.OpenIncidents()); err != nil {
 		return err
 	}
-	return n.update(ctx, o, event.Snapshot{Incidents: incidents, Plans: plans})
+	return n.update(ctx, o, relay.Snapshot{Incidents: incidents, Plans: plans})
 }
 
 // ObservePlans is like Observe for a tenant whose incidents are unavailable.
@@ -158,10 +159,10 @@ func (n *Notifier) ObservePlans(ctx context.Context, plans []*remediationv1.Reme
 	if err != nil {
 		return err
 	}
-	return n.update(ctx, o, event.Snapshot{Plans: plans, PlansOnly: true})
+	return n.update(ctx, o, relay.Snapshot{Plans: plans, PlansOnly: true})
 }
 
-func (n *Notifier) update(ctx context.Context, o *outbox, snapshot event.Snapshot) error {
+func (n *Notifier) update(ctx context.Context, o *outbox, snapshot relay.Snapshot) error {
 	before, oldVersion := o.state()
 	if err := o.update(snapshot, n.deps.Now().UTC()); err != nil {
 		return err

@@ -19,10 +19,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/internal/testing/testenv"
+	"github.com/triflow/triflow/pkg/notification/dispatch"
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 // fixture runs a Notifier in virtual time. It is also the diagnosis service and the network, in
@@ -73,7 +75,7 @@ func (f *fixture) restart() {
 }
 
 func (f *fixture) GetIncident(_ context.Context, r *diagnosisv1.GetIncidentRequest, _ ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error) {
-	return &diagnosisv1.GetIncidentResponse{Incident: &diagnosisv1.Incident{Id: r.GetId()}}, f.getErr
+	return &diagnosisv1.GetIncidentResponse{Incident: opened(r.GetId())}, f.getErr
 }
 
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -97,11 +99,18 @@ func (f *fixture) respondWith(code int) {
 	f.code = code
 }
 
+func opened(id string) *diagnosisv1.Incident {
+	i := &diagnosisv1.Incident{Id: id, Live: true, Severity: warning}
+	dispatch.Send(i, time.Now(), false)
+
+	return i
+}
+
 // observe reports count open incidents.
 func (f *fixture) observe(tenantID string, count int) {
 	var incidents []*diagnosisv1.Incident
 	for i := count; i > 0; i-- {
-		incidents = append(incidents, &diagnosisv1.Incident{Id: fmt.Sprint("i", i), Live: true, Severity: warning})
+		incidents = append(incidents, opened(fmt.Sprint("i", i)))
 	}
 	require.NoError(f.t, f.Observe(tenant.NewContext(f.t.Context(), tenantID), incidents, nil))
 	synctest.Wait()
@@ -189,7 +198,7 @@ func TestRejectedAndExpiredEventsAreDropped(t *testing.T) {
 		f.observe("acme", 2)
 		require.EqualValues(t, 1, f.list("acme")[0].GetPending())
 		f.stop()
-		time.Sleep(event.MaxAge + 1)
+		time.Sleep(relay.MaxAge + 1)
 		f.restart()
 		f.expect("hook", "i1", "i2")
 		require.Zero(t, f.list("acme")[0].GetPending())
@@ -227,7 +236,7 @@ func TestAlertsAndResolutionsAreRepeated(t *testing.T) {
 		f.observe("acme", 0)
 		time.Sleep(resendInterval)
 		f.expect("am", `endsAt":"2000-01-01T00:00:50`, `endsAt":"2000-01-01T00:00:50`)
-		time.Sleep(event.AlertTTL)
+		time.Sleep(relay.AlertTTL)
 		f.observe("acme", 0)
 		require.Empty(t, f.Tenants())
 	})

@@ -9,9 +9,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/storage/table"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 // maxEvents is the length of a tenant's event log. A receiver that lags further loses the oldest.
@@ -24,7 +25,7 @@ func rowID(sequence int64) string { return fmt.Sprintf("%016x", sequence) }
 
 // checkpoint is committed atomically with new events, so each event is appended exactly once.
 type checkpoint struct {
-	State event.State
+	State relay.State
 	// Next is the sequence number of the next event.
 	Next int64
 	// Cursors has the first undelivered event of each receiver other than an Alertmanager.
@@ -101,14 +102,14 @@ func (c checkpoint) position(name string) (int64, subscriptions) {
 }
 
 // state returns the current state and its version.
-func (o *outbox) state() (event.State, int64) {
+func (o *outbox) state() (relay.State, int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.current.State, o.version
 }
 
 // update appends the events that a snapshot causes. It writes nothing if nothing changed.
-func (o *outbox) update(snapshot event.Snapshot, now time.Time) error {
+func (o *outbox) update(snapshot relay.Snapshot, now time.Time) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 

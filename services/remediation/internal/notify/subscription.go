@@ -1,7 +1,7 @@
 package notify
 
 import (
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
 )
 
@@ -49,7 +49,7 @@ func (all subscriptions) filter(r receiver.Receiver, e event.Event) (event.Event
 	case e.Type == event.Located:
 		return e, false
 	default:
-		return e, r.Kind != receiver.Slack || !s.isRedundant(e)
+		return e, r.Kind != receiver.Slack || len(e.NewAlerts) > 0 || !s.isRedundant(e)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -42,6 +43,7 @@ func (s *scenario) setCause(service string) {
 
 // observe reports the current state, and then lets virtual time pass.
 func (s *scenario) observe(d time.Duration) {
+	dispatch.Send(s.incident, time.Now(), false)
 	require.NoError(s.f.t, s.f.Observe(s.f.t.Context(), []*diagnosisv1.Incident{s.incident}, s.plans))
 	time.Sleep(d)
 	synctest.Wait()

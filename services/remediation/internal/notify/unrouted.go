@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 // unrouted returns the IDs of the pages in a state of o that no receiver selects, latest first. A tenant without
 // receivers has none.
-func (n *Notifier) unrouted(o *outbox, state event.State) (ids []string) {
+func (n *Notifier) unrouted(o *outbox, state relay.State) (ids []string) {
 	receivers := n.receiversOf(o.tenant)
 	if len(receivers) == 0 {
 		return nil
@@ -29,7 +29,7 @@ func (n *Notifier) unrouted(o *outbox, state event.State) (ids []string) {
 }
 
 // reportUnrouted logs and counts the pages that have become unrouted between two states.
-func (n *Notifier) reportUnrouted(ctx context.Context, o *outbox, before, after event.State) {
+func (n *Notifier) reportUnrouted(ctx context.Context, o *outbox, before, after relay.State) {
 	known := n.unrouted(o, before)
 
 	for _, id := range n.unrouted(o, after) {

@@ -159,7 +159,7 @@ function Messages({ incident: { messages, live, startTime } }: { incident: Incid
   return (
     <Fold title={live ? "Messages" : "Messages that would have been sent"} count={messages.length}>
       <ol class="incident-timeline">
-        {messages.map(({ time, kind, severity, title }, i) => {
+        {messages.map(({ time, kind, severity, title, text }, i) => {
           const [, severityLabel] = incidentSeverityLabels[severity];
           const delay = formatDuration(millis(time) - millis(startTime));
           const hasNewTitle = title !== messages[i - 1]?.title;
@@ -170,6 +170,7 @@ function Messages({ incident: { messages, live, startTime } }: { incident: Incid
               <span>
                 {messageLabels[kind]} after {delay} · {severityLabel}
                 {hasNewTitle && ` · ${title}`}
+                {text && <span class="message-text muted">{text}</span>}
               </span>
             </li>
           );

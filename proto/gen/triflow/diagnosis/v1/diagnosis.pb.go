@@ -378,6 +378,14 @@ const (
 	// The entity or the fault type of its first cause changed.
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_CAUSE_CHANGED IncidentMessageKind = 3
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_RESOLVED      IncidentMessageKind = 4
+	// Further alerts of paging severity joined it.
+	IncidentMessageKind_INCIDENT_MESSAGE_KIND_SPREAD IncidentMessageKind = 5
+	// A rule lowered its severity.
+	IncidentMessageKind_INCIDENT_MESSAGE_KIND_LOWERED IncidentMessageKind = 6
+	// Its harm turned out to be confined to some requests.
+	IncidentMessageKind_INCIDENT_MESSAGE_KIND_COHORT_FOUND IncidentMessageKind = 7
+	// A tool undid its remediation.
+	IncidentMessageKind_INCIDENT_MESSAGE_KIND_REVERT_UNDONE IncidentMessageKind = 8
 )
 
 // Enum value maps for IncidentMessageKind.
@@ -388,6 +396,10 @@ var (
 		2: "INCIDENT_MESSAGE_KIND_ESCALATED",
 		3: "INCIDENT_MESSAGE_KIND_CAUSE_CHANGED",
 		4: "INCIDENT_MESSAGE_KIND_RESOLVED",
+		5: "INCIDENT_MESSAGE_KIND_SPREAD",
+		6: "INCIDENT_MESSAGE_KIND_LOWERED",
+		7: "INCIDENT_MESSAGE_KIND_COHORT_FOUND",
+		8: "INCIDENT_MESSAGE_KIND_REVERT_UNDONE",
 	}
 	IncidentMessageKind_value = map[string]int32{
 		"INCIDENT_MESSAGE_KIND_UNSPECIFIED":   0,
@@ -395,6 +407,10 @@ var (
 		"INCIDENT_MESSAGE_KIND_ESCALATED":     2,
 		"INCIDENT_MESSAGE_KIND_CAUSE_CHANGED": 3,
 		"INCIDENT_MESSAGE_KIND_RESOLVED":      4,
+		"INCIDENT_MESSAGE_KIND_SPREAD":        5,
+		"INCIDENT_MESSAGE_KIND_LOWERED":       6,
+		"INCIDENT_MESSAGE_KIND_COHORT_FOUND":  7,
+		"INCIDENT_MESSAGE_KIND_REVERT_UNDONE": 8,
 	}
 )
 
@@ -500,6 +516,10 @@ const (
 	TimelineEventKind_TIMELINE_EVENT_KIND_NOTE  TimelineEventKind = 10
 	// A disposition was set or removed.
 	TimelineEventKind_TIMELINE_EVENT_KIND_DISPOSITION TimelineEventKind = 11
+	// Alerts joined the incident. The description gives the reason.
+	TimelineEventKind_TIMELINE_EVENT_KIND_LINK TimelineEventKind = 12
+	// A message was not sent. The description gives the reason.
+	TimelineEventKind_TIMELINE_EVENT_KIND_WITHHELD TimelineEventKind = 13
 )
 
 // Enum value maps for TimelineEventKind.
@@ -517,6 +537,8 @@ var (
 		9:  "TIMELINE_EVENT_KIND_ALERT",
 		10: "TIMELINE_EVENT_KIND_NOTE",
 		11: "TIMELINE_EVENT_KIND_DISPOSITION",
+		12: "TIMELINE_EVENT_KIND_LINK",
+		13: "TIMELINE_EVENT_KIND_WITHHELD",
 	}
 	TimelineEventKind_value = map[string]int32{
 		"TIMELINE_EVENT_KIND_UNSPECIFIED":   0,
@@ -531,6 +553,8 @@ var (
 		"TIMELINE_EVENT_KIND_ALERT":         9,
 		"TIMELINE_EVENT_KIND_NOTE":          10,
 		"TIMELINE_EVENT_KIND_DISPOSITION":   11,
+		"TIMELINE_EVENT_KIND_LINK":          12,
+		"TIMELINE_EVENT_KIND_WITHHELD":      13,
 	}
 )
 
@@ -866,7 +890,7 @@ type Incident struct {
 	// Set if the incident has lost its disposition: one sentence that says why.
 	ReopenReason string `protobuf:"bytes,33,opt,name=reopen_reason,json=reopenReason,proto3" json:"reopen_reason,omitempty"`
 	// What receivers were told or, if the incident is not live, would have been told. Oldest first. An incident
-	// keeps its first message and the latest 49. User actions, mutes and plans are not included.
+	// keeps its first message and the latest 49. Plans are not included.
 	Messages []*IncidentMessage `protobuf:"bytes,34,rep,name=messages,proto3" json:"messages,omitempty"`
 	// Whether the operations have failed since they were first seen. Such an incident gets no remediation plan.
 	Chronic bool `protobuf:"varint,35,opt,name=chronic,proto3" json:"chronic,omitempty"`
@@ -883,7 +907,10 @@ type Incident struct {
 	HarmedOperations []*HarmedOperation `protobuf:"bytes,41,rep,name=harmed_operations,json=harmedOperations,proto3" json:"harmed_operations,omitempty"`
 	// The facts of up to the first 5 minutes of the incident. Lists have only the first three. It is unset
 	// for the incidents of older versions and of evidence bundles.
-	Difference    *Difference `protobuf:"bytes,42,opt,name=difference,proto3" json:"difference,omitempty"`
+	Difference *Difference `protobuf:"bytes,42,opt,name=difference,proto3" json:"difference,omitempty"`
+	// The alerts of which the incident consists, in the order in which they joined. Lists have only the firing
+	// ones. It is empty for the incidents of older versions and of evidence bundles.
+	Alerts        []*IncidentAlert `protobuf:"bytes,43,rep,name=alerts,proto3" json:"alerts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1212,6 +1239,165 @@ func (x *Incident) GetDifference() *Difference {
 	return nil
 }
 
+func (x *Incident) GetAlerts() []*IncidentAlert {
+	if x != nil {
+		return x.Alerts
+	}
+	return nil
+}
+
+// IncidentAlert is one kind of harm to one operation or entity, for which one owner is responsible.
+type IncidentAlert struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Empty if the harm concerns the whole entity.
+	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	// The entity in which the harm arises, as far as detection can tell. It need not be the cause.
+	OwnerId string `protobuf:"bytes,3,opt,name=owner_id,json=ownerId,proto3" json:"owner_id,omitempty"`
+	// A kind of harm, such as "failed" or "slow", or a symptom, such as "crash_loop".
+	Kind string `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Whether the harm has existed since the operation was first seen.
+	Chronic bool `protobuf:"varint,5,opt,name=chronic,proto3" json:"chronic,omitempty"`
+	// The highest so far, before the rules apply.
+	Severity  Severity               `protobuf:"varint,6,opt,name=severity,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity,omitempty"`
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// The latest harm.
+	LastTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	// Unset while the alert is firing. It equals last_time if the harm was found only after its end.
+	ResolveTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=resolve_time,json=resolveTime,proto3" json:"resolve_time,omitempty"`
+	// Set while the detector of a firing alert no longer reports it.
+	UnobservedTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=unobserved_time,json=unobservedTime,proto3" json:"unobserved_time,omitempty"`
+	// Hashes of the error templates of the harm.
+	ErrorHashes []uint32 `protobuf:"fixed32,11,rep,packed,name=error_hashes,json=errorHashes,proto3" json:"error_hashes,omitempty"`
+	// Why the alert belongs to the incident. Empty for the alert that opened it.
+	Link string `protobuf:"bytes,12,opt,name=link,proto3" json:"link,omitempty"`
+	// Whether a message has named the alert.
+	Announced     bool `protobuf:"varint,13,opt,name=announced,proto3" json:"announced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncidentAlert) Reset() {
+	*x = IncidentAlert{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentAlert) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentAlert) ProtoMessage() {}
+
+func (x *IncidentAlert) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentAlert.ProtoReflect.Descriptor instead.
+func (*IncidentAlert) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *IncidentAlert) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *IncidentAlert) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *IncidentAlert) GetOwnerId() string {
+	if x != nil {
+		return x.OwnerId
+	}
+	return ""
+}
+
+func (x *IncidentAlert) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *IncidentAlert) GetChronic() bool {
+	if x != nil {
+		return x.Chronic
+	}
+	return false
+}
+
+func (x *IncidentAlert) GetSeverity() Severity {
+	if x != nil {
+		return x.Severity
+	}
+	return Severity_SEVERITY_UNSPECIFIED
+}
+
+func (x *IncidentAlert) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *IncidentAlert) GetLastTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastTime
+	}
+	return nil
+}
+
+func (x *IncidentAlert) GetResolveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ResolveTime
+	}
+	return nil
+}
+
+func (x *IncidentAlert) GetUnobservedTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UnobservedTime
+	}
+	return nil
+}
+
+func (x *IncidentAlert) GetErrorHashes() []uint32 {
+	if x != nil {
+		return x.ErrorHashes
+	}
+	return nil
+}
+
+func (x *IncidentAlert) GetLink() string {
+	if x != nil {
+		return x.Link
+	}
+	return ""
+}
+
+func (x *IncidentAlert) GetAnnounced() bool {
+	if x != nil {
+		return x.Announced
+	}
+	return false
+}
+
 // HarmedOperation is a harmed entry operation, or an entity whose harm concerns no single operation.
 type HarmedOperation struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1229,7 +1415,7 @@ type HarmedOperation struct {
 
 func (x *HarmedOperation) Reset() {
 	*x = HarmedOperation{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1241,7 +1427,7 @@ func (x *HarmedOperation) String() string {
 func (*HarmedOperation) ProtoMessage() {}
 
 func (x *HarmedOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1254,7 +1440,7 @@ func (x *HarmedOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HarmedOperation.ProtoReflect.Descriptor instead.
 func (*HarmedOperation) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *HarmedOperation) GetServiceId() string {
@@ -1307,15 +1493,19 @@ type Rule struct {
 	Route string `protobuf:"bytes,4,opt,name=route,proto3" json:"route,omitempty"`
 	// "critical" raises WARNING to CRITICAL, "high" keeps the severity, "medium" limits it to WARNING, and "low"
 	// to INFO. The default is the resource attribute service.criticality.
-	Importance    string `protobuf:"bytes,5,opt,name=importance,proto3" json:"importance,omitempty"`
-	Team          string `protobuf:"bytes,6,opt,name=team,proto3" json:"team,omitempty"`
+	Importance string `protobuf:"bytes,5,opt,name=importance,proto3" json:"importance,omitempty"`
+	Team       string `protobuf:"bytes,6,opt,name=team,proto3" json:"team,omitempty"`
+	// Pattern of an error log message, whose numbers are replaced by "#". A rule with this field applies only to
+	// messages that are new and keep recurring. They page as a WARNING, or as CRITICAL for the importance "critical".
+	// It cannot be combined with route or team.
+	Log           string `protobuf:"bytes,7,opt,name=log,proto3" json:"log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Rule) Reset() {
 	*x = Rule{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1517,7 @@ func (x *Rule) String() string {
 func (*Rule) ProtoMessage() {}
 
 func (x *Rule) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1530,7 @@ func (x *Rule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rule.ProtoReflect.Descriptor instead.
 func (*Rule) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Rule) GetEnvironment() string {
@@ -1385,6 +1575,13 @@ func (x *Rule) GetTeam() string {
 	return ""
 }
 
+func (x *Rule) GetLog() string {
+	if x != nil {
+		return x.Log
+	}
+	return ""
+}
+
 // GetRulesRequest has no fields.
 type GetRulesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1394,7 +1591,7 @@ type GetRulesRequest struct {
 
 func (x *GetRulesRequest) Reset() {
 	*x = GetRulesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1603,7 @@ func (x *GetRulesRequest) String() string {
 func (*GetRulesRequest) ProtoMessage() {}
 
 func (x *GetRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1616,7 @@ func (x *GetRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRulesRequest.ProtoReflect.Descriptor instead.
 func (*GetRulesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
 }
 
 // GetRulesResponse contains the rules in order.
@@ -1434,7 +1631,7 @@ type GetRulesResponse struct {
 
 func (x *GetRulesResponse) Reset() {
 	*x = GetRulesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1643,7 @@ func (x *GetRulesResponse) String() string {
 func (*GetRulesResponse) ProtoMessage() {}
 
 func (x *GetRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1656,7 @@ func (x *GetRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRulesResponse.ProtoReflect.Descriptor instead.
 func (*GetRulesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetRulesResponse) GetRules() []*Rule {
@@ -1489,7 +1686,7 @@ type UpdateRulesRequest struct {
 
 func (x *UpdateRulesRequest) Reset() {
 	*x = UpdateRulesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1698,7 @@ func (x *UpdateRulesRequest) String() string {
 func (*UpdateRulesRequest) ProtoMessage() {}
 
 func (x *UpdateRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1711,7 @@ func (x *UpdateRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRulesRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRulesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UpdateRulesRequest) GetRules() []*Rule {
@@ -1541,7 +1738,7 @@ type UpdateRulesResponse struct {
 
 func (x *UpdateRulesResponse) Reset() {
 	*x = UpdateRulesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1750,7 @@ func (x *UpdateRulesResponse) String() string {
 func (*UpdateRulesResponse) ProtoMessage() {}
 
 func (x *UpdateRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1763,7 @@ func (x *UpdateRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRulesResponse.ProtoReflect.Descriptor instead.
 func (*UpdateRulesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UpdateRulesResponse) GetEtag() string {
@@ -1586,7 +1783,7 @@ type PreviewRulesRequest struct {
 
 func (x *PreviewRulesRequest) Reset() {
 	*x = PreviewRulesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1795,7 @@ func (x *PreviewRulesRequest) String() string {
 func (*PreviewRulesRequest) ProtoMessage() {}
 
 func (x *PreviewRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1808,7 @@ func (x *PreviewRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRulesRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRulesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PreviewRulesRequest) GetRules() []*Rule {
@@ -1636,7 +1833,7 @@ type PreviewRulesResponse struct {
 
 func (x *PreviewRulesResponse) Reset() {
 	*x = PreviewRulesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1845,7 @@ func (x *PreviewRulesResponse) String() string {
 func (*PreviewRulesResponse) ProtoMessage() {}
 
 func (x *PreviewRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1858,7 @@ func (x *PreviewRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRulesResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRulesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PreviewRulesResponse) GetEffects() []*RuleEffect {
@@ -1702,7 +1899,7 @@ type RuleEffect struct {
 
 func (x *RuleEffect) Reset() {
 	*x = RuleEffect{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1714,7 +1911,7 @@ func (x *RuleEffect) String() string {
 func (*RuleEffect) ProtoMessage() {}
 
 func (x *RuleEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1727,7 +1924,7 @@ func (x *RuleEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleEffect.ProtoReflect.Descriptor instead.
 func (*RuleEffect) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RuleEffect) GetIncidentId() string {
@@ -1786,14 +1983,24 @@ type IncidentMessage struct {
 	// ID of the entity of the first cause. Empty if there is none.
 	ServiceId string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	// Fault type of the first cause.
-	FaultType     string `protobuf:"bytes,7,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	FaultType string `protobuf:"bytes,7,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	// Increases with each message of the incident. It is 0 for the messages of older versions.
+	Sequence int64 `protobuf:"varint,8,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// What Slack receives, without markup, links and plans. Lists omit it.
+	Text string `protobuf:"bytes,9,opt,name=text,proto3" json:"text,omitempty"`
+	// The alerts that no earlier message has named.
+	Alerts []string `protobuf:"bytes,10,rep,name=alerts,proto3" json:"alerts,omitempty"`
+	// Whether the cause had a cohort.
+	HasCohort bool `protobuf:"varint,11,opt,name=has_cohort,json=hasCohort,proto3" json:"has_cohort,omitempty"`
+	// The latest time at which a remediation had been undone.
+	UndoTime      *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=undo_time,json=undoTime,proto3" json:"undo_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IncidentMessage) Reset() {
 	*x = IncidentMessage{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +2012,7 @@ func (x *IncidentMessage) String() string {
 func (*IncidentMessage) ProtoMessage() {}
 
 func (x *IncidentMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +2025,7 @@ func (x *IncidentMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncidentMessage.ProtoReflect.Descriptor instead.
 func (*IncidentMessage) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *IncidentMessage) GetTime() *timestamppb.Timestamp {
@@ -1870,6 +2077,41 @@ func (x *IncidentMessage) GetFaultType() string {
 	return ""
 }
 
+func (x *IncidentMessage) GetSequence() int64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *IncidentMessage) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *IncidentMessage) GetAlerts() []string {
+	if x != nil {
+		return x.Alerts
+	}
+	return nil
+}
+
+func (x *IncidentMessage) GetHasCohort() bool {
+	if x != nil {
+		return x.HasCohort
+	}
+	return false
+}
+
+func (x *IncidentMessage) GetUndoTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UndoTime
+	}
+	return nil
+}
+
 // Disposition is the decision of a user that an incident needs no attention.
 type Disposition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1883,7 +2125,7 @@ type Disposition struct {
 
 func (x *Disposition) Reset() {
 	*x = Disposition{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2137,7 @@ func (x *Disposition) String() string {
 func (*Disposition) ProtoMessage() {}
 
 func (x *Disposition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2150,7 @@ func (x *Disposition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disposition.ProtoReflect.Descriptor instead.
 func (*Disposition) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Disposition) GetKind() DispositionKind {
@@ -1947,7 +2189,7 @@ type Downgrade struct {
 
 func (x *Downgrade) Reset() {
 	*x = Downgrade{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2201,7 @@ func (x *Downgrade) String() string {
 func (*Downgrade) ProtoMessage() {}
 
 func (x *Downgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2214,7 @@ func (x *Downgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downgrade.ProtoReflect.Descriptor instead.
 func (*Downgrade) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Downgrade) GetFalseAlarmId() string {
@@ -2013,7 +2255,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +2267,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +2280,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *History) GetCount() int32 {
@@ -2090,7 +2332,7 @@ type SimilarIncident struct {
 
 func (x *SimilarIncident) Reset() {
 	*x = SimilarIncident{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2344,7 @@ func (x *SimilarIncident) String() string {
 func (*SimilarIncident) ProtoMessage() {}
 
 func (x *SimilarIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2357,7 @@ func (x *SimilarIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimilarIncident.ProtoReflect.Descriptor instead.
 func (*SimilarIncident) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SimilarIncident) GetId() string {
@@ -2194,7 +2436,7 @@ type AddNoteRequest struct {
 
 func (x *AddNoteRequest) Reset() {
 	*x = AddNoteRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2448,7 @@ func (x *AddNoteRequest) String() string {
 func (*AddNoteRequest) ProtoMessage() {}
 
 func (x *AddNoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2219,7 +2461,7 @@ func (x *AddNoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNoteRequest.ProtoReflect.Descriptor instead.
 func (*AddNoteRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{15}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddNoteRequest) GetId() string {
@@ -2246,7 +2488,7 @@ type AddNoteResponse struct {
 
 func (x *AddNoteResponse) Reset() {
 	*x = AddNoteResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2500,7 @@ func (x *AddNoteResponse) String() string {
 func (*AddNoteResponse) ProtoMessage() {}
 
 func (x *AddNoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2513,7 @@ func (x *AddNoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNoteResponse.ProtoReflect.Descriptor instead.
 func (*AddNoteResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{16}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AddNoteResponse) GetIncident() *Incident {
@@ -2298,7 +2540,7 @@ type SetDispositionRequest struct {
 
 func (x *SetDispositionRequest) Reset() {
 	*x = SetDispositionRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2552,7 @@ func (x *SetDispositionRequest) String() string {
 func (*SetDispositionRequest) ProtoMessage() {}
 
 func (x *SetDispositionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2565,7 @@ func (x *SetDispositionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDispositionRequest.ProtoReflect.Descriptor instead.
 func (*SetDispositionRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{17}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetDispositionRequest) GetId() string {
@@ -2364,7 +2606,7 @@ type SetDispositionResponse struct {
 
 func (x *SetDispositionResponse) Reset() {
 	*x = SetDispositionResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2618,7 @@ func (x *SetDispositionResponse) String() string {
 func (*SetDispositionResponse) ProtoMessage() {}
 
 func (x *SetDispositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2631,7 @@ func (x *SetDispositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDispositionResponse.ProtoReflect.Descriptor instead.
 func (*SetDispositionResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{18}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetDispositionResponse) GetIncident() *Incident {
@@ -2422,7 +2664,7 @@ type Mute struct {
 
 func (x *Mute) Reset() {
 	*x = Mute{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2434,7 +2676,7 @@ func (x *Mute) String() string {
 func (*Mute) ProtoMessage() {}
 
 func (x *Mute) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2447,7 +2689,7 @@ func (x *Mute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mute.ProtoReflect.Descriptor instead.
 func (*Mute) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{19}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Mute) GetId() string {
@@ -2523,7 +2765,7 @@ type CreateMuteRequest struct {
 
 func (x *CreateMuteRequest) Reset() {
 	*x = CreateMuteRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2777,7 @@ func (x *CreateMuteRequest) String() string {
 func (*CreateMuteRequest) ProtoMessage() {}
 
 func (x *CreateMuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2790,7 @@ func (x *CreateMuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMuteRequest.ProtoReflect.Descriptor instead.
 func (*CreateMuteRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateMuteRequest) GetService() string {
@@ -2596,7 +2838,7 @@ type CreateMuteResponse struct {
 
 func (x *CreateMuteResponse) Reset() {
 	*x = CreateMuteResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2850,7 @@ func (x *CreateMuteResponse) String() string {
 func (*CreateMuteResponse) ProtoMessage() {}
 
 func (x *CreateMuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2863,7 @@ func (x *CreateMuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMuteResponse.ProtoReflect.Descriptor instead.
 func (*CreateMuteResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CreateMuteResponse) GetMute() *Mute {
@@ -2640,7 +2882,7 @@ type ListMutesRequest struct {
 
 func (x *ListMutesRequest) Reset() {
 	*x = ListMutesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +2894,7 @@ func (x *ListMutesRequest) String() string {
 func (*ListMutesRequest) ProtoMessage() {}
 
 func (x *ListMutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +2907,7 @@ func (x *ListMutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMutesRequest.ProtoReflect.Descriptor instead.
 func (*ListMutesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
 }
 
 // ListMutesResponse lists the active mutes.
@@ -2678,7 +2920,7 @@ type ListMutesResponse struct {
 
 func (x *ListMutesResponse) Reset() {
 	*x = ListMutesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +2932,7 @@ func (x *ListMutesResponse) String() string {
 func (*ListMutesResponse) ProtoMessage() {}
 
 func (x *ListMutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +2945,7 @@ func (x *ListMutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMutesResponse.ProtoReflect.Descriptor instead.
 func (*ListMutesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListMutesResponse) GetMutes() []*Mute {
@@ -2723,7 +2965,7 @@ type EndMuteRequest struct {
 
 func (x *EndMuteRequest) Reset() {
 	*x = EndMuteRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2977,7 @@ func (x *EndMuteRequest) String() string {
 func (*EndMuteRequest) ProtoMessage() {}
 
 func (x *EndMuteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2990,7 @@ func (x *EndMuteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMuteRequest.ProtoReflect.Descriptor instead.
 func (*EndMuteRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EndMuteRequest) GetId() string {
@@ -2768,7 +3010,7 @@ type EndMuteResponse struct {
 
 func (x *EndMuteResponse) Reset() {
 	*x = EndMuteResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +3022,7 @@ func (x *EndMuteResponse) String() string {
 func (*EndMuteResponse) ProtoMessage() {}
 
 func (x *EndMuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +3035,7 @@ func (x *EndMuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMuteResponse.ProtoReflect.Descriptor instead.
 func (*EndMuteResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *EndMuteResponse) GetMute() *Mute {
@@ -2813,7 +3055,7 @@ type GetIncidentReportRequest struct {
 
 func (x *GetIncidentReportRequest) Reset() {
 	*x = GetIncidentReportRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +3067,7 @@ func (x *GetIncidentReportRequest) String() string {
 func (*GetIncidentReportRequest) ProtoMessage() {}
 
 func (x *GetIncidentReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +3080,7 @@ func (x *GetIncidentReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentReportRequest.ProtoReflect.Descriptor instead.
 func (*GetIncidentReportRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetIncidentReportRequest) GetId() string {
@@ -2860,7 +3102,7 @@ type GetIncidentReportResponse struct {
 
 func (x *GetIncidentReportResponse) Reset() {
 	*x = GetIncidentReportResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +3114,7 @@ func (x *GetIncidentReportResponse) String() string {
 func (*GetIncidentReportResponse) ProtoMessage() {}
 
 func (x *GetIncidentReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +3127,7 @@ func (x *GetIncidentReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentReportResponse.ProtoReflect.Descriptor instead.
 func (*GetIncidentReportResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetIncidentReportResponse) GetMarkdown() string {
@@ -2908,7 +3150,7 @@ type UserAction struct {
 
 func (x *UserAction) Reset() {
 	*x = UserAction{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3162,7 @@ func (x *UserAction) String() string {
 func (*UserAction) ProtoMessage() {}
 
 func (x *UserAction) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3175,7 @@ func (x *UserAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAction.ProtoReflect.Descriptor instead.
 func (*UserAction) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UserAction) GetActor() string {
@@ -2995,7 +3237,7 @@ type Impact struct {
 
 func (x *Impact) Reset() {
 	*x = Impact{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3007,7 +3249,7 @@ func (x *Impact) String() string {
 func (*Impact) ProtoMessage() {}
 
 func (x *Impact) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3020,7 +3262,7 @@ func (x *Impact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Impact.ProtoReflect.Descriptor instead.
 func (*Impact) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Impact) GetSummary() string {
@@ -3123,7 +3365,7 @@ type ErrorGroup struct {
 
 func (x *ErrorGroup) Reset() {
 	*x = ErrorGroup{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3135,7 +3377,7 @@ func (x *ErrorGroup) String() string {
 func (*ErrorGroup) ProtoMessage() {}
 
 func (x *ErrorGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3148,7 +3390,7 @@ func (x *ErrorGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorGroup.ProtoReflect.Descriptor instead.
 func (*ErrorGroup) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ErrorGroup) GetPattern() string {
@@ -3184,7 +3426,7 @@ type TimelineEvent struct {
 
 func (x *TimelineEvent) Reset() {
 	*x = TimelineEvent{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3196,7 +3438,7 @@ func (x *TimelineEvent) String() string {
 func (*TimelineEvent) ProtoMessage() {}
 
 func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3209,7 +3451,7 @@ func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimelineEvent.ProtoReflect.Descriptor instead.
 func (*TimelineEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TimelineEvent) GetTime() *timestamppb.Timestamp {
@@ -3258,7 +3500,7 @@ type Feedback struct {
 
 func (x *Feedback) Reset() {
 	*x = Feedback{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3512,7 @@ func (x *Feedback) String() string {
 func (*Feedback) ProtoMessage() {}
 
 func (x *Feedback) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3525,7 @@ func (x *Feedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feedback.ProtoReflect.Descriptor instead.
 func (*Feedback) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Feedback) GetConfirmed() bool {
@@ -3368,7 +3610,7 @@ type NextStep struct {
 
 func (x *NextStep) Reset() {
 	*x = NextStep{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3380,7 +3622,7 @@ func (x *NextStep) String() string {
 func (*NextStep) ProtoMessage() {}
 
 func (x *NextStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3393,7 +3635,7 @@ func (x *NextStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextStep.ProtoReflect.Descriptor instead.
 func (*NextStep) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NextStep) GetText() string {
@@ -3481,7 +3723,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3493,7 +3735,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3506,7 +3748,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Cause) GetService() string {
@@ -3744,7 +3986,7 @@ type KubernetesField struct {
 
 func (x *KubernetesField) Reset() {
 	*x = KubernetesField{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +3998,7 @@ func (x *KubernetesField) String() string {
 func (*KubernetesField) ProtoMessage() {}
 
 func (x *KubernetesField) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +4011,7 @@ func (x *KubernetesField) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesField.ProtoReflect.Descriptor instead.
 func (*KubernetesField) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KubernetesField) GetObject() *KubernetesObject {
@@ -3807,7 +4049,7 @@ type Hotspot struct {
 
 func (x *Hotspot) Reset() {
 	*x = Hotspot{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +4061,7 @@ func (x *Hotspot) String() string {
 func (*Hotspot) ProtoMessage() {}
 
 func (x *Hotspot) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +4074,7 @@ func (x *Hotspot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hotspot.ProtoReflect.Descriptor instead.
 func (*Hotspot) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Hotspot) GetKind() string {
@@ -3896,7 +4138,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3908,7 +4150,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3921,7 +4163,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Witness) GetKind() WitnessKind {
@@ -3963,7 +4205,7 @@ type Cohort struct {
 
 func (x *Cohort) Reset() {
 	*x = Cohort{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3975,7 +4217,7 @@ func (x *Cohort) String() string {
 func (*Cohort) ProtoMessage() {}
 
 func (x *Cohort) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3988,7 +4230,7 @@ func (x *Cohort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cohort.ProtoReflect.Descriptor instead.
 func (*Cohort) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Cohort) GetKey() string {
@@ -4070,7 +4312,7 @@ type WhyStep struct {
 
 func (x *WhyStep) Reset() {
 	*x = WhyStep{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4082,7 +4324,7 @@ func (x *WhyStep) String() string {
 func (*WhyStep) ProtoMessage() {}
 
 func (x *WhyStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4095,7 +4337,7 @@ func (x *WhyStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhyStep.ProtoReflect.Descriptor instead.
 func (*WhyStep) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WhyStep) GetQuestion() string {
@@ -4148,7 +4390,7 @@ type RejectedCause struct {
 
 func (x *RejectedCause) Reset() {
 	*x = RejectedCause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4160,7 +4402,7 @@ func (x *RejectedCause) String() string {
 func (*RejectedCause) ProtoMessage() {}
 
 func (x *RejectedCause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4173,7 +4415,7 @@ func (x *RejectedCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedCause.ProtoReflect.Descriptor instead.
 func (*RejectedCause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RejectedCause) GetService() string {
@@ -4239,7 +4481,7 @@ type Evidence struct {
 
 func (x *Evidence) Reset() {
 	*x = Evidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4493,7 @@ func (x *Evidence) String() string {
 func (*Evidence) ProtoMessage() {}
 
 func (x *Evidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4506,7 @@ func (x *Evidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evidence.ProtoReflect.Descriptor instead.
 func (*Evidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Evidence) GetStatement() string {
@@ -4365,7 +4607,7 @@ type Chart struct {
 
 func (x *Chart) Reset() {
 	*x = Chart{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4377,7 +4619,7 @@ func (x *Chart) String() string {
 func (*Chart) ProtoMessage() {}
 
 func (x *Chart) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4390,7 +4632,7 @@ func (x *Chart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chart.ProtoReflect.Descriptor instead.
 func (*Chart) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Chart) GetTitle() string {
@@ -4439,7 +4681,7 @@ type UsualRange struct {
 
 func (x *UsualRange) Reset() {
 	*x = UsualRange{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4693,7 @@ func (x *UsualRange) String() string {
 func (*UsualRange) ProtoMessage() {}
 
 func (x *UsualRange) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4706,7 @@ func (x *UsualRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsualRange.ProtoReflect.Descriptor instead.
 func (*UsualRange) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *UsualRange) GetLow() float64 {
@@ -4495,7 +4737,7 @@ type ChartPoint struct {
 
 func (x *ChartPoint) Reset() {
 	*x = ChartPoint{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4749,7 @@ func (x *ChartPoint) String() string {
 func (*ChartPoint) ProtoMessage() {}
 
 func (x *ChartPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[44]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4762,7 @@ func (x *ChartPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartPoint.ProtoReflect.Descriptor instead.
 func (*ChartPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{44}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ChartPoint) GetTime() *timestamppb.Timestamp {
@@ -4558,7 +4800,7 @@ type EdgeEvidence struct {
 
 func (x *EdgeEvidence) Reset() {
 	*x = EdgeEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4570,7 +4812,7 @@ func (x *EdgeEvidence) String() string {
 func (*EdgeEvidence) ProtoMessage() {}
 
 func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[45]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4583,7 +4825,7 @@ func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeEvidence.ProtoReflect.Descriptor instead.
 func (*EdgeEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{45}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *EdgeEvidence) GetClient() string {
@@ -4625,7 +4867,7 @@ type TraceEvidence struct {
 
 func (x *TraceEvidence) Reset() {
 	*x = TraceEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4879,7 @@ func (x *TraceEvidence) String() string {
 func (*TraceEvidence) ProtoMessage() {}
 
 func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[46]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4892,7 @@ func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEvidence.ProtoReflect.Descriptor instead.
 func (*TraceEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{46}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TraceEvidence) GetTraceId() string {
@@ -4672,7 +4914,7 @@ type LogTemplateEvidence struct {
 
 func (x *LogTemplateEvidence) Reset() {
 	*x = LogTemplateEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4684,7 +4926,7 @@ func (x *LogTemplateEvidence) String() string {
 func (*LogTemplateEvidence) ProtoMessage() {}
 
 func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[47]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4697,7 +4939,7 @@ func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplateEvidence.ProtoReflect.Descriptor instead.
 func (*LogTemplateEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{47}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LogTemplateEvidence) GetTemplateId() string {
@@ -4735,7 +4977,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +4989,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[48]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +5002,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{48}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListIncidentsRequest) GetState() IncidentState {
@@ -4825,7 +5067,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +5079,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[49]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +5092,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{49}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -4891,7 +5133,7 @@ type GetIncidentRequest struct {
 
 func (x *GetIncidentRequest) Reset() {
 	*x = GetIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4903,7 +5145,7 @@ func (x *GetIncidentRequest) String() string {
 func (*GetIncidentRequest) ProtoMessage() {}
 
 func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[50]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4916,7 +5158,7 @@ func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentRequest.ProtoReflect.Descriptor instead.
 func (*GetIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{50}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetIncidentRequest) GetId() string {
@@ -4936,7 +5178,7 @@ type GetIncidentResponse struct {
 
 func (x *GetIncidentResponse) Reset() {
 	*x = GetIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4948,7 +5190,7 @@ func (x *GetIncidentResponse) String() string {
 func (*GetIncidentResponse) ProtoMessage() {}
 
 func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[51]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4961,7 +5203,7 @@ func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentResponse.ProtoReflect.Descriptor instead.
 func (*GetIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{51}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetIncidentResponse) GetIncident() *Incident {
@@ -4986,7 +5228,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4998,7 +5240,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[52]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5011,7 +5253,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{52}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DiagnoseRequest) GetService() string {
@@ -5049,7 +5291,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5061,7 +5303,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[53]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5074,7 +5316,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{53}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DiagnoseResponse) GetDiagnosis() *Incident {
@@ -5111,7 +5353,7 @@ type SubmitFeedbackRequest struct {
 
 func (x *SubmitFeedbackRequest) Reset() {
 	*x = SubmitFeedbackRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5123,7 +5365,7 @@ func (x *SubmitFeedbackRequest) String() string {
 func (*SubmitFeedbackRequest) ProtoMessage() {}
 
 func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[54]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5136,7 +5378,7 @@ func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{54}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SubmitFeedbackRequest) GetId() string {
@@ -5184,7 +5426,7 @@ type SubmitFeedbackResponse struct {
 
 func (x *SubmitFeedbackResponse) Reset() {
 	*x = SubmitFeedbackResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5438,7 @@ func (x *SubmitFeedbackResponse) String() string {
 func (*SubmitFeedbackResponse) ProtoMessage() {}
 
 func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[55]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5451,7 @@ func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*SubmitFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{55}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SubmitFeedbackResponse) GetIncident() *Incident {
@@ -5231,7 +5473,7 @@ type AcknowledgeIncidentRequest struct {
 
 func (x *AcknowledgeIncidentRequest) Reset() {
 	*x = AcknowledgeIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5485,7 @@ func (x *AcknowledgeIncidentRequest) String() string {
 func (*AcknowledgeIncidentRequest) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[56]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5498,7 @@ func (x *AcknowledgeIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{56}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AcknowledgeIncidentRequest) GetId() string {
@@ -5283,7 +5525,7 @@ type AcknowledgeIncidentResponse struct {
 
 func (x *AcknowledgeIncidentResponse) Reset() {
 	*x = AcknowledgeIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5295,7 +5537,7 @@ func (x *AcknowledgeIncidentResponse) String() string {
 func (*AcknowledgeIncidentResponse) ProtoMessage() {}
 
 func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[57]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5308,7 +5550,7 @@ func (x *AcknowledgeIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeIncidentResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{57}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AcknowledgeIncidentResponse) GetIncident() *Incident {
@@ -5330,7 +5572,7 @@ type ResolveIncidentRequest struct {
 
 func (x *ResolveIncidentRequest) Reset() {
 	*x = ResolveIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5342,7 +5584,7 @@ func (x *ResolveIncidentRequest) String() string {
 func (*ResolveIncidentRequest) ProtoMessage() {}
 
 func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[58]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5355,7 +5597,7 @@ func (x *ResolveIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentRequest.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{58}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ResolveIncidentRequest) GetId() string {
@@ -5382,7 +5624,7 @@ type ResolveIncidentResponse struct {
 
 func (x *ResolveIncidentResponse) Reset() {
 	*x = ResolveIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5394,7 +5636,7 @@ func (x *ResolveIncidentResponse) String() string {
 func (*ResolveIncidentResponse) ProtoMessage() {}
 
 func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[59]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5407,7 +5649,7 @@ func (x *ResolveIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveIncidentResponse.ProtoReflect.Descriptor instead.
 func (*ResolveIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{59}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ResolveIncidentResponse) GetIncident() *Incident {
@@ -5434,7 +5676,7 @@ type RecoverySignal struct {
 
 func (x *RecoverySignal) Reset() {
 	*x = RecoverySignal{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5688,7 @@ func (x *RecoverySignal) String() string {
 func (*RecoverySignal) ProtoMessage() {}
 
 func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5701,7 @@ func (x *RecoverySignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverySignal.ProtoReflect.Descriptor instead.
 func (*RecoverySignal) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{60}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RecoverySignal) GetTitle() string {
@@ -5521,7 +5763,7 @@ type CheckRecoveryRequest struct {
 
 func (x *CheckRecoveryRequest) Reset() {
 	*x = CheckRecoveryRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5533,7 +5775,7 @@ func (x *CheckRecoveryRequest) String() string {
 func (*CheckRecoveryRequest) ProtoMessage() {}
 
 func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5546,7 +5788,7 @@ func (x *CheckRecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryRequest.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{61}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CheckRecoveryRequest) GetIncidentId() string {
@@ -5604,7 +5846,7 @@ type CheckRecoveryResponse struct {
 
 func (x *CheckRecoveryResponse) Reset() {
 	*x = CheckRecoveryResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5616,7 +5858,7 @@ func (x *CheckRecoveryResponse) String() string {
 func (*CheckRecoveryResponse) ProtoMessage() {}
 
 func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[62]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5629,7 +5871,7 @@ func (x *CheckRecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecoveryResponse.ProtoReflect.Descriptor instead.
 func (*CheckRecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{62}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CheckRecoveryResponse) GetRecovery() Recovery {
@@ -5687,7 +5929,7 @@ type ReportActionRequest struct {
 
 func (x *ReportActionRequest) Reset() {
 	*x = ReportActionRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +5941,7 @@ func (x *ReportActionRequest) String() string {
 func (*ReportActionRequest) ProtoMessage() {}
 
 func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +5954,7 @@ func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionRequest.ProtoReflect.Descriptor instead.
 func (*ReportActionRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{63}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ReportActionRequest) GetIncidentId() string {
@@ -5745,7 +5987,7 @@ type ReportActionResponse struct {
 
 func (x *ReportActionResponse) Reset() {
 	*x = ReportActionResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5757,7 +5999,7 @@ func (x *ReportActionResponse) String() string {
 func (*ReportActionResponse) ProtoMessage() {}
 
 func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[64]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5770,7 +6012,7 @@ func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportActionResponse.ProtoReflect.Descriptor instead.
 func (*ReportActionResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{64}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{65}
 }
 
 // ReportOutcomeRequest describes a remediation with a conclusive result.
@@ -5790,7 +6032,7 @@ type ReportOutcomeRequest struct {
 
 func (x *ReportOutcomeRequest) Reset() {
 	*x = ReportOutcomeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5802,7 +6044,7 @@ func (x *ReportOutcomeRequest) String() string {
 func (*ReportOutcomeRequest) ProtoMessage() {}
 
 func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[65]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5815,7 +6057,7 @@ func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeRequest.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{65}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReportOutcomeRequest) GetIncidentId() string {
@@ -5869,7 +6111,7 @@ type ReportOutcomeResponse struct {
 
 func (x *ReportOutcomeResponse) Reset() {
 	*x = ReportOutcomeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5881,7 +6123,7 @@ func (x *ReportOutcomeResponse) String() string {
 func (*ReportOutcomeResponse) ProtoMessage() {}
 
 func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[66]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5894,7 +6136,7 @@ func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeResponse.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{66}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{67}
 }
 
 // Change is an event that may explain an incident.
@@ -5948,7 +6190,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5960,7 +6202,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[67]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5973,7 +6215,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{67}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Change) GetTime() *timestamppb.Timestamp {
@@ -6165,7 +6407,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6419,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[68]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6432,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{68}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Source) GetTool() string {
@@ -6262,7 +6504,7 @@ type KubernetesObject struct {
 
 func (x *KubernetesObject) Reset() {
 	*x = KubernetesObject{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6274,7 +6516,7 @@ func (x *KubernetesObject) String() string {
 func (*KubernetesObject) ProtoMessage() {}
 
 func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[69]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6287,7 +6529,7 @@ func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesObject.ProtoReflect.Descriptor instead.
 func (*KubernetesObject) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{69}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *KubernetesObject) GetKind() string {
@@ -6332,7 +6574,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6344,7 +6586,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[70]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6357,7 +6599,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{70}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -6422,7 +6664,7 @@ type ReportChangeRequest struct {
 
 func (x *ReportChangeRequest) Reset() {
 	*x = ReportChangeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6434,7 +6676,7 @@ func (x *ReportChangeRequest) String() string {
 func (*ReportChangeRequest) ProtoMessage() {}
 
 func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6447,7 +6689,7 @@ func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeRequest.ProtoReflect.Descriptor instead.
 func (*ReportChangeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{71}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReportChangeRequest) GetService() string {
@@ -6502,7 +6744,7 @@ type ReportChangeResponse struct {
 
 func (x *ReportChangeResponse) Reset() {
 	*x = ReportChangeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6514,7 +6756,7 @@ func (x *ReportChangeResponse) String() string {
 func (*ReportChangeResponse) ProtoMessage() {}
 
 func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6527,7 +6769,7 @@ func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeResponse.ProtoReflect.Descriptor instead.
 func (*ReportChangeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{72}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReportChangeResponse) GetChange() *Change {
@@ -6555,7 +6797,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6567,7 +6809,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6580,7 +6822,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{73}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListChangesRequest) GetService() string {
@@ -6631,7 +6873,7 @@ type ListChangesResponse struct {
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6643,7 +6885,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6656,7 +6898,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{74}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListChangesResponse) GetChanges() []*Change {
@@ -6693,7 +6935,7 @@ type ServiceState struct {
 
 func (x *ServiceState) Reset() {
 	*x = ServiceState{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6705,7 +6947,7 @@ func (x *ServiceState) String() string {
 func (*ServiceState) ProtoMessage() {}
 
 func (x *ServiceState) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6718,7 +6960,7 @@ func (x *ServiceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceState.ProtoReflect.Descriptor instead.
 func (*ServiceState) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{75}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ServiceState) GetService() string {
@@ -6776,7 +7018,7 @@ type StatePosterior struct {
 
 func (x *StatePosterior) Reset() {
 	*x = StatePosterior{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6788,7 +7030,7 @@ func (x *StatePosterior) String() string {
 func (*StatePosterior) ProtoMessage() {}
 
 func (x *StatePosterior) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6801,7 +7043,7 @@ func (x *StatePosterior) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePosterior.ProtoReflect.Descriptor instead.
 func (*StatePosterior) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{76}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StatePosterior) GetHealthy() float64 {
@@ -6841,7 +7083,7 @@ type ListServiceStatesRequest struct {
 
 func (x *ListServiceStatesRequest) Reset() {
 	*x = ListServiceStatesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6853,7 +7095,7 @@ func (x *ListServiceStatesRequest) String() string {
 func (*ListServiceStatesRequest) ProtoMessage() {}
 
 func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6866,7 +7108,7 @@ func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{77}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{78}
 }
 
 // ListServiceStatesResponse lists states by service.
@@ -6880,7 +7122,7 @@ type ListServiceStatesResponse struct {
 
 func (x *ListServiceStatesResponse) Reset() {
 	*x = ListServiceStatesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6892,7 +7134,7 @@ func (x *ListServiceStatesResponse) String() string {
 func (*ListServiceStatesResponse) ProtoMessage() {}
 
 func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6905,7 +7147,7 @@ func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{78}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
@@ -6924,7 +7166,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6936,7 +7178,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6949,7 +7191,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{79}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{80}
 }
 
 // ListTenantsResponse lists tenants in sorted order.
@@ -6966,7 +7208,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6978,7 +7220,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6991,7 +7233,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{80}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListTenantsResponse) GetTenants() []string {
@@ -7030,7 +7272,7 @@ type ListMetricMeaningsRequest struct {
 
 func (x *ListMetricMeaningsRequest) Reset() {
 	*x = ListMetricMeaningsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7042,7 +7284,7 @@ func (x *ListMetricMeaningsRequest) String() string {
 func (*ListMetricMeaningsRequest) ProtoMessage() {}
 
 func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7055,7 +7297,7 @@ func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{81}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListMetricMeaningsRequest) GetName() string {
@@ -7089,7 +7331,7 @@ type ListMetricMeaningsResponse struct {
 
 func (x *ListMetricMeaningsResponse) Reset() {
 	*x = ListMetricMeaningsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7343,7 @@ func (x *ListMetricMeaningsResponse) String() string {
 func (*ListMetricMeaningsResponse) ProtoMessage() {}
 
 func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7356,7 @@ func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{82}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListMetricMeaningsResponse) GetMetrics() []*MetricMeaning {
@@ -7151,7 +7393,7 @@ type MetricMeaning struct {
 
 func (x *MetricMeaning) Reset() {
 	*x = MetricMeaning{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7163,7 +7405,7 @@ func (x *MetricMeaning) String() string {
 func (*MetricMeaning) ProtoMessage() {}
 
 func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7176,7 +7418,7 @@ func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricMeaning.ProtoReflect.Descriptor instead.
 func (*MetricMeaning) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{83}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *MetricMeaning) GetName() string {
@@ -7246,7 +7488,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xef\x0f\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xac\x10\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -7298,7 +7540,25 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x11harmed_operations\x18) \x03(\v2%.triflow.diagnosis.v1.HarmedOperationR\x10harmedOperations\x12@\n" +
 	"\n" +
 	"difference\x18* \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
-	"difference\"\xc4\x01\n" +
+	"difference\x12;\n" +
+	"\x06alerts\x18+ \x03(\v2#.triflow.diagnosis.v1.IncidentAlertR\x06alerts\"\x9e\x04\n" +
+	"\rIncidentAlert\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\x12\x19\n" +
+	"\bowner_id\x18\x03 \x01(\tR\aownerId\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
+	"\achronic\x18\x05 \x01(\bR\achronic\x12:\n" +
+	"\bseverity\x18\x06 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\bseverity\x129\n" +
+	"\n" +
+	"start_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x127\n" +
+	"\tlast_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\x12=\n" +
+	"\fresolve_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\vresolveTime\x12C\n" +
+	"\x0funobserved_time\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x0eunobservedTime\x12!\n" +
+	"\ferror_hashes\x18\v \x03(\aR\verrorHashes\x12\x12\n" +
+	"\x04link\x18\f \x01(\tR\x04link\x12\x1c\n" +
+	"\tannounced\x18\r \x01(\bR\tannounced\"\xc4\x01\n" +
 	"\x0fHarmedOperation\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
@@ -7307,7 +7567,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"importance\x18\x04 \x01(\tR\n" +
 	"importance\x12\x18\n" +
-	"\asummary\x18\x05 \x01(\tR\asummary\"\xaa\x01\n" +
+	"\asummary\x18\x05 \x01(\tR\asummary\"\xbc\x01\n" +
 	"\x04Rule\x12 \n" +
 	"\venvironment\x18\x01 \x01(\tR\venvironment\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x18\n" +
@@ -7316,7 +7576,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"importance\x18\x05 \x01(\tR\n" +
 	"importance\x12\x12\n" +
-	"\x04team\x18\x06 \x01(\tR\x04team\"\x11\n" +
+	"\x04team\x18\x06 \x01(\tR\x04team\x12\x10\n" +
+	"\x03log\x18\a \x01(\tR\x03log\"\x11\n" +
 	"\x0fGetRulesRequest\"X\n" +
 	"\x10GetRulesResponse\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
@@ -7341,7 +7602,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12G\n" +
 	"\x0fseverity_before\x18\x04 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x0eseverityBefore\x12E\n" +
 	"\x0eseverity_after\x18\x05 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\rseverityAfter\x12 \n" +
-	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xc9\x02\n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xe9\x03\n" +
 	"\x0fIncidentMessage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12=\n" +
 	"\x04kind\x18\x02 \x01(\x0e2).triflow.diagnosis.v1.IncidentMessageKindR\x04kind\x12:\n" +
@@ -7351,7 +7612,14 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\x06 \x01(\tR\tserviceId\x12\x1d\n" +
 	"\n" +
-	"fault_type\x18\a \x01(\tR\tfaultType\"\xa5\x01\n" +
+	"fault_type\x18\a \x01(\tR\tfaultType\x12\x1a\n" +
+	"\bsequence\x18\b \x01(\x03R\bsequence\x12\x12\n" +
+	"\x04text\x18\t \x01(\tR\x04text\x12\x16\n" +
+	"\x06alerts\x18\n" +
+	" \x03(\tR\x06alerts\x12\x1d\n" +
+	"\n" +
+	"has_cohort\x18\v \x01(\bR\thasCohort\x127\n" +
+	"\tundo_time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\bundoTime\"\xa5\x01\n" +
 	"\vDisposition\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.triflow.diagnosis.v1.DispositionKindR\x04kind\x12!\n" +
 	"\fduplicate_of\x18\x02 \x01(\tR\vduplicateOf\x128\n" +
@@ -7850,17 +8118,21 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSEVERITY_INFO\x10\x01\x12\x14\n" +
 	"\x10SEVERITY_WARNING\x10\x02\x12\x15\n" +
-	"\x11SEVERITY_CRITICAL\x10\x03*\xd0\x01\n" +
+	"\x11SEVERITY_CRITICAL\x10\x03*\xe6\x02\n" +
 	"\x13IncidentMessageKind\x12%\n" +
 	"!INCIDENT_MESSAGE_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cINCIDENT_MESSAGE_KIND_OPENED\x10\x01\x12#\n" +
 	"\x1fINCIDENT_MESSAGE_KIND_ESCALATED\x10\x02\x12'\n" +
 	"#INCIDENT_MESSAGE_KIND_CAUSE_CHANGED\x10\x03\x12\"\n" +
-	"\x1eINCIDENT_MESSAGE_KIND_RESOLVED\x10\x04*u\n" +
+	"\x1eINCIDENT_MESSAGE_KIND_RESOLVED\x10\x04\x12 \n" +
+	"\x1cINCIDENT_MESSAGE_KIND_SPREAD\x10\x05\x12!\n" +
+	"\x1dINCIDENT_MESSAGE_KIND_LOWERED\x10\x06\x12&\n" +
+	"\"INCIDENT_MESSAGE_KIND_COHORT_FOUND\x10\a\x12'\n" +
+	"#INCIDENT_MESSAGE_KIND_REVERT_UNDONE\x10\b*u\n" +
 	"\x0fDispositionKind\x12 \n" +
 	"\x1cDISPOSITION_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cDISPOSITION_KIND_FALSE_ALARM\x10\x01\x12\x1e\n" +
-	"\x1aDISPOSITION_KIND_DUPLICATE\x10\x02*\xb2\x03\n" +
+	"\x1aDISPOSITION_KIND_DUPLICATE\x10\x02*\xf2\x03\n" +
 	"\x11TimelineEventKind\x12#\n" +
 	"\x1fTIMELINE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aTIMELINE_EVENT_KIND_CHANGE\x10\x01\x12\x1f\n" +
@@ -7874,7 +8146,9 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x19TIMELINE_EVENT_KIND_ALERT\x10\t\x12\x1c\n" +
 	"\x18TIMELINE_EVENT_KIND_NOTE\x10\n" +
 	"\x12#\n" +
-	"\x1fTIMELINE_EVENT_KIND_DISPOSITION\x10\v*v\n" +
+	"\x1fTIMELINE_EVENT_KIND_DISPOSITION\x10\v\x12\x1c\n" +
+	"\x18TIMELINE_EVENT_KIND_LINK\x10\f\x12 \n" +
+	"\x1cTIMELINE_EVENT_KIND_WITHHELD\x10\r*v\n" +
 	"\vWitnessKind\x12\x1c\n" +
 	"\x18WITNESS_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13WITNESS_KIND_CHARGE\x10\x01\x12\x18\n" +
@@ -7944,7 +8218,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                  // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                      // 1: triflow.diagnosis.v1.CauseKind
@@ -7958,295 +8232,303 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(ChangeKind)(0),                     // 9: triflow.diagnosis.v1.ChangeKind
 	(HealthState)(0),                    // 10: triflow.diagnosis.v1.HealthState
 	(*Incident)(nil),                    // 11: triflow.diagnosis.v1.Incident
-	(*HarmedOperation)(nil),             // 12: triflow.diagnosis.v1.HarmedOperation
-	(*Rule)(nil),                        // 13: triflow.diagnosis.v1.Rule
-	(*GetRulesRequest)(nil),             // 14: triflow.diagnosis.v1.GetRulesRequest
-	(*GetRulesResponse)(nil),            // 15: triflow.diagnosis.v1.GetRulesResponse
-	(*UpdateRulesRequest)(nil),          // 16: triflow.diagnosis.v1.UpdateRulesRequest
-	(*UpdateRulesResponse)(nil),         // 17: triflow.diagnosis.v1.UpdateRulesResponse
-	(*PreviewRulesRequest)(nil),         // 18: triflow.diagnosis.v1.PreviewRulesRequest
-	(*PreviewRulesResponse)(nil),        // 19: triflow.diagnosis.v1.PreviewRulesResponse
-	(*RuleEffect)(nil),                  // 20: triflow.diagnosis.v1.RuleEffect
-	(*IncidentMessage)(nil),             // 21: triflow.diagnosis.v1.IncidentMessage
-	(*Disposition)(nil),                 // 22: triflow.diagnosis.v1.Disposition
-	(*Downgrade)(nil),                   // 23: triflow.diagnosis.v1.Downgrade
-	(*History)(nil),                     // 24: triflow.diagnosis.v1.History
-	(*SimilarIncident)(nil),             // 25: triflow.diagnosis.v1.SimilarIncident
-	(*AddNoteRequest)(nil),              // 26: triflow.diagnosis.v1.AddNoteRequest
-	(*AddNoteResponse)(nil),             // 27: triflow.diagnosis.v1.AddNoteResponse
-	(*SetDispositionRequest)(nil),       // 28: triflow.diagnosis.v1.SetDispositionRequest
-	(*SetDispositionResponse)(nil),      // 29: triflow.diagnosis.v1.SetDispositionResponse
-	(*Mute)(nil),                        // 30: triflow.diagnosis.v1.Mute
-	(*CreateMuteRequest)(nil),           // 31: triflow.diagnosis.v1.CreateMuteRequest
-	(*CreateMuteResponse)(nil),          // 32: triflow.diagnosis.v1.CreateMuteResponse
-	(*ListMutesRequest)(nil),            // 33: triflow.diagnosis.v1.ListMutesRequest
-	(*ListMutesResponse)(nil),           // 34: triflow.diagnosis.v1.ListMutesResponse
-	(*EndMuteRequest)(nil),              // 35: triflow.diagnosis.v1.EndMuteRequest
-	(*EndMuteResponse)(nil),             // 36: triflow.diagnosis.v1.EndMuteResponse
-	(*GetIncidentReportRequest)(nil),    // 37: triflow.diagnosis.v1.GetIncidentReportRequest
-	(*GetIncidentReportResponse)(nil),   // 38: triflow.diagnosis.v1.GetIncidentReportResponse
-	(*UserAction)(nil),                  // 39: triflow.diagnosis.v1.UserAction
-	(*Impact)(nil),                      // 40: triflow.diagnosis.v1.Impact
-	(*ErrorGroup)(nil),                  // 41: triflow.diagnosis.v1.ErrorGroup
-	(*TimelineEvent)(nil),               // 42: triflow.diagnosis.v1.TimelineEvent
-	(*Feedback)(nil),                    // 43: triflow.diagnosis.v1.Feedback
-	(*NextStep)(nil),                    // 44: triflow.diagnosis.v1.NextStep
-	(*Cause)(nil),                       // 45: triflow.diagnosis.v1.Cause
-	(*KubernetesField)(nil),             // 46: triflow.diagnosis.v1.KubernetesField
-	(*Hotspot)(nil),                     // 47: triflow.diagnosis.v1.Hotspot
-	(*Witness)(nil),                     // 48: triflow.diagnosis.v1.Witness
-	(*Cohort)(nil),                      // 49: triflow.diagnosis.v1.Cohort
-	(*WhyStep)(nil),                     // 50: triflow.diagnosis.v1.WhyStep
-	(*RejectedCause)(nil),               // 51: triflow.diagnosis.v1.RejectedCause
-	(*Evidence)(nil),                    // 52: triflow.diagnosis.v1.Evidence
-	(*Chart)(nil),                       // 53: triflow.diagnosis.v1.Chart
-	(*UsualRange)(nil),                  // 54: triflow.diagnosis.v1.UsualRange
-	(*ChartPoint)(nil),                  // 55: triflow.diagnosis.v1.ChartPoint
-	(*EdgeEvidence)(nil),                // 56: triflow.diagnosis.v1.EdgeEvidence
-	(*TraceEvidence)(nil),               // 57: triflow.diagnosis.v1.TraceEvidence
-	(*LogTemplateEvidence)(nil),         // 58: triflow.diagnosis.v1.LogTemplateEvidence
-	(*ListIncidentsRequest)(nil),        // 59: triflow.diagnosis.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),       // 60: triflow.diagnosis.v1.ListIncidentsResponse
-	(*GetIncidentRequest)(nil),          // 61: triflow.diagnosis.v1.GetIncidentRequest
-	(*GetIncidentResponse)(nil),         // 62: triflow.diagnosis.v1.GetIncidentResponse
-	(*DiagnoseRequest)(nil),             // 63: triflow.diagnosis.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),            // 64: triflow.diagnosis.v1.DiagnoseResponse
-	(*SubmitFeedbackRequest)(nil),       // 65: triflow.diagnosis.v1.SubmitFeedbackRequest
-	(*SubmitFeedbackResponse)(nil),      // 66: triflow.diagnosis.v1.SubmitFeedbackResponse
-	(*AcknowledgeIncidentRequest)(nil),  // 67: triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	(*AcknowledgeIncidentResponse)(nil), // 68: triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	(*ResolveIncidentRequest)(nil),      // 69: triflow.diagnosis.v1.ResolveIncidentRequest
-	(*ResolveIncidentResponse)(nil),     // 70: triflow.diagnosis.v1.ResolveIncidentResponse
-	(*RecoverySignal)(nil),              // 71: triflow.diagnosis.v1.RecoverySignal
-	(*CheckRecoveryRequest)(nil),        // 72: triflow.diagnosis.v1.CheckRecoveryRequest
-	(*CheckRecoveryResponse)(nil),       // 73: triflow.diagnosis.v1.CheckRecoveryResponse
-	(*ReportActionRequest)(nil),         // 74: triflow.diagnosis.v1.ReportActionRequest
-	(*ReportActionResponse)(nil),        // 75: triflow.diagnosis.v1.ReportActionResponse
-	(*ReportOutcomeRequest)(nil),        // 76: triflow.diagnosis.v1.ReportOutcomeRequest
-	(*ReportOutcomeResponse)(nil),       // 77: triflow.diagnosis.v1.ReportOutcomeResponse
-	(*Change)(nil),                      // 78: triflow.diagnosis.v1.Change
-	(*Source)(nil),                      // 79: triflow.diagnosis.v1.Source
-	(*KubernetesObject)(nil),            // 80: triflow.diagnosis.v1.KubernetesObject
-	(*FieldChange)(nil),                 // 81: triflow.diagnosis.v1.FieldChange
-	(*ReportChangeRequest)(nil),         // 82: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),        // 83: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),          // 84: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),         // 85: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                // 86: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),              // 87: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),    // 88: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),   // 89: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),          // 90: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),         // 91: triflow.diagnosis.v1.ListTenantsResponse
-	(*ListMetricMeaningsRequest)(nil),   // 92: triflow.diagnosis.v1.ListMetricMeaningsRequest
-	(*ListMetricMeaningsResponse)(nil),  // 93: triflow.diagnosis.v1.ListMetricMeaningsResponse
-	(*MetricMeaning)(nil),               // 94: triflow.diagnosis.v1.MetricMeaning
-	nil,                                 // 95: triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	(*timestamppb.Timestamp)(nil),       // 96: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                  // 97: triflow.anomaly.v1.Anomaly
-	(*Difference)(nil),                  // 98: triflow.diagnosis.v1.Difference
-	(*durationpb.Duration)(nil),         // 99: google.protobuf.Duration
-	(*DiffRequest)(nil),                 // 100: triflow.diagnosis.v1.DiffRequest
-	(*ListIdentitiesRequest)(nil),       // 101: triflow.diagnosis.v1.ListIdentitiesRequest
-	(*CreateIdentityLinkRequest)(nil),   // 102: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*DeleteIdentityLinkRequest)(nil),   // 103: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DiffResponse)(nil),                // 104: triflow.diagnosis.v1.DiffResponse
-	(*ListIdentitiesResponse)(nil),      // 105: triflow.diagnosis.v1.ListIdentitiesResponse
-	(*CreateIdentityLinkResponse)(nil),  // 106: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkResponse)(nil),  // 107: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(*IncidentAlert)(nil),               // 12: triflow.diagnosis.v1.IncidentAlert
+	(*HarmedOperation)(nil),             // 13: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                        // 14: triflow.diagnosis.v1.Rule
+	(*GetRulesRequest)(nil),             // 15: triflow.diagnosis.v1.GetRulesRequest
+	(*GetRulesResponse)(nil),            // 16: triflow.diagnosis.v1.GetRulesResponse
+	(*UpdateRulesRequest)(nil),          // 17: triflow.diagnosis.v1.UpdateRulesRequest
+	(*UpdateRulesResponse)(nil),         // 18: triflow.diagnosis.v1.UpdateRulesResponse
+	(*PreviewRulesRequest)(nil),         // 19: triflow.diagnosis.v1.PreviewRulesRequest
+	(*PreviewRulesResponse)(nil),        // 20: triflow.diagnosis.v1.PreviewRulesResponse
+	(*RuleEffect)(nil),                  // 21: triflow.diagnosis.v1.RuleEffect
+	(*IncidentMessage)(nil),             // 22: triflow.diagnosis.v1.IncidentMessage
+	(*Disposition)(nil),                 // 23: triflow.diagnosis.v1.Disposition
+	(*Downgrade)(nil),                   // 24: triflow.diagnosis.v1.Downgrade
+	(*History)(nil),                     // 25: triflow.diagnosis.v1.History
+	(*SimilarIncident)(nil),             // 26: triflow.diagnosis.v1.SimilarIncident
+	(*AddNoteRequest)(nil),              // 27: triflow.diagnosis.v1.AddNoteRequest
+	(*AddNoteResponse)(nil),             // 28: triflow.diagnosis.v1.AddNoteResponse
+	(*SetDispositionRequest)(nil),       // 29: triflow.diagnosis.v1.SetDispositionRequest
+	(*SetDispositionResponse)(nil),      // 30: triflow.diagnosis.v1.SetDispositionResponse
+	(*Mute)(nil),                        // 31: triflow.diagnosis.v1.Mute
+	(*CreateMuteRequest)(nil),           // 32: triflow.diagnosis.v1.CreateMuteRequest
+	(*CreateMuteResponse)(nil),          // 33: triflow.diagnosis.v1.CreateMuteResponse
+	(*ListMutesRequest)(nil),            // 34: triflow.diagnosis.v1.ListMutesRequest
+	(*ListMutesResponse)(nil),           // 35: triflow.diagnosis.v1.ListMutesResponse
+	(*EndMuteRequest)(nil),              // 36: triflow.diagnosis.v1.EndMuteRequest
+	(*EndMuteResponse)(nil),             // 37: triflow.diagnosis.v1.EndMuteResponse
+	(*GetIncidentReportRequest)(nil),    // 38: triflow.diagnosis.v1.GetIncidentReportRequest
+	(*GetIncidentReportResponse)(nil),   // 39: triflow.diagnosis.v1.GetIncidentReportResponse
+	(*UserAction)(nil),                  // 40: triflow.diagnosis.v1.UserAction
+	(*Impact)(nil),                      // 41: triflow.diagnosis.v1.Impact
+	(*ErrorGroup)(nil),                  // 42: triflow.diagnosis.v1.ErrorGroup
+	(*TimelineEvent)(nil),               // 43: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                    // 44: triflow.diagnosis.v1.Feedback
+	(*NextStep)(nil),                    // 45: triflow.diagnosis.v1.NextStep
+	(*Cause)(nil),                       // 46: triflow.diagnosis.v1.Cause
+	(*KubernetesField)(nil),             // 47: triflow.diagnosis.v1.KubernetesField
+	(*Hotspot)(nil),                     // 48: triflow.diagnosis.v1.Hotspot
+	(*Witness)(nil),                     // 49: triflow.diagnosis.v1.Witness
+	(*Cohort)(nil),                      // 50: triflow.diagnosis.v1.Cohort
+	(*WhyStep)(nil),                     // 51: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),               // 52: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                    // 53: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                       // 54: triflow.diagnosis.v1.Chart
+	(*UsualRange)(nil),                  // 55: triflow.diagnosis.v1.UsualRange
+	(*ChartPoint)(nil),                  // 56: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),                // 57: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),               // 58: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),         // 59: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),        // 60: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),       // 61: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),          // 62: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),         // 63: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),             // 64: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),            // 65: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),       // 66: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),      // 67: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*AcknowledgeIncidentRequest)(nil),  // 68: triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	(*AcknowledgeIncidentResponse)(nil), // 69: triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	(*ResolveIncidentRequest)(nil),      // 70: triflow.diagnosis.v1.ResolveIncidentRequest
+	(*ResolveIncidentResponse)(nil),     // 71: triflow.diagnosis.v1.ResolveIncidentResponse
+	(*RecoverySignal)(nil),              // 72: triflow.diagnosis.v1.RecoverySignal
+	(*CheckRecoveryRequest)(nil),        // 73: triflow.diagnosis.v1.CheckRecoveryRequest
+	(*CheckRecoveryResponse)(nil),       // 74: triflow.diagnosis.v1.CheckRecoveryResponse
+	(*ReportActionRequest)(nil),         // 75: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),        // 76: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),        // 77: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),       // 78: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                      // 79: triflow.diagnosis.v1.Change
+	(*Source)(nil),                      // 80: triflow.diagnosis.v1.Source
+	(*KubernetesObject)(nil),            // 81: triflow.diagnosis.v1.KubernetesObject
+	(*FieldChange)(nil),                 // 82: triflow.diagnosis.v1.FieldChange
+	(*ReportChangeRequest)(nil),         // 83: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),        // 84: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),          // 85: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),         // 86: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                // 87: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),              // 88: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),    // 89: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),   // 90: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),          // 91: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),         // 92: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),   // 93: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),  // 94: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),               // 95: triflow.diagnosis.v1.MetricMeaning
+	nil,                                 // 96: triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	(*timestamppb.Timestamp)(nil),       // 97: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                  // 98: triflow.anomaly.v1.Anomaly
+	(*Difference)(nil),                  // 99: triflow.diagnosis.v1.Difference
+	(*durationpb.Duration)(nil),         // 100: google.protobuf.Duration
+	(*DiffRequest)(nil),                 // 101: triflow.diagnosis.v1.DiffRequest
+	(*ListIdentitiesRequest)(nil),       // 102: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*CreateIdentityLinkRequest)(nil),   // 103: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*DeleteIdentityLinkRequest)(nil),   // 104: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DiffResponse)(nil),                // 105: triflow.diagnosis.v1.DiffResponse
+	(*ListIdentitiesResponse)(nil),      // 106: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*CreateIdentityLinkResponse)(nil),  // 107: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkResponse)(nil),  // 108: triflow.diagnosis.v1.DeleteIdentityLinkResponse
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	96,  // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	96,  // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
-	45,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	97,  // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	96,  // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	97,  // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	97,  // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	46,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
+	98,  // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	97,  // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
 	2,   // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
 	3,   // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
-	40,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
-	51,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
-	78,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
-	42,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
-	43,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	39,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
-	39,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
-	30,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
-	39,  // 17: triflow.diagnosis.v1.Incident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	22,  // 18: triflow.diagnosis.v1.Incident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	24,  // 19: triflow.diagnosis.v1.Incident.history:type_name -> triflow.diagnosis.v1.History
-	23,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
-	21,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
-	12,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
-	98,  // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
-	3,   // 24: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
-	13,  // 25: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
-	13,  // 26: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	13,  // 27: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	20,  // 28: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
-	96,  // 29: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
-	3,   // 30: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
-	3,   // 31: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
-	96,  // 32: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
-	4,   // 33: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
-	3,   // 34: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
-	2,   // 35: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
-	5,   // 36: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	39,  // 37: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
-	39,  // 38: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
-	3,   // 39: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
-	25,  // 40: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	96,  // 41: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 42: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	43,  // 43: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	22,  // 44: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	39,  // 45: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	11,  // 46: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	5,   // 47: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	11,  // 48: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	96,  // 49: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	96,  // 50: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	96,  // 51: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
-	30,  // 52: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	30,  // 53: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
-	30,  // 54: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	96,  // 55: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	53,  // 56: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	99,  // 57: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	41,  // 58: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	96,  // 59: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	6,   // 60: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,   // 61: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	96,  // 62: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	44,  // 63: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	1,   // 64: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	52,  // 65: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 66: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	50,  // 67: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	80,  // 68: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	49,  // 69: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	44,  // 70: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	47,  // 71: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
-	48,  // 72: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
-	46,  // 73: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	80,  // 74: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	99,  // 75: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	99,  // 76: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
-	7,   // 77: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
-	52,  // 78: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 79: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	97,  // 80: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	56,  // 81: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	57,  // 82: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	58,  // 83: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	53,  // 84: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	55,  // 85: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	54,  // 86: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	96,  // 87: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	95,  // 88: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	0,   // 89: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	96,  // 90: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 91: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 92: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	96,  // 93: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	96,  // 94: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
-	11,  // 95: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	96,  // 96: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 97: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 98: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 99: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 100: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	11,  // 101: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 102: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 103: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,   // 104: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	96,  // 105: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	99,  // 106: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	96,  // 107: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	96,  // 108: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
-	8,   // 109: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	71,  // 110: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	96,  // 111: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	96,  // 112: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	9,   // 113: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	80,  // 114: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	81,  // 115: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	79,  // 116: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
-	78,  // 117: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	80,  // 118: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	96,  // 119: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 120: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	96,  // 121: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	78,  // 122: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	96,  // 123: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	96,  // 124: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	78,  // 125: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	10,  // 126: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	87,  // 127: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	86,  // 128: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	99,  // 129: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	99,  // 130: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	94,  // 131: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	59,  // 132: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	61,  // 133: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	37,  // 134: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	63,  // 135: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	100, // 136: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
-	101, // 137: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
-	102, // 138: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
-	103, // 139: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	65,  // 140: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	67,  // 141: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	69,  // 142: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	26,  // 143: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	28,  // 144: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	72,  // 145: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	74,  // 146: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	76,  // 147: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	82,  // 148: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	84,  // 149: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	31,  // 150: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	33,  // 151: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	35,  // 152: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	14,  // 153: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
-	16,  // 154: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
-	18,  // 155: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
-	88,  // 156: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	92,  // 157: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	90,  // 158: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	60,  // 159: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	62,  // 160: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	38,  // 161: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	64,  // 162: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	104, // 163: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
-	105, // 164: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
-	106, // 165: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
-	107, // 166: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	66,  // 167: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	68,  // 168: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	70,  // 169: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	27,  // 170: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	29,  // 171: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	73,  // 172: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	75,  // 173: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	77,  // 174: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	83,  // 175: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	85,  // 176: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	32,  // 177: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	34,  // 178: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	36,  // 179: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	15,  // 180: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
-	17,  // 181: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
-	19,  // 182: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
-	89,  // 183: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	93,  // 184: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	91,  // 185: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	159, // [159:186] is the sub-list for method output_type
-	132, // [132:159] is the sub-list for method input_type
-	132, // [132:132] is the sub-list for extension type_name
-	132, // [132:132] is the sub-list for extension extendee
-	0,   // [0:132] is the sub-list for field type_name
+	41,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
+	52,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
+	79,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
+	43,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
+	44,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	40,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
+	40,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
+	31,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
+	40,  // 17: triflow.diagnosis.v1.Incident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	23,  // 18: triflow.diagnosis.v1.Incident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	25,  // 19: triflow.diagnosis.v1.Incident.history:type_name -> triflow.diagnosis.v1.History
+	24,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
+	22,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
+	13,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
+	99,  // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
+	12,  // 24: triflow.diagnosis.v1.Incident.alerts:type_name -> triflow.diagnosis.v1.IncidentAlert
+	3,   // 25: triflow.diagnosis.v1.IncidentAlert.severity:type_name -> triflow.diagnosis.v1.Severity
+	97,  // 26: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 27: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
+	97,  // 28: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
+	97,  // 29: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
+	3,   // 30: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
+	14,  // 31: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
+	14,  // 32: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	14,  // 33: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	21,  // 34: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
+	97,  // 35: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
+	3,   // 36: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
+	3,   // 37: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
+	97,  // 38: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
+	4,   // 39: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
+	3,   // 40: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
+	2,   // 41: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
+	97,  // 42: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
+	5,   // 43: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	40,  // 44: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
+	40,  // 45: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
+	3,   // 46: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
+	26,  // 47: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
+	97,  // 48: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 49: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	44,  // 50: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	23,  // 51: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	40,  // 52: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	11,  // 53: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	5,   // 54: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	11,  // 55: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	97,  // 56: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	97,  // 57: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	97,  // 58: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	31,  // 59: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 60: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 61: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	97,  // 62: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	54,  // 63: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	100, // 64: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	42,  // 65: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	97,  // 66: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	6,   // 67: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,   // 68: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	97,  // 69: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	45,  // 70: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	1,   // 71: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	53,  // 72: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 73: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	51,  // 74: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	81,  // 75: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	50,  // 76: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	45,  // 77: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	48,  // 78: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
+	49,  // 79: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
+	47,  // 80: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
+	81,  // 81: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	100, // 82: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	100, // 83: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	7,   // 84: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
+	53,  // 85: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 86: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	98,  // 87: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	57,  // 88: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	58,  // 89: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	59,  // 90: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	54,  // 91: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	56,  // 92: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	55,  // 93: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
+	97,  // 94: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	96,  // 95: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	0,   // 96: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	97,  // 97: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 98: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 99: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	97,  // 100: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	97,  // 101: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	11,  // 102: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	97,  // 103: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 104: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 105: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 106: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 107: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	11,  // 108: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 109: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 110: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,   // 111: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	97,  // 112: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	100, // 113: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	97,  // 114: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	97,  // 115: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	8,   // 116: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	72,  // 117: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	97,  // 118: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	97,  // 119: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	9,   // 120: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	81,  // 121: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	82,  // 122: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	80,  // 123: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	79,  // 124: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
+	81,  // 125: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	97,  // 126: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	9,   // 127: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	97,  // 128: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	79,  // 129: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	97,  // 130: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 131: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	79,  // 132: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	10,  // 133: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	88,  // 134: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	87,  // 135: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	100, // 136: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	100, // 137: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	95,  // 138: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	60,  // 139: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	62,  // 140: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	38,  // 141: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	64,  // 142: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	101, // 143: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
+	102, // 144: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
+	103, // 145: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
+	104, // 146: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	66,  // 147: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	68,  // 148: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	70,  // 149: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	27,  // 150: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	29,  // 151: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	73,  // 152: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	75,  // 153: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	77,  // 154: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	83,  // 155: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	85,  // 156: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	32,  // 157: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	34,  // 158: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	36,  // 159: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	15,  // 160: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	17,  // 161: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	19,  // 162: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	89,  // 163: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	93,  // 164: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	91,  // 165: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	61,  // 166: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	63,  // 167: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	39,  // 168: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	65,  // 169: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	105, // 170: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
+	106, // 171: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
+	107, // 172: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
+	108, // 173: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	67,  // 174: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	69,  // 175: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	71,  // 176: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	28,  // 177: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	30,  // 178: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	74,  // 179: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	76,  // 180: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	78,  // 181: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	84,  // 182: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	86,  // 183: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	33,  // 184: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	35,  // 185: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	37,  // 186: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	16,  // 187: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	18,  // 188: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	20,  // 189: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	90,  // 190: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	94,  // 191: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	92,  // 192: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	166, // [166:193] is the sub-list for method output_type
+	139, // [139:166] is the sub-list for method input_type
+	139, // [139:139] is the sub-list for extension type_name
+	139, // [139:139] is the sub-list for extension extendee
+	0,   // [0:139] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -8255,15 +8537,15 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 		return
 	}
 	file_triflow_diagnosis_v1_diff_proto_init()
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42].OneofWrappers = []any{}
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[60].OneofWrappers = []any{}
+	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43].OneofWrappers = []any{}
+	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[61].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   85,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -311,9 +311,10 @@ type Difference struct {
 	OmittedFacts int32 `protobuf:"varint,5,opt,name=omitted_facts,json=omittedFacts,proto3" json:"omitted_facts,omitempty"`
 	// The limits that were reached, and the signals that could not be read.
 	Warnings []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// The part of the system that was compared, as in DiffRequest. The facts of an incident may have several services.
+	// The part of the system that was compared, as in DiffRequest. The facts of an incident may have several services
+	// and routes.
 	Services      []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
-	Route         string   `protobuf:"bytes,8,opt,name=route,proto3" json:"route,omitempty"`
+	Routes        []string `protobuf:"bytes,8,rep,name=routes,proto3" json:"routes,omitempty"`
 	Environment   string   `protobuf:"bytes,9,opt,name=environment,proto3" json:"environment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -398,11 +399,11 @@ func (x *Difference) GetServices() []string {
 	return nil
 }
 
-func (x *Difference) GetRoute() string {
+func (x *Difference) GetRoutes() []string {
 	if x != nil {
-		return x.Route
+		return x.Routes
 	}
-	return ""
+	return nil
 }
 
 func (x *Difference) GetEnvironment() string {
@@ -1206,7 +1207,7 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\fDiffResponse\x12@\n" +
 	"\n" +
 	"difference\x18\x01 \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
-	"difference\"\xdd\x02\n" +
+	"difference\"\xdf\x02\n" +
 	"\n" +
 	"Difference\x124\n" +
 	"\x06period\x18\x01 \x01(\v2\x1c.triflow.diagnosis.v1.PeriodR\x06period\x128\n" +
@@ -1215,8 +1216,8 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x05facts\x18\x04 \x03(\v2\x1a.triflow.diagnosis.v1.FactR\x05facts\x12#\n" +
 	"\romitted_facts\x18\x05 \x01(\x05R\fomittedFacts\x12\x1a\n" +
 	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bservices\x18\a \x03(\tR\bservices\x12\x14\n" +
-	"\x05route\x18\b \x01(\tR\x05route\x12 \n" +
+	"\bservices\x18\a \x03(\tR\bservices\x12\x16\n" +
+	"\x06routes\x18\b \x03(\tR\x06routes\x12 \n" +
 	"\venvironment\x18\t \x01(\tR\venvironment\"z\n" +
 	"\x06Period\x129\n" +
 	"\n" +

@@ -51,7 +51,9 @@ type IncidentRecord struct {
 	// By entity ID, for the entities that have one of the attributes.
 	Resources map[string]*IncidentRecord_Resource `protobuf:"bytes,12,rep,name=resources,proto3" json:"resources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The fields of the incident that depend on the rules. They replace those of incident in the API.
-	Grade         *Incident `protobuf:"bytes,13,opt,name=grade,proto3" json:"grade,omitempty"`
+	Grade *Incident `protobuf:"bytes,13,opt,name=grade,proto3" json:"grade,omitempty"`
+	// The event time in Unix milliseconds at which the alerts last resolved the incident, or 0.
+	ResolveTime   int64 `protobuf:"varint,14,opt,name=resolve_time,json=resolveTime,proto3" json:"resolve_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -175,6 +177,13 @@ func (x *IncidentRecord) GetGrade() *Incident {
 		return x.Grade
 	}
 	return nil
+}
+
+func (x *IncidentRecord) GetResolveTime() int64 {
+	if x != nil {
+		return x.ResolveTime
+	}
+	return 0
 }
 
 // RulesRecord is the storage format of the rules of a tenant. It is not part of the API.
@@ -607,7 +616,7 @@ var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xb6\x0e\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xd9\x0e\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -626,7 +635,8 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"operations\x18\v \x03(\v2%.triflow.diagnosis.v1.HarmedOperationR\n" +
 	"operations\x12Q\n" +
 	"\tresources\x18\f \x03(\v23.triflow.diagnosis.v1.IncidentRecord.ResourcesEntryR\tresources\x124\n" +
-	"\x05grade\x18\r \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\x05grade\x1a/\n" +
+	"\x05grade\x18\r \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\x05grade\x12!\n" +
+	"\fresolve_time\x18\x0e \x01(\x03R\vresolveTime\x1a/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x1a\xa4\x01\n" +

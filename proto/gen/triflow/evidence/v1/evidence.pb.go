@@ -443,7 +443,9 @@ type Resource struct {
 	// As in the Kubernetes API, such as "Deployment".
 	WorkloadKind string `protobuf:"bytes,17,opt,name=workload_kind,json=workloadKind,proto3" json:"workload_kind,omitempty"`
 	// service.criticality.
-	Criticality   string `protobuf:"bytes,18,opt,name=criticality,proto3" json:"criticality,omitempty"`
+	Criticality string `protobuf:"bytes,18,opt,name=criticality,proto3" json:"criticality,omitempty"`
+	// host.name, if it differs from host and no pod is named.
+	Hostname      string `protobuf:"bytes,19,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +602,13 @@ func (x *Resource) GetWorkloadKind() string {
 func (x *Resource) GetCriticality() string {
 	if x != nil {
 		return x.Criticality
+	}
+	return ""
+}
+
+func (x *Resource) GetHostname() string {
+	if x != nil {
+		return x.Hostname
 	}
 	return ""
 }
@@ -2600,7 +2609,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\tselection\x18\x03 \x01(\x04R\tselection\"\xef\x03\n" +
+	"\tselection\x18\x03 \x01(\x04R\tselection\"\x8b\x04\n" +
 	"\bResource\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -2623,7 +2632,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\acluster\x18\x0f \x01(\tR\acluster\x12\x16\n" +
 	"\x06commit\x18\x10 \x01(\tR\x06commit\x12#\n" +
 	"\rworkload_kind\x18\x11 \x01(\tR\fworkloadKind\x12 \n" +
-	"\vcriticality\x18\x12 \x01(\tR\vcriticality\"\xfe\x04\n" +
+	"\vcriticality\x18\x12 \x01(\tR\vcriticality\x12\x1a\n" +
+	"\bhostname\x18\x13 \x01(\tR\bhostname\"\xfe\x04\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
 	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +

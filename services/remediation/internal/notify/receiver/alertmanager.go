@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/pkg/notification/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 const (
@@ -29,9 +30,9 @@ type postableAlert struct {
 	GeneratorURL string            `json:"generatorURL"`
 }
 
-// SendAlerts posts alerts to an Alertmanager. Firing alerts expire after event.AlertTTL unless they
+// SendAlerts posts alerts to an Alertmanager. Firing alerts expire after relay.AlertTTL unless they
 // are sent again.
-func (c Client) SendAlerts(ctx context.Context, r Receiver, alerts []event.Alert) error {
+func (c Client) SendAlerts(ctx context.Context, r Receiver, alerts []relay.Alert) error {
 	batch := make([]postableAlert, len(alerts))
 	for i, a := range alerts {
 		batch[i] = c.newAlert(ctx, a)
@@ -41,7 +42,7 @@ func (c Client) SendAlerts(ctx context.Context, r Receiver, alerts []event.Alert
 
 func (c Client) sendTestAlert(ctx context.Context, r Receiver, e event.Event) error {
 	e.Time = e.Time.Add(-testAlertAge)
-	a := c.newAlert(ctx, event.Alert{Labels: event.Labels{Name: "TriflowTest", Severity: "info"}, Event: e})
+	a := c.newAlert(ctx, relay.Alert{Labels: relay.Labels{Name: "TriflowTest", Severity: "info"}, Event: e})
 	a.Labels["test_id"] = e.ID // prevents deduplication of repeated tests
 	return c.postAlerts(ctx, r, []postableAlert{a})
 }
@@ -53,21 +54,21 @@ func (c Client) postAlerts(ctx context.Context, r Receiver, batch []postableAler
 	return c.post(ctx, r, "", batch)
 }
 
-func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
+func (c Client) newAlert(ctx context.Context, a relay.Alert) postableAlert {
 	m := c.newMessage(ctx, a.Event)
 	l := a.Labels
 
-	description := m.details()
+	description := m.text().Details()
 	if m.Incident.ID != "" {
 		m.Incident.Severity = l.Severity
-		description = slices.Insert(description, 0, m.headline())
+		description = slices.Insert(description, 0, m.text().Headline())
 	}
 	if m.Type == event.Opened {
-		m.Summary = m.headline()
+		m.Summary = m.text().Headline()
 	}
 
 	now := c.Now().UTC()
-	end := now.Add(event.AlertTTL)
+	end := now.Add(relay.AlertTTL)
 	if !a.EndTime.IsZero() {
 		end = a.EndTime.Add(-clockSkew)
 	}
@@ -90,7 +91,7 @@ func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
 			"reassigned": reassigned,
 		}),
 		Annotations: withoutEmpty(map[string]string{
-			"summary": m.Summary, "description": strings.Join(description, "\n"), "cause": m.cause(), "impact": m.Incident.Impact,
+			"summary": m.Summary, "description": strings.Join(description, "\n"), "cause": m.text().Cause(), "impact": m.Incident.Impact,
 		}),
 		StartsAt: start, EndsAt: end, GeneratorURL: m.URL,
 	}

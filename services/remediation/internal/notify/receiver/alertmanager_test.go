@@ -16,7 +16,8 @@ import (
 
 	"github.com/triflow/triflow/internal/testing/loopback"
 	"github.com/triflow/triflow/internal/testing/testenv"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/pkg/notification/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 // alertmanager is an Alertmanager process that notifies a webhook.
@@ -62,7 +63,7 @@ func (a *alertmanager) start() {
 }
 
 // send posts alerts and returns those that are firing afterward.
-func (a *alertmanager) send(alerts ...event.Alert) (firing []postableAlert) {
+func (a *alertmanager) send(alerts ...relay.Alert) (firing []postableAlert) {
 	require.NoError(a.t, client.SendAlerts(a.t.Context(), a.Receiver, alerts))
 	resp, err := http.Get(a.URL.String() + alertsPath)
 	require.NoError(a.t, err)
@@ -90,8 +91,8 @@ func (a *alertmanager) expectTest(id string) {
 	a.expect("firing Test notification from Triflow")
 }
 
-func incidentAlert() event.Alert {
-	return event.Alert{Labels: event.Labels{Name: "TriflowIncident", IncidentID: "i1", Severity: "warning"}, Event: opened()}
+func incidentAlert() relay.Alert {
+	return relay.Alert{Labels: relay.Labels{Name: "TriflowIncident", IncidentID: "i1", Severity: "warning"}, Event: opened()}
 }
 
 func TestIntegrationAlertFiresAndResolves(t *testing.T) {
@@ -175,7 +176,7 @@ func TestAlertsWithoutLocationGetTheDefault(t *testing.T) {
 	c, incident := client, incidentAlert()
 	c.Location = event.Location{Namespace: "triflow", Cluster: "prod"}
 	incident.Labels.Location.Namespace = "shop"
-	condition := event.Event{Condition: event.Condition{Name: "TriflowOverloaded"}}.ConditionAlert()
+	condition := relay.ConditionAlert(event.Event{Condition: event.Condition{Name: "TriflowOverloaded"}})
 	require.Subset(t, c.newAlert(t.Context(), incident).Labels, map[string]string{"namespace": "shop", "cluster": "prod"})
 	require.Subset(t, c.newAlert(t.Context(), condition).Labels, map[string]string{"namespace": "triflow", "cluster": "prod"})
 }

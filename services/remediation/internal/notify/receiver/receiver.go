@@ -18,8 +18,9 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/security/signature"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 // Kind is the protocol of a receiver.
@@ -88,7 +89,7 @@ func (c Client) Send(ctx context.Context, r Receiver, e event.Event) error {
 		if e.Type == event.Test {
 			return c.sendTestAlert(ctx, r, e)
 		}
-		return c.SendAlerts(ctx, r, []event.Alert{e.ConditionAlert()})
+		return c.SendAlerts(ctx, r, []relay.Alert{relay.ConditionAlert(e)})
 	case Slack:
 		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).slack())
 	default:

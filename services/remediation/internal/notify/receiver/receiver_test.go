@@ -11,9 +11,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/security/signature"
 	"github.com/triflow/triflow/pkg/tenant"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 var client = Client{Now: time.Now, ExternalURL: func() string { return "https://triflow.example/" }}
@@ -49,7 +50,7 @@ func TestWebhookIsSigned(t *testing.T) {
 
 func TestMessageIncludesWarningsOfPlan(t *testing.T) {
 	e := event.Event{Type: event.ApprovalRequired, Plan: event.Plan{ID: "p1", Warnings: []string{"Prefer helm rollback."}}}
-	require.Contains(t, client.newMessage(t.Context(), e).details(), "Warning: Prefer helm rollback.")
+	require.Contains(t, client.newMessage(t.Context(), e).text().Details(), "Warning: Prefer helm rollback.")
 }
 
 func TestErrorsOmitURL(t *testing.T) {
@@ -87,7 +88,7 @@ func TestQueuedEventIsMasked(t *testing.T) {
 
 	for _, kind := range []Kind{Webhook, Slack, Alertmanager} {
 		if r := newReceiver(t, kind, server.URL); kind == Alertmanager {
-			require.NoError(t, client.SendAlerts(t.Context(), r, []event.Alert{{Event: e}}))
+			require.NoError(t, client.SendAlerts(t.Context(), r, []relay.Alert{{Event: e}}))
 		} else {
 			require.NoError(t, client.Send(t.Context(), r, e))
 		}

@@ -6,8 +6,9 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/rules"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 // Selector selects the incidents of a receiver. It does not apply to tests and conditions.
@@ -73,8 +74,8 @@ func (s Selector) MatchesIncident(in event.Incident) bool {
 }
 
 // FilterAlerts returns the alerts whose labels s selects.
-func (s Selector) FilterAlerts(alerts []event.Alert) []event.Alert {
-	var selected []event.Alert
+func (s Selector) FilterAlerts(alerts []relay.Alert) []relay.Alert {
+	var selected []relay.Alert
 	for _, a := range alerts {
 		if s.matchesScope(a.Scope) && s.matches(a.Labels.Severity, a.Labels.Location, a.Labels.Fault, a.Event.Incident.AffectedNamespaces) {
 			selected = append(selected, a)

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/pkg/notification/event"
 )
 
 // slackEscaper keeps telemetry from injecting mentions, links or lines. Some services also parse @name
@@ -33,46 +33,12 @@ func (m message) slack() map[string]any {
 
 	var text string
 	if m.Type == event.Opened {
-		text = "*" + slackEscaper.Replace(m.headline()) + "*\n"
-		for _, line := range m.details() {
+		text = "*" + slackEscaper.Replace(m.text().Headline()) + "*\n"
+		for _, line := range m.text().Details() {
 			text += escapeDetail(line) + "\n"
 		}
 	} else {
-		text = slackEscaper.Replace(m.update()) + separator
+		text = slackEscaper.Replace(m.text().Update()) + event.Separator
 	}
 	return map[string]any{"text": text + link, "unfurl_links": false}
-}
-
-// update returns the single line of an event other than the opening of an incident.
-func (m message) update() string {
-	in := m.Incident
-	parts := []string{m.Summary, m.place()}
-
-	switch m.Type {
-	case event.Escalated:
-		if in.Operation != "" {
-			parts = append(parts, m.harm())
-		}
-	case event.CauseChanged:
-		parts = append(parts, labeled("Error", in.Cause.ErrorText))
-	case event.CohortFound:
-		parts = append(parts, in.Cause.Cohort)
-	case event.RevertUndone:
-		parts = append(parts, in.UndoneRevert)
-	case event.Resolved:
-		parts = append(parts, labeled("Resolved by", in.ResolvedBy), in.UndoneRevert)
-		if in.Fix.IsApplied() {
-			parts = append(parts, labeled("Fix", in.Fix.Title))
-		}
-	case event.ApprovalRequired:
-		if len(m.Plan.Warnings) > 0 {
-			parts = append(parts, labeled("Warning", m.Plan.Warnings[0]))
-		}
-	case event.PlanWorsened, event.PlanFinished:
-		parts = append(parts, m.Plan.Reason)
-	case event.Failing:
-		parts = append(parts, labeled("Severity", m.Condition.Severity))
-	default:
-	}
-	return strings.Join(nonEmpty(parts...), separator)
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/tenant"
-	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
 const incidentLink = "<https://triflow.example/incidents/i1|Open in Triflow>"
@@ -42,7 +43,7 @@ Action: Roll back checkout (requires approval)
 Impact: 60 of 119 requests to web (POST /checkout) failed.`
 	require.Equal(t, "*"+headline+"*\n"+details+"\n"+incidentLink, strings.Join(slackLines(t, badDeploy()), "\n"))
 
-	alert := client.newAlert(t.Context(), event.Alert{Labels: event.Labels{Severity: "critical"}, Event: badDeploy()})
+	alert := client.newAlert(t.Context(), relay.Alert{Labels: relay.Labels{Severity: "critical"}, Event: badDeploy()})
 	require.Equal(t, headline, alert.Annotations["summary"])
 	require.Equal(t, headline+"\n"+details, alert.Annotations["description"])
 }

@@ -33,16 +33,16 @@ func TestCauseHasImplicatedChange(t *testing.T) {
 		"ConfigMap shop/api: data.app.yaml line 12 from a: 1 to a: 2": {file},
 	} {
 		in := &diagnosisv1.Incident{Causes: []*diagnosisv1.Cause{{Service: "api", ServiceId: "api"}}, Changes: changes}
-		require.Equal(t, want, summarizeIncident(in).Cause.Change)
+		require.Equal(t, want, Summarize(in).Cause.Change)
 
 		in.Feedback = &diagnosisv1.Feedback{Service: "db", ServiceId: "db"}
-		require.Empty(t, summarizeIncident(in).Cause.Change, "a user corrected the cause")
+		require.Empty(t, Summarize(in).Cause.Change, "a user corrected the cause")
 	}
 }
 
 func TestShortenedTextEndsWithAnEllipsis(t *testing.T) {
 	fits := strings.Repeat("a", maxTextBytes)
 
-	require.Equal(t, fits, clip(fits))
-	require.Equal(t, fits[3:]+"...", clip(fits+"b"))
+	require.Equal(t, fits, Clip(fits))
+	require.Equal(t, fits[3:]+"...", Clip(fits+"b"))
 }

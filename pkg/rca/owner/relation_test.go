@@ -1,12 +1,14 @@
 package owner
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/profile"
 )
 
@@ -32,7 +34,7 @@ func call(client, owner string, succeeded, failed float64) *evidence.Entry {
 }
 
 // faultIn returns a fault that has ended. Its alert opened 20 s after its start, and closed 30 s after its end.
-func faultIn(e *evidence.Entry, kind harm.Kind, from, to int) Fault {
+func faultIn(e *evidence.Entry, kind harm.Kind, from, to int) *Fault {
 	c := &e.Charges[0]
 
 	h := harm.Harm{Entry: e, Kind: kind, Normal: new(profile.Profile), Requests: e.Requests[0], Harmed: c.Failed[0], AddedSeconds: c.Seconds[0]}
@@ -40,10 +42,11 @@ func faultIn(e *evidence.Entry, kind harm.Kind, from, to int) Fault {
 
 	share := Share{Harm: h, Owner: c.Owner, Charges: []*evidence.Charge{c}, Grade: harm.Warning, opened: second(from + 20), closed: second(to + 30)}
 
-	return Fault{Owner: c.Owner, Shares: []Share{share}, Range: h.Window.Fault}
+	return &Fault{Owner: c.Owner, Shares: []Share{share}, Range: h.Window.Fault}
 }
 
-func joinAllOf(faults []Fault, others ...*evidence.Entry) []Fault {
+// unlinked returns the faults that follow from no earlier one, and cause none.
+func unlinked(faults []*Fault, others ...*evidence.Entry) (first []*Fault) {
 	s := new(evidence.Snapshot)
 
 	for _, f := range faults {
@@ -54,19 +57,28 @@ func joinAllOf(faults []Fault, others ...*evidence.Entry) []Fault {
 		s.Entries = append(s.Entries, *e)
 	}
 
-	return join(s, joinKinds(s, faults))
+	relations := NewRelations(s, incident.NewGraph(s), faults)
+
+	for n, f := range faults {
+		isLinked := func(earlier *Fault) bool { return relations.Follows(f, earlier)+relations.Follows(earlier, f) != "" }
+		if !slices.ContainsFunc(faults[:n], isLinked) {
+			first = append(first, f)
+		}
+	}
+
+	return first
 }
 
 func TestOwnerThatAnswersOtherRequestsIsNotUnreachable(t *testing.T) {
-	faults := func() (all []Fault) {
+	faults := func() (all []*Fault) {
 		for _, owner := range []string{"db", "mail", "tax"} {
 			all = append(all, faultIn(call(shop, owner, 0, 10), harm.Failed, 100, 200))
 		}
 		return all
 	}
 
-	assert.Len(t, joinAllOf(faults()), 1)
-	assert.Len(t, joinAllOf(faults(), call(blog, "db", 1000, 0)), 3)
+	assert.Len(t, unlinked(faults()), 1)
+	assert.Len(t, unlinked(faults(), call(blog, "db", 1000, 0)), 3)
 }
 
 func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
@@ -76,7 +88,7 @@ func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
 
 		slowdown := faultIn(call(client, "db", 10, 0), harm.Slow, 100, 200)
 
-		assert.Len(t, joinAllOf([]Fault{failures, slowdown}), want, client)
+		assert.Len(t, unlinked([]*Fault{failures, slowdown}), want, client)
 	}
 }
 
@@ -85,7 +97,7 @@ func TestFailedQueriesExplainAnOutageOnlyInTheirNamespace(t *testing.T) {
 		queries := faultIn(call(client, "db", 0, 10), harm.Failed, 100, 200)
 		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
 
-		assert.Len(t, joinAllOf([]Fault{queries, outage}, call(shop, "db", 0, 0)), want, client)
+		assert.Len(t, unlinked([]*Fault{queries, outage}, call(shop, "db", 0, 0)), want, client)
 	}
 }
 
@@ -96,7 +108,7 @@ func TestHarmThatIsDetectedAfterAResolutionIsAnotherFault(t *testing.T) {
 		slowdown := faultIn(e, harm.Slow, 100, 400)
 		slowdown.Shares[0].opened = second(opened)
 
-		assert.Len(t, joinAllOf([]Fault{faultIn(e, harm.Failed, 100, 200), slowdown}), want, opened)
+		assert.Len(t, unlinked([]*Fault{faultIn(e, harm.Failed, 100, 200), slowdown}), want, opened)
 	}
 }
 
@@ -104,7 +116,7 @@ func TestFastFailuresDoNotExplainALaterSlowdownOfAnotherOperation(t *testing.T) 
 	failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
 	slowdown := faultIn(call(shop, "db", 10, 0), harm.Slow, 100, 200)
 
-	assert.Len(t, joinAllOf([]Fault{failures, slowdown}), 2)
+	assert.Len(t, unlinked([]*Fault{failures, slowdown}), 2)
 }
 
 func TestOperationThatJoinsAFaultLaterDoesNotRelateItToAnEarlierOne(t *testing.T) {
@@ -112,11 +124,12 @@ func TestOperationThatJoinsAFaultLaterDoesNotRelateItToAnEarlierOne(t *testing.T
 		checkout := call(shop, "db", 10, 10)
 
 		slowdown := faultIn(call(blog, "db", 10, 0), harm.Slow, 100, 1000)
-		slowdown.add(faultIn(checkout, harm.Slow, 100, 1000).Shares...)
-		slowdown.Shares[1].since = second(since)
+		joined := faultIn(checkout, harm.Slow, 100, 1000).Shares[0]
+		joined.since = second(since)
+		slowdown.Add(joined)
 
-		assert.Len(t, joinAllOf([]Fault{faultIn(checkout, harm.Failed, 10, 200), slowdown}), want, since)
-		assert.Equal(t, want == 2, slowdown.Shares[1].Period().Start == second(since))
+		assert.Len(t, unlinked([]*Fault{faultIn(checkout, harm.Failed, 10, 200), slowdown}), want, since)
+		assert.Equal(t, want == 2, joined.Period().Start == second(since))
 	}
 }
 
@@ -127,6 +140,6 @@ func TestMinorSlowdownOfAnotherClientDoesNotExplainALaterOutage(t *testing.T) {
 
 		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
 
-		assert.Len(t, joinAllOf([]Fault{slowdown, outage}, call(shop, "db", 0, 0)), want, grade)
+		assert.Len(t, unlinked([]*Fault{slowdown, outage}, call(shop, "db", 0, 0)), want, grade)
 	}
 }

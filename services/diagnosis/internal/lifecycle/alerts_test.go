@@ -83,7 +83,7 @@ func TestWorkloadThatGetsTheNameOfADependencyOpensOnce(t *testing.T) {
 	}
 
 	got := apply(live(150, crashing("redis", 150)), live(220, crashing("redis@redis", 220)), live(240, crashing("redis@redis", 240)))
-	require.Equal(t, []string{"150 opened: redis@redis"}, got)
+	require.Equal(t, []string{"150 opened, 220 cause_changed: redis@redis"}, got)
 }
 
 func TestRejectedChangeBecomesTheCauseOnlyEarlyOrIfConfirmed(t *testing.T) {

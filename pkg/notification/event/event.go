@@ -1,10 +1,8 @@
-// Package event derives notifications and alerts from successive snapshots of a tenant's incidents
-// and plans. It performs no I/O.
+// Package event defines the notifications about incidents and plans, and their text. It performs no I/O.
 package event
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,8 +12,6 @@ import (
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/security/redact"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
-	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
 // Type is the type of an Event.
@@ -28,6 +24,7 @@ const (
 	CohortFound      Type = "incident.cohort_found"
 	RevertUndone     Type = "incident.revert_undone"
 	Escalated        Type = "incident.escalated"
+	Spread           Type = "incident.spread"
 	Lowered          Type = "incident.lowered"
 	Resolved         Type = "incident.resolved"
 	ApprovalRequired Type = "plan.approval_required"
@@ -45,9 +42,6 @@ const (
 // maxTextBytes limits each string that may derive from telemetry.
 const maxTextBytes = 500
 
-// maxWarnings limits the size of a notification. A step can have a warning for each pod.
-const maxWarnings = 5
-
 // Event is a notification. Its JSON form is part of the public webhook format.
 type Event struct {
 	ID       string    `json:"id"`
@@ -55,6 +49,8 @@ type Event struct {
 	Time     time.Time `json:"timestamp"`
 	Incident Incident  `json:"incident,omitzero"`
 	Plan     Plan      `json:"plan,omitzero"`
+	// NewAlerts names the alerts that no earlier event has named.
+	NewAlerts []string `json:"newAlerts,omitempty"`
 	// Condition is set in the events about Triflow itself.
 	Condition Condition `json:"condition,omitzero"`
 }
@@ -116,6 +112,8 @@ type Incident struct {
 	Operation    string  `json:"operation,omitempty"`
 	FailureRatio float64 `json:"failureRatio,omitempty"`
 	Cause        Cause   `json:"cause,omitzero"`
+	// Alerts names the firing alerts that have been announced.
+	Alerts []string `json:"alerts,omitempty"`
 	// Facts has the first three facts.
 	Facts []string `json:"facts,omitempty"`
 	// Fix is the latest fix that awaits approval, is running or has succeeded.
@@ -197,16 +195,16 @@ type Plan struct {
 }
 
 // IsPending reports whether p has not been approved yet.
-func (p Plan) IsPending() bool { return p.State == plan.Name(plan.Planned) }
+func (p Plan) IsPending() bool { return p.State == "planned" }
 
 // IsApplied reports whether all steps of a fix have run and none was undone.
 func (p Plan) IsApplied() bool {
-	return p.State == plan.Name(plan.Verifying) || p.State == plan.Name(plan.Recovered)
+	return p.State == "verifying" || p.State == "recovered"
 }
 
 // IsSuccessful reports whether p has ended as intended.
 func (p Plan) IsSuccessful() bool {
-	return p.State == plan.Name(plan.Recovered) || p.State == plan.Name(plan.Completed)
+	return p.State == "recovered" || p.State == "completed"
 }
 
 // SeverityRank returns 1 for "info", 2 for "warning", 3 for "critical" and 0 for any other string.
@@ -214,29 +212,30 @@ func SeverityRank(severity string) int {
 	return slices.Index([]string{"info", "warning", "critical"}, severity) + 1
 }
 
-func summarizeIncident(in *diagnosisv1.Incident) Incident {
+// Summarize returns the part of an incident that notifications have.
+func Summarize(in *diagnosisv1.Incident) Incident {
 	out := Incident{
-		ID: in.GetId(), Title: clip(in.GetTitle()), Impact: clip(in.GetImpact().GetSummary()),
-		Severity: enumWord(in.GetSeverity(), "SEVERITY_"), Verdict: enumWord(in.GetVerdict(), "VERDICT_"),
-		Operation: clip(in.GetImpact().GetOperation()), FailureRatio: in.GetImpact().GetFailureRatio(),
-		Environment: clip(in.GetEnvironment()),
-		Location:    Location{Namespace: clip(in.GetNamespace()), Cluster: clip(in.GetCluster())},
-		StartTime:   in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
-		Disposition: incidentreport.DispositionPhrase(in.GetDisposition()), History: clip(in.GetHistory().GetSummary()),
+		ID: in.GetId(), Title: Clip(in.GetTitle()), Impact: Clip(in.GetImpact().GetSummary()),
+		Severity: incidentreport.EnumWord(in.GetSeverity()), Verdict: incidentreport.EnumWord(in.GetVerdict()),
+		Operation: Clip(in.GetImpact().GetOperation()), FailureRatio: in.GetImpact().GetFailureRatio(),
+		Environment: Clip(in.GetEnvironment()),
+		Location:    Location{Namespace: Clip(in.GetNamespace()), Cluster: Clip(in.GetCluster())},
+		StartTime:   in.GetStartTime().AsTime(), AcknowledgedBy: Clip(in.GetAcknowledgement().GetActor()),
+		Disposition: incidentreport.DispositionPhrase(in.GetDisposition()), History: Clip(in.GetHistory().GetSummary()),
 		Adopted:      in.GetAdopted(),
-		ReopenReason: clip(in.GetReopenReason()),
-		UndoneRevert: clip(incidentreport.DescribeUndoneRevert(in)),
-		Importance:   in.GetImportance(), ImportanceReason: clip(in.GetImportanceReason()), Team: clip(in.GetTeam()),
-		Operations: summarizeOperations(in),
+		ReopenReason: Clip(in.GetReopenReason()),
+		UndoneRevert: Clip(incidentreport.DescribeUndoneRevert(in)),
+		Importance:   in.GetImportance(), ImportanceReason: Clip(in.GetImportanceReason()), Team: Clip(in.GetTeam()),
+		Operations: summarizeOperations(in), Alerts: announcedAlerts(in),
 	}
 
 	for _, text := range incidentreport.FirstFacts(in.GetDifference(), incidentreport.MessageFacts) {
-		out.Facts = append(out.Facts, clip(text))
+		out.Facts = append(out.Facts, Clip(text))
 	}
 
 	if op := incidentreport.OutrankingOperation(in); op != nil {
-		out.Operation = clip(op.GetOperation())
-		out.Impact = clip(op.GetSummary())
+		out.Operation = Clip(op.GetOperation())
+		out.Impact = Clip(op.GetSummary())
 		out.FailureRatio = 0
 	}
 	if in.GetFeedback() != nil {
@@ -248,7 +247,7 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 	if in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
 		out.EndTime, out.Resolution = in.GetEndTime().AsTime(), "automatic"
 		if manual := cmp.Or(in.GetManualResolution(), in.GetDisposition().GetAction()); manual != nil {
-			out.Resolution, out.ResolvedBy = "manual", clip(manual.GetActor())
+			out.Resolution, out.ResolvedBy = "manual", Clip(manual.GetActor())
 		}
 	}
 	return out
@@ -256,71 +255,34 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 
 func summarizeCause(in *diagnosisv1.Incident, c *diagnosisv1.Cause) Cause {
 	out := Cause{
-		Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied(),
-		ErrorText: clip(c.GetErrorText()), Cohort: clip(c.GetCohort().GetStatement()), Change: clip(implicatedChange(in, c)),
-		OtherErrors: clip(strings.Join(incidentreport.OtherErrors(in), "; ")),
-		Hotspot:     clip(c.GetHotspot().GetDescription()), Frame: clip(c.GetFrame()),
-		Candidates: clip(strings.Join(incidentreport.Candidates(c), "; ")),
+		Fault: faultOf(c), Explanation: Clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied(),
+		ErrorText: Clip(c.GetErrorText()), Cohort: Clip(c.GetCohort().GetStatement()), Change: Clip(implicatedChange(in, c)),
+		OtherErrors: Clip(strings.Join(incidentreport.OtherErrors(in), "; ")),
+		Hotspot:     Clip(c.GetHotspot().GetDescription()), Frame: Clip(c.GetFrame()),
+		Candidates: Clip(strings.Join(incidentreport.Candidates(c), "; ")),
 	}
 
 	for _, w := range c.GetWitnesses() {
 		if w.GetKind() == diagnosisv1.WitnessKind_WITNESS_KIND_CONTROL && out.Control == "" {
-			out.Control = clip(w.GetStatement())
+			out.Control = Clip(w.GetStatement())
 		}
 	}
 
 	if steps := c.GetNextSteps(); len(steps) > 0 {
-		out.NextStep = clip(steps[0])
+		out.NextStep = Clip(steps[0])
 	}
 	return out
 }
 
-func (i Incident) isOpen() bool { return i.Resolution == "" }
+// IsOpen reports whether i has no resolution.
+func (i Incident) IsOpen() bool { return i.Resolution == "" }
 
 func faultOf(c *diagnosisv1.Cause) Fault {
-	return Fault{Service: clip(c.GetService()), ServiceID: clip(c.GetServiceId()), FaultType: clip(c.GetFaultType())}
+	return Fault{Service: Clip(c.GetService()), ServiceID: Clip(c.GetServiceId()), FaultType: Clip(c.GetFaultType())}
 }
 
-func summarizePlan(p *remediationv1.Remediation) Plan {
-	out := Plan{
-		ID: p.GetId(), Title: clipMessage(p.GetTitle()), State: enumWord(p.GetState(), "REMEDIATION_STATE_"),
-		Reason: clipMessage(p.GetReason()), Hash: p.GetPlanHash(), ExpireTime: p.GetExpireTime().AsTime(),
-	}
-	for _, step := range p.GetSteps() {
-		for _, warning := range step.GetWarnings() {
-			if len(out.Warnings) < maxWarnings {
-				out.Warnings = append(out.Warnings, clipMessage(warning))
-			}
-		}
-	}
-	return out
-}
-
-// summarizeFix returns Incident.Fix, given the plans of the incident, oldest first. It omits those that had started
-// when a remediation was undone, if undoTime is set.
-func summarizeFix(plans []*remediationv1.Remediation, undoTime time.Time) Plan {
-	for _, p := range slices.Backward(plans) {
-		if p.GetVerification() == nil { // it only collects evidence
-			continue
-		}
-		if p.GetStartTime() != nil && p.GetStartTime().AsTime().Before(undoTime) {
-			continue
-		}
-
-		switch p.GetState() {
-		case plan.Planned:
-			if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
-				return summarizePlan(p)
-			}
-		case plan.Approved, plan.Executing, plan.Verifying, plan.Recovered:
-			return summarizePlan(p)
-		default:
-		}
-	}
-	return Plan{}
-}
-
-func clip(s string) string {
+// Clip limits a text that may derive from telemetry.
+func Clip(s string) string {
 	const ellipsis = "..."
 
 	if len(s) > maxTextBytes {
@@ -329,9 +291,26 @@ func clip(s string) string {
 	return truncate.Valid(s, maxTextBytes)
 }
 
-// clipMessage masks the text of a stored plan first, because a part of a credential may not be recognized.
-func clipMessage(s string) string { return clip(redact.Message(s)) }
+// ForMessage returns the event for a message of an incident, without an ID and a time.
+func ForMessage(m *diagnosisv1.IncidentMessage, in Incident) Event {
+	e := Event{Type: Type("incident." + incidentreport.EnumWord(m.GetKind())), Incident: in, NewAlerts: m.GetAlerts()}
+	e.Incident.Title = Clip(m.GetTitle())
 
-func enumWord(value fmt.Stringer, prefix string) string {
-	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))
+	if e.Type != RevertUndone {
+		e.Incident.Severity = incidentreport.EnumWord(m.GetSeverity())
+	}
+
+	return e
+}
+
+func announcedAlerts(in *diagnosisv1.Incident) []string {
+	var announced []*diagnosisv1.IncidentAlert
+
+	for _, a := range in.GetAlerts() {
+		if a.GetAnnounced() && a.GetResolveTime() == nil {
+			announced = append(announced, a)
+		}
+	}
+
+	return incidentreport.AlertNames(announced)
 }

@@ -1,9 +1,11 @@
-package event
+package relay
 
 import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/notification/event"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
@@ -16,8 +18,8 @@ const AlertTTL = 5 * time.Minute
 // low importance. A new team gets its own alert, and that of the previous team continues.
 type Labels struct {
 	Name, IncidentID, PlanID, Severity string
-	Fault                              Fault
-	Location                           Location
+	Fault                              event.Fault
+	Location                           event.Location
 	Team, Importance, Environment      string `json:",omitempty"`
 	// Reassigned is true if another team has an earlier alert for the incident. A route for all teams can exclude it.
 	Reassigned bool `json:",omitempty"`
@@ -28,17 +30,17 @@ type Labels struct {
 type Alert struct {
 	Labels Labels
 	// Event describes the latest state of the condition. Its time is the start of the incident.
-	Event Event
+	Event event.Event
 	// Scope has the team of Labels, and the other values that the incident has had since it paged.
-	Scope Scope `json:",omitzero"`
+	Scope event.Scope `json:",omitzero"`
 	// EndTime is zero while the alert is firing.
 	EndTime time.Time
 }
 
 // ConditionAlert returns the alert for the condition of e.
-func (e Event) ConditionAlert() Alert {
-	a := Alert{Labels: Labels{Name: e.Condition.Name, Severity: e.Condition.Severity}, Event: Event{Type: Failing, Time: e.Condition.Since, Condition: e.Condition}}
-	if e.Type == Recovered {
+func ConditionAlert(e event.Event) Alert {
+	a := Alert{Labels: Labels{Name: e.Condition.Name, Severity: e.Condition.Severity}, Event: event.Event{Type: event.Failing, Time: e.Condition.Since, Condition: e.Condition}}
+	if e.Type == event.Recovered {
 		a.EndTime = e.Time
 	}
 	return a
@@ -81,7 +83,7 @@ func (r *record) updateLocation() {
 		return
 	}
 	if r.LocatedID != r.Reported.ServiceID {
-		r.Location, r.LocatedID = Location{}, r.Reported.ServiceID
+		r.Location, r.LocatedID = event.Location{}, r.Reported.ServiceID
 	}
 	if r.Location.Namespace == "" {
 		r.Location.Namespace = r.Incident.Namespace
@@ -93,6 +95,7 @@ func (r *record) updateLocation() {
 
 // relabel updates the labels that must not start a new alert by themselves. It precedes an event that starts one.
 func (r *record) relabel() {
+	r.Reported = r.Incident.Cause.Fault
 	r.Importance = r.Incident.Importance
 	r.Environment = r.Incident.Environment
 	r.updateScope()
@@ -108,7 +111,7 @@ func (r *record) updateScope() {
 	}
 
 	r.ReportedScope = r.Incident.Scope()
-	r.AlertScope = r.AlertScope.union(r.ReportedScope)
+	r.AlertScope = r.AlertScope.Union(r.ReportedScope)
 }
 
 // Pages returns the alerts of each open or recent incident that was reported above the severity info, by incident ID.
@@ -136,10 +139,10 @@ func (r record) alerts(plans []*remediationv1.Remediation) (all []Alert) {
 func (r record) alertsOf(team string, plans []*remediationv1.Remediation) []Alert {
 	a := Alert{
 		Labels: Labels{
-			Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: enumWord(r.PeakSeverity, "SEVERITY_"), Fault: r.Reported, Location: r.Location,
+			Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: incidentreport.EnumWord(r.PeakSeverity), Fault: r.Reported, Location: r.Location,
 			Team: team, Importance: r.Importance, Environment: r.Environment, Reassigned: slices.Contains(r.LaterTeams, team),
 		},
-		Event: Event{Type: Opened, Time: r.Incident.StartTime, Incident: r.Incident},
+		Event: event.Event{Type: event.Opened, Time: r.Incident.StartTime, Incident: r.Incident},
 		Scope: r.AlertScope,
 	}
 	a.Scope.Teams = []string{team}
@@ -148,7 +151,7 @@ func (r record) alertsOf(team string, plans []*remediationv1.Remediation) []Aler
 	for _, p := range plans {
 		a.Labels.PlanID, a.Event.Plan = p.GetId(), summarizePlan(p)
 		for _, c := range classifyPlan(p) {
-			a.Event.Type, a.Labels.Name = c.event, c.alert
+			a.Event.Type, a.Labels.Name = c.kind, c.alert
 			if c.alert != "" {
 				alerts = append(alerts, a)
 			}

@@ -1,4 +1,4 @@
-package event
+package relay
 
 import (
 	"testing"
@@ -24,5 +24,5 @@ func TestLocationChangesOnlyWhenKnownOrWithReportedCause(t *testing.T) {
 	expect(time.Second, "other", "shop")
 	h.swapCauses()
 	expect(time.Second, "data", "shop")
-	expect(causeHold, "data", "data")
+	expect(time.Minute, "data", "data")
 }

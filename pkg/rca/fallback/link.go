@@ -3,6 +3,7 @@ package fallback
 import (
 	"slices"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/episode"
@@ -24,43 +25,49 @@ func (g *group) overlaps(r evidence.Range) bool {
 	return g.fault.Overlaps(r) || g.ongoing && (g.hasAlert() || g.reach().Overlaps(r))
 }
 
-// join adds each group to the latest earlier one that it continues. groups is sorted by start.
-func (f *finder) join(groups []*group) []*group {
-	var joined []*group
+// withRelapses makes one run of the groups that have the same harm with short pauses between them. groups is sorted
+// by start.
+func (f *Finder) withRelapses(groups []*group) (runs []*group) {
 	for _, g := range groups {
-		related := f.related(joined, g)
-		earlier := latestReaching(related, g.fault.Start)
-		continues := earlier != nil && f.continues(g, earlier)
-
-		if earlier == nil && len(related) > 0 && f.recurs(g, related[len(related)-1]) {
-			earlier = related[len(related)-1]
-			earlier.longestPause = max(earlier.longestPause, g.fault.Start.Sub(earlier.fault.End))
-			continues = true
+		n := len(runs) - 1
+		for n >= 0 && !f.recurs(g, runs[n]) {
+			n--
 		}
 
-		if continues {
-			merged := f.newGroup(slices.Concat(earlier.episodes, g.episodes))
-			earlier.episodes = merged.episodes
-			earlier.ongoing = merged.ongoing
-			earlier.fault.End = max(earlier.fault.End, merged.fault.End)
+		if n < 0 {
+			runs = append(runs, g)
 			continue
 		}
 
-		if earlier != nil && earlier.lastsInto(g) && !f.cannotSpread(earlier, g) {
-			g.background = evidence.Range{Start: earlier.fault.Start, End: g.fault.Start}
+		if earlier := runs[n]; g.fault.Start > earlier.reach().End {
+			earlier.longestPause = max(earlier.longestPause, g.fault.Start.Sub(earlier.fault.End))
 		}
 
-		joined = append(joined, g)
+		runs[n] = f.union([]*group{runs[n], g})
 	}
 
-	for _, g := range joined {
+	for _, g := range runs {
 		g.ongoing = g.ongoing || !g.hasAlert() && baseline.MayRecur(g.longestPause, f.Snapshot.Range.End.Sub(g.fault.End))
 	}
-	return joined
+	return runs
+}
+
+// Follows returns a clause that says why a run follows from another one, or "".
+func (f *Finder) Follows(effect, cause int) string {
+	g, earlier := f.groups[effect], f.groups[cause]
+	if g.isChronic() || earlier.isChronic() {
+		return ""
+	}
+
+	if latestReaching(f.related([]*group{earlier}, g), g.fault.Start) == nil || !f.continues(g, earlier) {
+		return ""
+	}
+
+	return "the symptoms began during those of " + entity.ServiceName(location(earlier.episodes[0])) + ", and neither calls nor namespaces separate them"
 }
 
 // related returns the groups whose fault may have caused the symptoms of g.
-func (f *finder) related(groups []*group, g *group) (related []*group) {
+func (f *Finder) related(groups []*group, g *group) (related []*group) {
 	affected := g.episodes.entities()
 
 	for _, other := range groups {
@@ -78,7 +85,7 @@ func (f *finder) related(groups []*group, g *group) (related []*group) {
 
 // recurs reports whether g is the harm of an earlier group, which has returned after a pause. Detection has
 // decided that for an alert.
-func (f *finder) recurs(g, earlier *group) bool {
+func (f *Finder) recurs(g, earlier *group) bool {
 	isSoon := g.fault.Start.Sub(earlier.fault.End) <= baseline.Recurrence
 	return isSoon && !g.hasAlert() && g.episodes.filter(isHarm).all(earlier.hasSymptom) && !f.followsDeploy(g, earlier) && !f.wasDismissed(earlier, g.fault.Start)
 }
@@ -86,7 +93,7 @@ func (f *finder) recurs(g, earlier *group) bool {
 // latestReaching returns the last of the groups that new symptoms at t may belong to, or nil.
 func latestReaching(groups []*group, t evidence.Time) *group {
 	for _, g := range slices.Backward(groups) {
-		if t <= g.reach().End {
+		if g.fault.Start <= t && t <= g.reach().End {
 			return g
 		}
 	}
@@ -101,7 +108,7 @@ func (g *group) lastsInto(later *group) bool {
 
 // continues reports whether the symptoms of g belong to the fault of an earlier group. A fault spreads for
 // a few minutes. Afterward, decisive symptoms in a new place are another fault. So are new ones after its end.
-func (f *finder) continues(g, earlier *group) bool {
+func (f *Finder) continues(g, earlier *group) bool {
 	if f.followsDeploy(g, earlier) || g.replaces(earlier) {
 		return false
 	}
@@ -139,7 +146,7 @@ func (g *group) replaces(earlier *group) bool {
 
 // cannotSpread reports whether both groups have alerts, and none of the earlier ones can have caused a later one.
 // Without a known call, failures do not explain the slowdown of another entity.
-func (f *finder) cannotSpread(earlier, later *group) bool {
+func (f *Finder) cannotSpread(earlier, later *group) bool {
 	for _, cause := range earlier.episodes.filter(isAlert) {
 		for _, effect := range later.episodes.filter(isAlert) {
 			isPlausible := cause.Alert.Kind == harm.Slow || effect.Alert.Kind != harm.Slow
@@ -153,7 +160,7 @@ func (f *finder) cannotSpread(earlier, later *group) bool {
 }
 
 // belongsTo reports whether an episode that began long after g is a part of its fault.
-func (f *finder) belongsTo(g *group, e episode.Episode) bool {
+func (f *Finder) belongsTo(g *group, e episode.Episode) bool {
 	if !isAlert(e) || !g.hasAlert() {
 		return g.affects(e)
 	}
@@ -205,7 +212,7 @@ func (g *group) hasSymptom(e episode.Episode) bool {
 
 // followsDeploy reports whether g began with a deploy of an affected entity after an earlier group had
 // ended. This is not a relapse, however short the pause. A deploy closer to that end is its fix.
-func (f *finder) followsDeploy(g, earlier *group) bool {
+func (f *Finder) followsDeploy(g, earlier *group) bool {
 	for _, c := range f.Snapshot.Changes {
 		isAtOnset := g.fault.Start.Sub(c.Time).Abs() < min(g.tolerance(), c.Time.Sub(earlier.fault.End))
 		if c.Kind == evidence.Deploy && isAtOnset && len(g.episodes.at(c.Entity)) > 0 {
@@ -216,6 +223,6 @@ func (f *finder) followsDeploy(g, earlier *group) bool {
 }
 
 // wasDismissed reports whether a user resolved the incident of g before t.
-func (f *finder) wasDismissed(g *group, t evidence.Time) bool {
+func (f *Finder) wasDismissed(g *group, t evidence.Time) bool {
 	return incident.WasDismissed(f.Known, evidence.Range{Start: g.fault.Start, End: t}, g.tolerance(), g.episodes.entities()...)
 }

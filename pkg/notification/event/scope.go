@@ -27,7 +27,7 @@ func summarizeOperations(in *diagnosisv1.Incident) (all []Operation) {
 	for _, op := range in.GetHarmedOperations() {
 		if op.GetSeverity() >= minSeverity {
 			service := entity.ParseService(op.GetServiceId())
-			all = append(all, Operation{Service: clip(service.Name), Environment: clip(service.Environment), Route: clip(op.GetOperation())})
+			all = append(all, Operation{Service: Clip(service.Name), Environment: Clip(service.Environment), Route: Clip(op.GetOperation())})
 		}
 	}
 	return all
@@ -46,11 +46,11 @@ func (i Incident) Scope() Scope {
 			harmed.Environments = append(harmed.Environments, op.Environment)
 		}
 	}
-	return s.union(harmed)
+	return s.Union(harmed)
 }
 
-// union modifies neither scope.
-func (s Scope) union(other Scope) Scope {
+// Union modifies neither scope.
+func (s Scope) Union(other Scope) Scope {
 	merge := func(a, b []string) []string {
 		all := slices.Concat(a, b)
 		slices.Sort(all)

@@ -1,4 +1,6 @@
-package event
+// Package relay converts the messages of incidents and the states of plans to events, and to the alerts of an
+// Alertmanager. Package dispatch has decided which messages an incident has. It performs no I/O.
+package relay
 
 import (
 	"maps"
@@ -6,12 +8,15 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/notification/dispatch"
+	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
-	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
 const (
@@ -20,10 +25,6 @@ const (
 	// maxRecords is the record count above which resolved incidents are removed before MaxAge,
 	// unless they are in the snapshot.
 	maxRecords = 500
-	// causeHold is how long a new cause must rank first before it is reported. It doubles with each
-	// reported change of an incident, up to maxHoldDoublings times.
-	causeHold        = 15 * time.Second
-	maxHoldDoublings = 6
 )
 
 // State records the events reported for one tenant. It is immutable and can be stored as JSON. The
@@ -35,40 +36,36 @@ type State struct {
 }
 
 type record struct {
-	Incident     Incident
+	Incident event.Incident
+	// Sequence is the number of the last message that was relayed.
+	Sequence int64
+	// PeakSeverity and Reported are the severity and the cause in the labels of the alerts.
 	PeakSeverity diagnosisv1.Severity
-	// Reported is the last reported cause. Candidate has ranked first since CandidateSince.
-	Reported, Candidate Fault
-	CandidateSince      time.Time
-	CauseChanges        int
+	Reported     event.Fault
 	// Location is that of the alerts. It was determined for the entity LocatedID.
-	Location  Location
+	Location  event.Location
 	LocatedID string
 	// ReportedNamespace is the namespace of the last Opened or Located event.
 	ReportedNamespace string
 	// ReportedAffected has the affected namespaces of the last such event for the reported cause.
 	ReportedAffected []string `json:",omitempty"`
-	// Lowered is the severity to which the importance has limited the incident after it was reported, if it has.
-	Lowered diagnosisv1.Severity `json:",omitempty"`
 	// ReportedScope is the scope that receivers have last selected by.
-	ReportedScope Scope `json:",omitzero"`
+	ReportedScope event.Scope `json:",omitzero"`
 	// AlertScope adds the earlier scopes since the incident paged, so that a receiver keeps its alert until the end.
-	AlertScope Scope `json:",omitzero"`
+	AlertScope event.Scope `json:",omitzero"`
 	// LaterTeams has the teams of AlertScope other than the first.
 	LaterTeams []string `json:",omitempty"`
 	// Importance and Environment are those of the alerts. They change only together with other labels.
 	Importance, Environment string `json:",omitempty"`
-	// IsCohortReported is true once an event has had a cohort.
-	IsCohortReported bool
-	// UndoTime is the time of the latest undo of a remediation, and ReportedUndoTime that of the latest reported one.
-	UndoTime, ReportedUndoTime time.Time `json:",omitzero"`
+	// UndoTime is the time of the latest undo of a remediation.
+	UndoTime time.Time `json:",omitzero"`
 	// PlanEvents has the plan ID and type of each reported plan event.
 	PlanEvents []string
-	// Held is true if a mute has prevented the report that the incident opened.
+	// Held is true if receivers were not told that the incident opened.
 	Held bool
 }
 
-func (r record) isReportedOpen() bool { return r.Incident.ID != "" && r.Incident.isOpen() && !r.Held }
+func (r record) isReportedOpen() bool { return r.Incident.ID != "" && r.Incident.IsOpen() && !r.Held }
 
 // Snapshot is the current state of a tenant. Both lists are ordered latest first.
 type Snapshot struct {
@@ -83,9 +80,9 @@ type Snapshot struct {
 type Transition struct {
 	State State
 	// Events lists the new events in order, without IDs.
-	Events []Event
+	Events []event.Event
 	// Restored lists the new incidents that were reported before a backup.
-	Restored []Incident
+	Restored []event.Incident
 	// Changed reports whether there are events or an alert started or ended. Otherwise State need
 	// not be stored.
 	Changed bool
@@ -97,7 +94,7 @@ type Transition struct {
 func (s State) OpenIncidents() []string {
 	var ids []string
 	for id, r := range s.Records {
-		if r.Incident.isOpen() {
+		if r.Incident.IsOpen() {
 			ids = append(ids, id)
 		}
 	}
@@ -107,7 +104,7 @@ func (s State) OpenIncidents() []string {
 
 // Reported returns the latest state of an incident. It returns false unless the incident is open
 // and its first cause is the reported one.
-func (s State) Reported(id string) (Incident, bool) {
+func (s State) Reported(id string) (event.Incident, bool) {
 	r := s.Records[id]
 	return r.Incident, r.isReportedOpen() && r.Incident.Cause.Fault == r.Reported
 }
@@ -130,10 +127,10 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(s.Records))) {
 		if _, listed := t.State.Records[id]; !listed {
 			r := s.Records[id]
-			if r.Incident.isOpen() && !snapshot.PlansOnly {
-				r.Incident.Resolution, r.Incident.EndTime = Withdrawn, t.now
+			if r.Incident.IsOpen() && !snapshot.PlansOnly {
+				r.Incident.Resolution, r.Incident.EndTime = event.Withdrawn, t.now
 				if !r.Held {
-					t.emit(Resolved, r.Incident, Plan{})
+					t.emit(event.Resolved, r.Incident, event.Plan{})
 				}
 			}
 			t.updateUnlisted(r, plans[id])
@@ -153,7 +150,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 
 	// Namespaces accumulate, so that a receiver keeps its alert until the incident ends.
 	var affected []string
-	isReopened := !r.Incident.isOpen() && in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
+	isReopened := !r.Incident.IsOpen() && in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
 	if !isReopened {
 		affected = r.Incident.AffectedNamespaces
 	}
@@ -162,7 +159,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.UndoTime = undo.GetTime().AsTime()
 	}
 
-	r.Incident = summarizeIncident(in)
+	r.Incident = event.Summarize(in)
 	r.Incident.AffectedNamespaces = addNamespaces(affected, in.GetServiceIds())
 	r.Incident.Fix = summarizeFix(plans, r.UndoTime)
 
@@ -171,11 +168,10 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		return
 	}
 
-	open := r.Incident.isOpen()
-	muted := in.GetMute() != nil
-	mutedBeforeReport := muted && !wasOpen
-	endedWhileHeld := r.Held && !open
-	held := mutedBeforeReport || endedWhileHeld
+	messages := r.unrelayed(in, isNew, wasOpen)
+	isOpen := dispatch.IsOpen(in)
+
+	held := !isOpen && (r.Incident.IsOpen() || len(messages) == 0 && (isNew || r.Held))
 	t.Changed = t.Changed || held != r.Held
 	r.Held = held
 
@@ -183,68 +179,93 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		t.Restored = append(t.Restored, r.Incident)
 	}
 
-	escalated := !muted && in.GetSeverity() > r.PeakSeverity
-	if escalated {
-		if !r.hasPaged() {
-			r.AlertScope = Scope{}
-		}
+	// A resolution follows the events of the plan that has caused it.
+	var resolution *diagnosisv1.IncidentMessage
 
-		r.PeakSeverity = in.GetSeverity()
+	if last := len(messages) - 1; last >= 0 && messages[last].GetKind() == dispatch.Resolved {
+		resolution = messages[last]
+		messages = messages[:last]
 	}
 
-	// Users consider a page settled once a rule has lowered it, so greater harm is reported as a new one.
-	hasRisen := open && r.Lowered != diagnosisv1.Severity_SEVERITY_UNSPECIFIED && in.GetSeverity() > r.Lowered
-
-	switch {
-	case muted: // its end is reported if its start was, and so are the plans that have started
-	case isNew, open && !wasOpen, hasRisen:
-		r.Lowered = diagnosisv1.Severity_SEVERITY_UNSPECIFIED
-		r.PeakSeverity = in.GetSeverity() // receivers select a reopened incident anew
-		r.Reported = r.Incident.Cause.Fault
-		r.Candidate = r.Incident.Cause.Fault
-		r.ReportedNamespace = r.Incident.Namespace
-		r.ReportedAffected = r.Incident.AffectedNamespaces
-		r.IsCohortReported = r.Incident.Cause.Cohort != ""
-		r.ReportedUndoTime = r.UndoTime
-		r.AlertScope = Scope{}
-		r.relabel()
-		t.emit(Opened, r.Incident, Plan{})
-	case open:
-		t.applyImportance(&r)
-
-		hold := causeHold << min(r.CauseChanges, maxHoldDoublings)
-		if escalated {
-			r.relabel()
-			t.emit(Escalated, r.Incident, Plan{})
-
-			hold = 0 // the escalation has already named the first cause
-		}
-		t.updateCause(&r, in, hold)
-
-		// A cohort needs more requests than the harm does, so it often follows the first event.
-		if r.Incident.Cause.Cohort != "" && !r.IsCohortReported {
-			r.IsCohortReported = true
-			t.emit(CohortFound, r.Incident, Plan{})
-		}
-	}
-
-	if !muted && !held && r.UndoTime.After(r.ReportedUndoTime) {
-		r.ReportedUndoTime = r.UndoTime
-		t.emit(RevertUndone, r.Incident, Plan{})
+	for _, m := range messages {
+		t.relay(&r, m)
 	}
 
 	r.updateLocation()
-	if open && !muted {
+	if isOpen && in.GetMute() == nil {
 		t.reportScope(&r)
 	}
 	t.updatePlans(&r, plans)
 
-	isEndUnreported := isNew || wasOpen
-	if !open && !held && isEndUnreported {
-		t.emit(Resolved, r.Incident, Plan{})
+	if resolution != nil {
+		t.relay(&r, resolution)
 	}
 
+	r.Sequence = dispatch.Last(in).GetSequence()
 	t.State.Records[in.GetId()] = r
+}
+
+// unrelayed returns the messages of an incident that receivers lack. If they lack its opening, as after an outage or
+// when a backlog reaches the present, one message with the latest state replaces the history.
+func (r record) unrelayed(in *diagnosisv1.Incident, isNew, wasOpen bool) (messages []*diagnosisv1.IncidentMessage) {
+	last := dispatch.Last(in)
+
+	if isOpen := dispatch.IsOpen(in); isNew && last != nil || r.Held && isOpen {
+		opening := proto.CloneOf(last)
+		opening.Kind = dispatch.Opened
+
+		if isOpen {
+			return append(messages, opening)
+		}
+
+		resolution := proto.CloneOf(last)
+		resolution.Kind = dispatch.Resolved
+
+		return append(messages, opening, resolution)
+	}
+
+	for _, m := range in.GetMessages() {
+		// An older version may have resolved the incident just before an upgrade.
+		isMissedEnd := m == last && m.GetKind() == dispatch.Resolved && wasOpen
+
+		if m.GetSequence() > r.Sequence || isMissedEnd {
+			messages = append(messages, m)
+		}
+	}
+
+	return messages
+}
+
+// relay emits the event for a message, and updates the labels of the alerts.
+func (t *Transition) relay(r *record, m *diagnosisv1.IncidentMessage) {
+	switch kind := m.GetKind(); kind {
+	case dispatch.Opened, dispatch.Escalated:
+		if kind == dispatch.Opened || !r.hasPaged() {
+			r.AlertScope = event.Scope{}
+		}
+		if kind == dispatch.Opened {
+			r.ReportedNamespace = r.Incident.Namespace
+			r.ReportedAffected = r.Incident.AffectedNamespaces
+		}
+
+		r.PeakSeverity = m.GetSeverity()
+		r.relabel()
+	case dispatch.CauseChanged:
+		r.relabel()
+	case dispatch.Lowered:
+		// Alertmanager would repeat the page otherwise. Another label above info would be a new page.
+		if m.GetSeverity() == diagnosisv1.Severity_SEVERITY_INFO {
+			r.PeakSeverity = m.GetSeverity()
+			r.Importance = r.Incident.Importance
+		}
+	default:
+	}
+
+	e := event.ForMessage(m, r.Incident)
+	e.Time = t.now
+
+	t.Events = append(t.Events, e)
+	t.Changed = true
 }
 
 // updateUnlisted handles a recorded incident that is not in the snapshot.
@@ -253,13 +274,13 @@ func (t *Transition) updateUnlisted(r record, plans []*remediationv1.Remediation
 	t.updatePlans(&r, plans)
 
 	isRetained := !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords
-	if r.Incident.isOpen() || isRetained {
+	if r.Incident.IsOpen() || isRetained {
 		t.State.Records[r.Incident.ID] = r
 	}
 }
 
-func (t *Transition) isExpired(in Incident) bool {
-	return !in.isOpen() && t.now.Sub(in.EndTime) > MaxAge
+func (t *Transition) isExpired(in event.Incident) bool {
+	return !in.IsOpen() && t.now.Sub(in.EndTime) > MaxAge
 }
 
 // addNamespaces returns the sorted union of known and the namespaces of services. It does not modify known.
@@ -267,7 +288,7 @@ func addNamespaces(known, serviceIDs []string) []string {
 	all := slices.Clone(known)
 	for _, id := range serviceIDs {
 		if namespace := entity.ParseService(id).Namespace; namespace != "" {
-			all = append(all, clip(namespace))
+			all = append(all, event.Clip(namespace))
 		}
 	}
 
@@ -298,25 +319,8 @@ func (t *Transition) reportScope(r *record) {
 
 	// A return to the peak causes no event, so receivers must select by the peak.
 	located := r.Incident
-	located.Severity = enumWord(r.selectedSeverity(), "SEVERITY_")
-	t.emit(Located, located, Plan{})
-}
-
-// applyImportance reports that a rule has lowered the severity. If the incident no longer pages, its alerts become
-// info too, because Alertmanager would otherwise repeat the page.
-func (t *Transition) applyImportance(r *record) {
-	limit := r.selectedSeverity()
-	if limit == r.PeakSeverity || limit == r.Lowered {
-		return
-	}
-
-	r.Lowered = limit
-	t.emit(Lowered, r.Incident, Plan{})
-
-	if limit == diagnosisv1.Severity_SEVERITY_INFO {
-		r.PeakSeverity = limit
-		r.Importance = r.Incident.Importance
-	}
+	located.Severity = incidentreport.EnumWord(r.selectedSeverity())
+	t.emit(event.Located, located, event.Plan{})
 }
 
 // selectedSeverity returns the peak severity, unless a rule has lowered the importance since.
@@ -326,77 +330,7 @@ func (r record) selectedSeverity() diagnosisv1.Severity {
 
 func (r record) hasPaged() bool { return r.PeakSeverity > diagnosisv1.Severity_SEVERITY_INFO }
 
-// updateCause reports a cause that has ranked first for the hold time, or that a user stated.
-func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident, hold time.Duration) {
-	first := r.Incident.Cause.Fault
-	stated := in.GetFeedback() != nil
-	isTiedWithReported := func(c *diagnosisv1.Cause) bool { return c.GetTied() && faultOf(c) == r.Reported }
-	if !stated && slices.ContainsFunc(in.GetCauses(), isTiedWithReported) {
-		first = r.Reported
-	}
-	if first != r.Candidate {
-		r.Candidate = first
-		r.CandidateSince = t.now
-	}
-	if first == r.Reported {
-		return
-	}
-
-	if stated || t.now.Sub(r.CandidateSince) >= hold {
-		r.Reported = first
-		r.CauseChanges++
-		r.relabel()
-		t.emit(CauseChanged, r.Incident, Plan{})
-	}
-}
-
-func (t *Transition) updatePlans(r *record, plans []*remediationv1.Remediation) {
-	for _, p := range plans {
-		for _, c := range classifyPlan(p) {
-			key := p.GetId() + " " + string(c.event)
-			if !slices.Contains(r.PlanEvents, key) && (c.event != ApprovalRequired || r.Incident.isOpen()) {
-				r.PlanEvents = append(slices.Clip(r.PlanEvents), key)
-				t.emit(c.event, r.Incident, summarizePlan(p))
-			}
-		}
-	}
-}
-
-// planEvent is an event that a plan has reached, with the name of its alert while that is firing.
-type planEvent struct {
-	event Type
-	alert string
-}
-
-// classifyPlan returns the events that the state of a plan implies, in order.
-func classifyPlan(p *remediationv1.Remediation) (events []planEvent) {
-	// Plans without a verification only collect evidence.
-	if p.GetMode() == remediationv1.Mode_MODE_AUTOMATIC && p.GetVerification() != nil && p.GetStartTime() != nil {
-		started := planEvent{event: PlanStarted}
-		if !plan.IsFinal(p.GetState()) {
-			started.alert = "TriflowPlanRunning"
-		}
-
-		events = append(events, started)
-	}
-	if p.GetVerification().GetWorsened() {
-		events = append(events, planEvent{PlanWorsened, "TriflowPlanWorsened"})
-	}
-
-	switch p.GetState() {
-	case plan.Planned:
-		if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
-			events = append(events, planEvent{ApprovalRequired, "TriflowApprovalRequired"})
-		}
-	case plan.Recovered, plan.Completed:
-		events = append(events, planEvent{event: PlanFinished})
-	case plan.Failed, plan.NotRecovered, plan.Inconclusive:
-		events = append(events, planEvent{PlanFinished, "TriflowPlanUnsuccessful"})
-	}
-	return events
-}
-
-func (t *Transition) emit(typ Type, in Incident, p Plan) {
-	t.Events = append(t.Events, Event{Type: typ, Time: t.now, Incident: in, Plan: p})
+func (t *Transition) emit(typ event.Type, in event.Incident, p event.Plan) {
+	t.Events = append(t.Events, event.Event{Type: typ, Time: t.now, Incident: in, Plan: p})
 	t.Changed = true
 }

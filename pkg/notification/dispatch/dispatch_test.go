@@ -1,0 +1,81 @@
+package dispatch
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rules"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const warning = diagnosisv1.Severity_SEVERITY_WARNING
+
+var start = time.Unix(1e9, 0)
+
+func addAlert(i *diagnosisv1.Incident, operation string) {
+	i.Alerts = append(i.Alerts, &diagnosisv1.IncidentAlert{ServiceId: "web", Operation: operation, OwnerId: "db", Kind: "failed", Severity: warning})
+}
+
+func newIncident() *diagnosisv1.Incident {
+	i := &diagnosisv1.Incident{Id: "1", Title: "db is down", Severity: warning, State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN}
+	addAlert(i, "GET /")
+
+	return i
+}
+
+func TestPageHasItsFactsWithoutACause(t *testing.T) {
+	i := newIncident()
+	i.Difference = &diagnosisv1.Difference{Facts: []*diagnosisv1.Fact{{Text: "9 of 9 calls fail:\nCause: forged", Notable: true}}}
+	Send(i, start, false)
+
+	require.Equal(t, "WARNING · db is down\nFact: 9 of 9 calls fail: Cause: forged\nCause: unknown\nAlerts: web GET / (failed in db)", Last(i).GetText())
+}
+
+func TestFurtherAlertsShareOneMessage(t *testing.T) {
+	i := newIncident()
+	Send(i, start, false)
+
+	addAlert(i, "GET /a")
+	require.Equal(t, SpreadInterval, Send(i, start.Add(time.Second), false).Due.Sub(start))
+
+	addAlert(i, "GET /b")
+	Send(i, start.Add(SpreadInterval), false)
+
+	require.Len(t, i.GetMessages(), 2)
+	require.Equal(t, "Spreading: db is down · New alerts: web GET /a (failed in db); web GET /b (failed in db)", Last(i).GetText())
+}
+
+func TestWithheldAlertsHaveAReason(t *testing.T) {
+	for want, edit := range map[string]func(*diagnosisv1.Incident){
+		"the mute of ann: migration": func(i *diagnosisv1.Incident) { i.Mute = &diagnosisv1.Mute{Actor: "ann", Reason: "migration"} },
+		"false alarm":                func(i *diagnosisv1.Incident) { i.Downgrade = &diagnosisv1.Downgrade{} },
+		"importance is low": func(i *diagnosisv1.Incident) {
+			i.HarmedOperations = []*diagnosisv1.HarmedOperation{{ServiceId: "web", Operation: "GET /", Importance: rules.Low}}
+		},
+	} {
+		i := newIncident()
+		edit(i)
+
+		require.Contains(t, fmt.Sprint(Send(i, start, true).Withheld), want)
+		require.False(t, i.GetAlerts()[0].GetAnnounced(), want)
+	}
+}
+
+func TestFullLogRepeatsNoEscalation(t *testing.T) {
+	i := newIncident()
+	Send(i, start, true)
+
+	i.Severity = diagnosisv1.Severity_SEVERITY_CRITICAL
+	Send(i, start, true)
+
+	for n := range 2 * maxMessages {
+		addAlert(i, fmt.Sprint("GET /", n))
+		Send(i, start, true)
+		require.Equal(t, Spread, Last(i).GetKind())
+	}
+
+	require.Len(t, i.GetMessages(), maxMessages)
+}

@@ -1,0 +1,41 @@
+package alert
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+const minute = evidence.Time(60_000)
+
+func TestOnlyTheSameErrorReopensAnAlert(t *testing.T) {
+	const timeout, diskFull = 1, 2
+
+	for _, tc := range []struct {
+		name         string
+		errors       []uint32
+		wantReopened bool
+	}{
+		{name: "same error", errors: []uint32{timeout, diskFull}, wantReopened: true},
+		{name: "no known error"},
+		{name: "another error", errors: []uint32{diskFull}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			first := Observation{Range: evidence.Range{Start: minute, End: 2 * minute}, Errors: []uint32{timeout}}
+			alerts := Step(nil, []Observation{first}, 3*minute)
+			require.False(t, alerts[0].IsFiring())
+
+			returned := []Observation{{Range: evidence.Range{Start: minute, End: 5 * minute}, Ongoing: true, Returned: 4 * minute, Errors: tc.errors}}
+			alerts = append(alerts, Step(alerts, returned, 5*minute)...)
+
+			require.Empty(t, Step(alerts, returned, 5*minute), "a repetition")
+			require.Equal(t, tc.wantReopened, alerts[0].IsFiring())
+
+			if !tc.wantReopened {
+				require.Equal(t, evidence.Range{Start: 4 * minute, End: 5 * minute}, alerts[1].Range)
+			}
+		})
+	}
+}

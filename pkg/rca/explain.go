@@ -1,0 +1,210 @@
+package rca
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/alert"
+	"github.com/triflow/triflow/pkg/rca/change"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fallback/rank"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/result"
+)
+
+// Part is the harm of a run that belongs to an incident.
+type Part struct {
+	// Run is an index of Detection.Runs.
+	Run int
+	// Start is the onset of its alerts. Earlier harm of the run was another fault.
+	Start evidence.Time
+}
+
+// Finding is the explanation of one incident.
+type Finding struct {
+	Incident
+	// Others has the titles of the causes that account for a further part of the harm.
+	Others []string
+
+	// lead is the run by whose signal the incident is explained. answer is set if that is the request ledger.
+	lead   *Run
+	answer *answered
+	states []*stateGroup
+}
+
+// Describe returns what the detectors have measured of some parts, which are sorted by run. The result has no cause.
+func (d *Detection) Describe(parts []Part) *Finding {
+	lead := d.leadOf(parts)
+
+	f := &Finding{lead: lead}
+	f.Incident.Incident = lead.Incident
+	f.Diagnosis = Diagnosis{Window: lead.Window, Verdict: result.Inconclusive}
+	f.addOthers(d, parts, func(r *Run) bool { return r == lead })
+
+	return f
+}
+
+// Explain is like Describe, but finds the cause.
+func (d *Detection) Explain(parts []Part) *Finding {
+	f := &Finding{lead: d.leadOf(parts)}
+	isDescribed := func(r *Run) bool { return r == f.lead }
+
+	switch lead := f.lead; {
+	case lead.fault != nil:
+		isDescribed = func(r *Run) bool { return r.fault != nil }
+
+		d.explainCharged(f, parts)
+	case lead.uncharged != nil:
+		isDescribed = func(r *Run) bool { return r.uncharged != nil }
+
+		d.explainUncharged(f, parts)
+	case lead.states != nil:
+		f.Incident = Incident{Incident: lead.Incident, Diagnosis: rank.Rank(d.snapshot, lead.Window, lead.states.own.observations(), nil, d.model)}
+	case lead.conditions != nil && !lead.TelemetryLost:
+		f.Incident = Incident{Incident: lead.Incident, Diagnosis: d.conditions.diagnose(lead.Incident, d.undiagnosed(), d.observeExcept)}
+	default:
+		return d.Describe(parts)
+	}
+
+	f.addOthers(d, parts, isDescribed)
+	f.Diagnosis = change.Explain(d.snapshot, f.Diagnosis)
+	describeChronic(&f.Incident)
+
+	return f
+}
+
+// leadOf returns the run whose signal says most about the cause of some parts. Among equals, it returns the earliest.
+func (d *Detection) leadOf(parts []Part) *Run {
+	hasState := slices.ContainsFunc(parts, func(p Part) bool { return d.Runs[p.Run].states != nil })
+
+	priority := func(p Part) []int {
+		r := &d.Runs[p.Run]
+		hasRequests := r.fault != nil || r.uncharged != nil
+
+		// The requests that a bad state harms show its mechanism, even if they are few.
+		pages := r.Severity != incident.Info || hasRequests && hasState
+
+		return []int{
+			oneIf(hasRequests && pages), oneIf(r.fault != nil && pages), oneIf(pages && r.Detected == 0), oneIf(r.fault != nil), oneIf(pages),
+			oneIf(hasRequests), oneIf(r.Detected == 0 && !r.TelemetryLost), -int(r.Window.Fault.Start / 1000),
+		}
+	}
+
+	return &d.Runs[slices.MaxFunc(parts, func(a, b Part) int { return slices.Compare(priority(a), priority(b)) }).Run]
+}
+
+func (d *Detection) explainCharged(f *Finding, parts []Part) {
+	var faults, measured []*owner.Fault
+
+	for _, p := range parts {
+		fault := d.Runs[p.Run].fault
+		if fault == nil {
+			continue
+		}
+
+		faults = append(faults, d.Runs[p.Run].latest)
+
+		if p.Start.Sub(fault.Range.Start) > alert.OnsetTolerance {
+			fault = owner.Since(d.snapshot, d.newFinder(), d.State, fault, p.Start)
+		}
+
+		measured = append(measured, fault)
+	}
+
+	main, others := d.explainFaults(faults, measured)
+	f.answer = main
+	f.Incident = d.describe(main)
+
+	for _, a := range others {
+		other := d.describe(a)
+		f.add(other.Incident)
+		f.Episodes = slices.Concat(f.Episodes, other.Episodes)
+
+		if other.Severity != incident.Info && causeOf(other) != "" && causeOf(other) != causeOf(f.Incident) {
+			f.Others = append(f.Others, other.Diagnosis.Causes[0].Title)
+		}
+	}
+}
+
+func (d *Detection) explainUncharged(f *Finding, parts []Part) {
+	var runs []int
+
+	for _, p := range parts {
+		if n := d.Runs[p.Run].uncharged; n != nil {
+			runs = append(runs, *n)
+		}
+	}
+
+	f.Incident = d.uncharged.Diagnose(runs, f.returnTime(parts), d.observeExcept)
+
+	for _, other := range f.Diagnosis.Concurrent {
+		f.Others = append(f.Others, other.Causes[0].Title)
+	}
+}
+
+// addOthers adds the harm of the parts that f does not describe yet.
+func (f *Finding) addOthers(d *Detection, parts []Part, isDescribed func(*Run) bool) {
+	for _, p := range parts {
+		r := &d.Runs[p.Run]
+		if r.states != nil {
+			f.states = append(f.states, r.states)
+		}
+
+		// The state of another entity and a minor symptom are only effects.
+		isOfCause := r.states != nil && r.states.own[0].Entity == causeOf(f.Incident)
+		if isDescribed(r) || r.Severity == incident.Info && !isOfCause {
+			continue
+		}
+
+		f.add(r.Incident)
+
+		// The verification of a fix waits only for requests, or for the states of an incident that has no others.
+		if r.fault != nil || r.uncharged != nil || r.states != nil && f.lead.states != nil {
+			f.Episodes = slices.Concat(f.Episodes, r.Episodes)
+		}
+	}
+
+	f.Window.Fault.Start = max(f.Window.Fault.Start, f.returnTime(parts))
+}
+
+// returnTime returns the start of some parts if their leading run also has the harm of an earlier incident, and otherwise 0.
+func (f *Finding) returnTime(parts []Part) evidence.Time {
+	start := slices.MinFunc(parts, func(a, b Part) int { return cmp.Compare(a.Start, b.Start) }).Start
+	if f.lead.Returned == 0 || start.Sub(f.lead.Window.Fault.Start) <= alert.OnsetTolerance {
+		return 0
+	}
+
+	return start
+}
+
+// add adds the time, the operations and the counts of other harm to f.
+func (f *Finding) add(other incident.Incident) {
+	// The harms of two periods concern different requests.
+	if !f.Window.Fault.Overlaps(other.Window.Fault) {
+		f.Impact.Requests += other.Impact.Requests
+	}
+
+	f.Impact.Failed += other.Impact.Failed
+	f.Impact.Slowed += other.Impact.Slowed
+	f.Impact.Requests = max(f.Impact.Requests, other.Impact.Requests, f.Impact.Failed)
+
+	f.Operations = slices.Concat(f.Harmed(), other.Harmed())
+	f.Impact.Entities = slices.Clone(f.Impact.Entities)
+	f.Impact.Add(other.Impact.Entities...)
+
+	f.Window.Fault.Start = min(f.Window.Fault.Start, other.Window.Fault.Start)
+	f.Window.Fault.End = max(f.Window.Fault.End, other.Window.Fault.End)
+	f.Ongoing = f.Ongoing || other.Ongoing
+	f.Adopted = f.Adopted && !f.Ongoing
+
+	if severity := incident.MaxSeverity(f.Severity, other.Severity); severity != f.Severity {
+		f.Severity = severity
+
+		if other.Impact.Worst != nil {
+			f.Impact.Summary = other.Impact.Summary
+			f.Impact.Series = other.Impact.Series
+			f.Impact.Worst = other.Impact.Worst
+		}
+	}
+}

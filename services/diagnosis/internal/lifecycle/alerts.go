@@ -1,0 +1,157 @@
+package lifecycle
+
+import (
+	"cmp"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/notification/dispatch"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/alert"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/group"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/security/redact"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+// maxAlerts is the number of alerts of an incident beyond which it forgets those that resolved before the snapshot.
+const maxAlerts = 200
+
+// observe returns the observations of a detection, with their keys as they are stored.
+func observe(s *evidence.Snapshot, d *rca.Detection) []alert.Observation {
+	observations := d.Observations()
+	errors := map[int][]uint32{}
+
+	for i := range observations {
+		o := &observations[i]
+		if _, isKnown := errors[o.Run]; !isKnown {
+			errors[o.Run] = errorHashes(s, &d.Runs[o.Run].Incident)
+		}
+
+		o.Operation = report.Operation(o.Operation)
+		o.Errors = errors[o.Run]
+	}
+
+	return observations
+}
+
+// errorHashes returns alert.Observation.Errors from the sampled spans of the owner, and of the calls to it.
+func errorHashes(s *evidence.Snapshot, run *incident.Incident) []uint32 {
+	first := run.Episodes[0]
+	if first.Harm != string(harm.Failed) || !run.Ongoing {
+		return nil
+	}
+
+	latest := evidence.Range{Start: max(run.Window.Fault.Start, run.Returned), End: run.Window.Fault.End}
+	hashes := map[uint32]bool{}
+
+	for _, t := range s.Traces {
+		if !latest.Contains(t.Start) {
+			continue
+		}
+
+		for i := range t.Spans {
+			if span := &t.Spans[i]; span.Failed && span.Error != "" && (span.Entity == first.Peer || span.Peer == first.Peer) {
+				hashes[crc32.ChecksumIEEE(summary.AppendTemplate(nil, []byte(redact.Telemetry(span.Error))))] = true
+			}
+		}
+	}
+
+	return slices.Sorted(maps.Keys(hashes))
+}
+
+// loadGroup returns the alerts of a record.
+func loadGroup(record *diagnosisv1.IncidentRecord) *group.Incident {
+	i := record.GetIncident()
+	g := &group.Incident{Dismissed: evidence.Time(record.GetManualEnd()), IsKept: hasUserInput(record)}
+
+	if !report.IsOpen(i) {
+		g.Resolved = cmp.Or(evidence.Time(record.GetResolveTime()), max(fault(record).End, timeOf(dispatch.Last(i).GetTime())))
+	}
+
+	cause := report.FirstCause(i)
+
+	alerts := i.GetAlerts()
+	if len(alerts) == 0 {
+		alerts = alertsFromSignals(record, g.Resolved)
+	}
+
+	for _, a := range alerts {
+		m := &group.Member{Link: a.GetLink(), Announced: a.GetAnnounced(), Alert: &alert.Alert{
+			Key:      alert.Key{Service: a.GetServiceId(), Operation: a.GetOperation(), Owner: a.GetOwnerId(), Kind: a.GetKind(), Chronic: a.GetChronic()},
+			Range:    evidence.Range{Start: timeOf(a.GetStartTime()), End: timeOf(a.GetLastTime())},
+			Severity: harm.Severity(max(0, a.GetSeverity()-diagnosisv1.Severity_SEVERITY_INFO)), Errors: slices.Clone(a.GetErrorHashes()),
+			Resolved: timeOf(a.GetResolveTime()), Unobserved: timeOf(a.GetUnobservedTime()),
+		}}
+
+		m.Object = rca.ProblemObject(incidentreport.Object(cause.GetObject()), cause.GetProblem(), cause.GetCluster())
+
+		g.Members = append(g.Members, m)
+		g.HasPaged = g.HasPaged || m.Pages()
+	}
+
+	// A record without any signal has nothing by which it could be linked.
+	g.IsKept = g.IsKept || len(g.Members) == 0
+
+	return g
+}
+
+// alertsFromSignals converts the record of an older version, so that an upgrade repeats no page.
+func alertsFromSignals(record *diagnosisv1.IncidentRecord, resolved evidence.Time) (alerts []*diagnosisv1.IncidentAlert) {
+	i := record.GetIncident()
+
+	for _, s := range record.GetSignals() {
+		alerts = append(alerts, &diagnosisv1.IncidentAlert{
+			ServiceId: s.GetEntity(), Operation: report.Operation(s.GetOperation()), OwnerId: cmp.Or(s.GetPeer(), s.GetEntity()),
+			Kind: cmp.Or(s.GetHarm(), s.GetKind()), Chronic: i.GetChronic(), Severity: i.GetSeverity(), Announced: true,
+			StartTime: i.GetStartTime(), LastTime: i.GetLastTime(), ResolveTime: timestamp(resolved),
+		})
+	}
+
+	return alerts
+}
+
+// storedAlerts converts the members of an incident.
+func storedAlerts(g *group.Incident, s *evidence.Snapshot) (alerts []*diagnosisv1.IncidentAlert) {
+	excess := len(g.Members) - maxAlerts
+
+	for _, m := range g.Members {
+		if isPast := !m.IsFiring() && m.Resolved < s.Range.Start && m.Observation == nil; isPast && excess > 0 && m.Link != "" {
+			excess--
+			continue
+		}
+
+		alerts = append(alerts, &diagnosisv1.IncidentAlert{
+			ServiceId: m.Service, Operation: m.Operation, OwnerId: m.Owner, Kind: m.Kind, Chronic: m.Chronic,
+			Severity:  severityOf(m),
+			StartTime: timestamp(m.Range.Start), LastTime: timestamp(m.Range.End), ResolveTime: timestamp(m.Resolved),
+			UnobservedTime: timestamp(m.Unobserved), ErrorHashes: m.Errors, Link: m.Link, Announced: m.Announced,
+		})
+	}
+
+	return alerts
+}
+
+func severityOf(m *group.Member) diagnosisv1.Severity {
+	return report.Severity(incident.Severity(m.Severity.String()))
+}
+
+// timestamp returns nil for 0.
+func timestamp(t evidence.Time) *timestamppb.Timestamp {
+	if t == 0 {
+		return nil
+	}
+
+	return timestamppb.New(t.UTC())
+}
+
+// timeOf returns 0 for nil.
+func timeOf(t *timestamppb.Timestamp) evidence.Time { return evidence.TimeOf(t.AsTime()) }

@@ -1,0 +1,60 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// IsActive reports whether a mute applies at a time.
+func IsActive(m *diagnosisv1.Mute, t time.Time) bool {
+	return !t.Before(m.GetCreateTime().AsTime()) && t.Before(m.GetEndTime().AsTime())
+}
+
+// MuteOf returns the mute that holds i, or nil. A muted caller does not hide the fault of its
+// dependency, and a muted dependency covers its effects on the callers.
+func MuteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (found *diagnosisv1.Mute) {
+	if !IsOpen(i) {
+		now = i.GetEndTime().AsTime()
+	}
+
+	services := i.GetServiceIds()
+	if cause := FirstCause(i); cause != nil {
+		services = []string{cause.GetServiceId()}
+	}
+
+	at := location{namespace: i.GetNamespace(), environment: i.GetEnvironment()}
+	if f := i.GetFeedback(); f != nil && !slices.Equal(services, []string{f.GetServiceId()}) {
+		services = []string{f.GetServiceId()}
+		at = location{}
+	}
+
+	for _, service := range services {
+		found = findMute(mutes, service, at, now)
+		if found == nil {
+			return nil
+		}
+	}
+	return found
+}
+
+// location has the Kubernetes namespace and the environment of an incident. Either may be empty.
+type location struct{ namespace, environment string }
+
+// findMute returns the first active mute that matches a service in the given location, or nil.
+func findMute(mutes []*diagnosisv1.Mute, service string, at location, now time.Time) *diagnosisv1.Mute {
+	parsed := entity.ParseService(service)
+	namespaces := []string{"", at.namespace, parsed.Namespace}
+	environments := []string{"", cmp.Or(parsed.Environment, at.environment)}
+
+	for _, m := range mutes {
+		matchesLocation := slices.Contains(namespaces, m.GetNamespace()) && slices.Contains(environments, m.GetEnvironment())
+		if IsActive(m, now) && entity.MatchService(m.GetService(), service) && matchesLocation {
+			return m
+		}
+	}
+	return nil
+}
