@@ -80,6 +80,9 @@ var (
 	// lastSecretWord ends a name that is rarely followed by a colon in a sentence.
 	lastSecretWord = regexp.MustCompile(`(?i)(?:passw(?:or)?d|passphrase|secret|token|[\w-]key|authorization|cookie)$`)
 	passwordWord   = regexp.MustCompile(`(?i)pass|pw|secret`)
+	passwordLabel  = regexp.MustCompile(`(?i)(?:passw(?:or)?d|passphrase)$`)
+	keyHeader      = regexp.MustCompile(`(?i)^(?:private-token|x-[\w-]*(?:key|token|secret))$`)
+	sentenceWord   = regexp.MustCompile(`^\W*(?:\pL\p{Ll}*|\p{Lu}*)\W*$`)
 	// settingWord ends the name of a setting that only concerns a credential, such as TOKEN_URL.
 	settingWord = regexp.MustCompile(`\b(?:file|path|dir|url|uri|addr|address|host|port|endpoint|service|server|name|ref|ttl|timeout|interval|expiry|` +
 		`seconds|enabled|prefix|size|length|type|mode|method|provider|issuer|audience|algorithm|version|` +
@@ -323,7 +326,10 @@ func messageValueRange(s string, name, from int) (start, end int) {
 	value := s[start:end]
 	isObjectName := strings.HasSuffix(s[:name], "/")
 	isWord := len(value) < minBytes || !strings.ContainsAny(value, "0123456789")
-	if isObjectName || isWord || !lastSecretWord.MatchString(label) {
+
+	// No sentence continues after the name of a header, and a password needs no digit.
+	isCertain := keyHeader.MatchString(label) || passwordLabel.MatchString(label) && !sentenceWord.MatchString(value)
+	if isObjectName || isWord && !isCertain || !lastSecretWord.MatchString(label) {
 		return from, from
 	}
 	return start, end

@@ -198,6 +198,11 @@ func TestMessageMasksVendorTokens(t *testing.T) {
 	}
 }
 
+func TestMessageMasksLettersAfterAHeaderOrAPassword(t *testing.T) {
+	assert.Equal(t, "X-Api-Key: xxxxx X-Auth-Token: xxxxx password: xxxxx was sent", Message("X-Api-Key: abc X-Auth-Token: letters password: openSesame was sent"))
+	assert.Equal(t, "password: must be longer; using password: YES)", Message("password: must be longer; using password: YES)"))
+}
+
 func TestMessageKeepsProseAndIdentifiers(t *testing.T) {
 	hex := strings.Repeat("0a", 16)
 	for _, s := range []string{
