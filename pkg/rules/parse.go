@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/triflow/triflow/internal/strictyaml"
+	"github.com/triflow/triflow/pkg/facts/summary"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -72,6 +73,8 @@ func validate(r *diagnosisv1.Rule) error {
 		return errors.New("importance or team is required")
 	case r.GetLog() != "" && (r.GetRoute() != "" || r.GetTeam() != ""):
 		return errors.New("log cannot be combined with route or team")
+	case hasVariableWord(r.GetLog()):
+		return fmt.Errorf("log cannot match, because %s replaces each word with a digit in a message", summary.Wildcard)
 	case importance != "" && !IsImportance(importance):
 		return fmt.Errorf("importance must be one of critical, high, medium and low, got %q", importance)
 	case strings.Contains(r.GetService(), ",namespace="), strings.Contains(r.GetService(), ",environment="):
@@ -136,4 +139,10 @@ func decodeRule(node *yaml.Node) (*diagnosisv1.Rule, error) {
 		Environment: r.Environment, Namespace: r.Namespace, Service: r.Service, Route: r.Route, Log: r.Log,
 		Importance: r.Importance, Team: r.Team,
 	}, nil
+}
+
+func hasVariableWord(pattern string) bool {
+	template := string(summary.AppendTemplate(nil, []byte(pattern)))
+
+	return strings.Count(template, summary.Wildcard) > strings.Count(pattern, summary.Wildcard)
 }

@@ -62,15 +62,16 @@ func TestOnlyARuleWithALogPatternMakesALogPage(t *testing.T) {
 
 func TestParseNamesTheInvalidField(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                 "rules is required",
-		"rules:":                           "rules is required",
-		"- team: a":                        "must be a mapping",
-		"rules: []\n---\nrules: []":        "only one YAML document",
-		"rules:\n- {env: a, team: b}":      "line 2: env: unknown field",
-		"rules: [{team: a}, {service: b}]": "rule 2: importance or team is required",
-		"rules: [{importance: urgent}]":    "importance must be one of",
-		"rules: [{log: a, team: b}]":       "log cannot be combined",
-		"rules: [{team: 'a '}]":            "team must not have",
+		"":                                    "rules is required",
+		"rules:":                              "rules is required",
+		"- team: a":                           "must be a mapping",
+		"rules: []\n---\nrules: []":           "only one YAML document",
+		"rules:\n- {env: a, team: b}":         "line 2: env: unknown field",
+		"rules: [{team: a}, {service: b}]":    "rule 2: importance or team is required",
+		"rules: [{importance: urgent}]":       "importance must be one of",
+		"rules: [{log: a, team: b}]":          "log cannot be combined",
+		"rules: [{log: 5a, importance: low}]": "log cannot match",
+		"rules: [{team: 'a '}]":               "team must not have",
 		"rules: [{team: " + strings.Repeat("a", 257) + "}]": "team must be at most 256 bytes",
 	} {
 		_, _, err := Parse([]byte(text))
