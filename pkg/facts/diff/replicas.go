@@ -229,6 +229,11 @@ func (c *comparison) compareSilence(a *activity, name string) {
 		fact.weight = weightSilence
 	}
 
+	afterGap := summary.Range{Start: middle.End, End: min(c.Period.End, c.Settled)}
+	if slices.ContainsFunc(r.windows[entity.Traces], afterGap.Contains) {
+		fact.Text += " The pause has ended."
+	}
+
 	c.add(fact)
 }
 

@@ -21,6 +21,9 @@ const (
 const (
 	// minWindows is the shortest harm. Work that pauses for as long without harm is not steady.
 	minWindows = 6
+	// maxDelayMillis is the latest that a test fires after the last spans of a subject. Earlier samples lack the windows
+	// in which its work may have gone elsewhere.
+	maxDelayMillis = 10 * 60_000
 	// minHistory is the number of windows, or of calls, that shows what is usual.
 	minHistory = 12
 	// recentWindows is the number of windows from which a rate is expected.
@@ -177,6 +180,7 @@ func findSilences(windows []*Window, s subject) (found []Harm) {
 		normal, beforeRun        usual
 		r                        run
 		pooledInRun, othersInRun float64
+		lastSeen                 int64
 	)
 
 	for i, w := range windows {
@@ -190,6 +194,7 @@ func findSilences(windows []*Window, s subject) (found []Harm) {
 			normal.learn(spans[i], pooled[i], demand[i])
 			beforeRun = normal
 			pooledInRun, othersInRun = 0, 0
+			lastSeen = w.End
 		case r.windows > 0 && s.class == backgroundCall && detached[i] > 0: // the work has resumed, but is no longer recognized
 			return r.end(found, s, kind, false)
 		case demand[i] <= minDemand*beforeRun.demand, s.class == replica && normal.windows == 0:
@@ -200,7 +205,8 @@ func findSilences(windows []*Window, s subject) (found []Harm) {
 			othersInRun += others[i]
 
 			isLost := lacks(pooledInRun, beforeRun.pooled*float64(r.windows), r.Count)
-			r.fireIf(beforeRun.windows >= minHistory && r.windows >= minWindows && r.windows <= 2*minWindows && othersInRun > 0 && isLost)
+			isRecent := r.windows <= 2*minWindows && w.End-lastSeen <= maxDelayMillis
+			r.fireIf(beforeRun.windows >= minHistory && r.windows >= minWindows && isRecent && othersInRun > 0 && isLost)
 		}
 
 		// Such work runs only at times, so its end is no harm.

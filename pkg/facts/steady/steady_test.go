@@ -172,6 +172,19 @@ func TestLogThatIsBriefOrKnownIsNoHarm(t *testing.T) {
 	}
 }
 
+func TestReplicaThatEndedBetweenTwoSamplesIsNotSilent(t *testing.T) {
+	const hours = 3 * 3600_000
+
+	var morning, evening []*Window
+
+	for end := int64(WindowMillis); end <= 2*minHistory*WindowMillis; end += WindowMillis {
+		morning = append(morning, NewWindow(end, counts{requestsOnA: 20, requestsOnB: 20}.rows()))
+		evening = append(evening, NewWindow(hours+end, counts{requestsOnB: 20}.rows()))
+	}
+
+	require.Empty(t, Find(append(morning, evening...)))
+}
+
 func TestScheduledJobIsNotSteady(t *testing.T) {
 	require.Empty(t, find(3600, func(second int64) counts {
 		c := healthy()
