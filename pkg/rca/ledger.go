@@ -305,7 +305,7 @@ func sharedTitle(f *owner.Fault) string {
 	case kind == harm.Unfinished:
 		return fmt.Sprintf("%d consumers stopped together; send the metrics of their broker", len(f.Owners()))
 	case kind == harm.Failed, kind == harm.Degraded:
-		return fmt.Sprintf("%d dependencies became unreachable together; send the metrics of their hosts and network", len(f.Owners()))
+		return fmt.Sprintf("%d dependencies began to fail together; send the metrics of their hosts and network", len(f.Owners()))
 	}
 	return fmt.Sprintf("%d services slowed down together; send the metrics of their hosts and shared stores", cmp.Or(f.Stalled, len(f.Owners())))
 }

@@ -115,7 +115,10 @@ func sameOwner(m, other *Member, _ *Incident) string {
 	// Late spans can divide the harm of an alert, whose rest then seems to begin anew.
 	isReported := m.Key == other.Key && m.IsCharged() && m.Range.Overlaps(other.Range) && other.Range.End.Sub(m.Range.Start) > alert.OnsetTolerance
 
-	if m.Owner != other.Owner || !beganTogether(m, other) && !isReported {
+	// A loopback address is another entity on each host.
+	isSidecar := m.Service == other.Service && entity.ServiceName(m.Owner) == entity.ServiceName(other.Owner)
+
+	if m.Owner != other.Owner && !isSidecar || !beganTogether(m, other) && !isReported {
 		return ""
 	}
 

@@ -50,24 +50,25 @@ func (r *Relations) findCommonCauses(together []*Fault) {
 		r.assign(consumers, commonCause{reason: fmt.Sprintf("%d consumers stopped together", n)})
 	}
 
-	// Owners with different known reasons have no common cause.
-	byEdit := map[string][]*Fault{}
+	unreachable := r.selectWithoutCause(together, func(f *Fault) bool { return f.isUnreachable(r.snapshot) })
 
-	for _, f := range r.selectWithoutCause(together, func(f *Fault) bool { return f.isUnreachable(r.snapshot) }) {
+	for _, f := range unreachable {
 		edited := f.editedEntity(r.snapshot)
-		byEdit[edited] = append(byEdit[edited], f)
-	}
 
-	for edited, unreachable := range byEdit {
-		n := countOwners(unreachable)
+		// Owners with different known reasons have no common cause.
+		related := r.selectWithoutCause(unreachable, func(other *Fault) bool {
+			return r.relation(f, other) != "" && other.editedEntity(r.snapshot) == edited
+		})
 
-		reason := fmt.Sprintf("%d dependencies became unreachable together", n)
+		n := countOwners(related)
+
+		reason := fmt.Sprintf("%d dependencies began to fail together", n)
 		if edited != "" {
 			reason += " after a change of " + entity.ServiceName(edited)
 		}
 
 		if n >= minShared {
-			r.assign(unreachable, commonCause{reason: reason})
+			r.assign(related, commonCause{reason: reason})
 		}
 	}
 }
@@ -87,10 +88,11 @@ func (r *Relations) assign(faults []*Fault, cause commonCause) {
 	}
 }
 
+// countOwners counts the sidecars of several replicas as one owner.
 func countOwners(faults []*Fault) int {
 	owners := map[string]bool{}
 	for _, f := range faults {
-		owners[f.Owner] = true
+		owners[entity.ServiceName(f.Owner)] = true
 	}
 	return len(owners)
 }

@@ -81,6 +81,13 @@ func TestOwnerThatAnswersOtherRequestsIsNotUnreachable(t *testing.T) {
 	assert.Len(t, unlinked(faults(), call(blog, "db", 1000, 0)), 3)
 }
 
+func TestDependenciesOfUnrelatedClientsHaveNoCommonCause(t *testing.T) {
+	failures := func(client, owner string) *Fault { return faultIn(call(client, owner, 0, 50), harm.Failed, 100, 200) }
+
+	assert.Len(t, unlinked([]*Fault{failures("web", "ads"), failures("web", "tax"), failures("web", "mail")}), 1)
+	assert.Len(t, unlinked([]*Fault{failures("web", "ads"), failures("web", "tax"), failures("ledger", "mail")}), 3)
+}
+
 func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
 	for client, want := range map[string]int{shop: 1, blog: 2} {
 		failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
