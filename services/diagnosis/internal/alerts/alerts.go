@@ -91,16 +91,18 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, name string) error {
 		return err
 	}
 
-	for _, a := range batch {
+	subjects := make([]string, len(batch))
+
+	for n, a := range batch {
 		a.AnalysisTime = timestamppb.New(now)
 		a.Diagnosis = nil
-		a.ServiceId, a.Reason = findEntity(entities, a.GetLabels())
+		a.ServiceId, subjects[n], a.Reason = findEntity(entities, a.GetLabels())
 		if a.GetServiceId() != "" {
 			a.Diagnosis, a.Reason = selectFault(found, a.GetServiceId(), matchedCause(d.Store.View(name), a))
 		}
 	}
 
-	d.addFacts(ctx, batch, now)
+	d.addFacts(ctx, batch, subjects, now)
 
 	return d.Store.MergeAlerts(name, batch, func(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
 		if stored == nil { // deleted during the analysis
@@ -187,7 +189,8 @@ func matchedCause(view store.View, a *diagnosisv1.Alert) string {
 
 // findEntity returns the ID of the entity that the labels of an alert identify, or else the reason why
 // there is none. The most specific label decides, because the others may describe an exporter.
-func findEntity(entities []evidence.Entity, labels map[string]string) (id, reason string) {
+// subject is that ID, or else the name that several entities share.
+func findEntity(entities []evidence.Entity, labels map[string]string) (id, subject, reason string) {
 	agrees := func(label, value string) bool { return labels[label] == "" || value == "" || labels[label] == value }
 	host, _, _ := net.SplitHostPort(labels["instance"]) // empty without a port
 	names := []string{
@@ -214,12 +217,12 @@ func findEntity(entities []evidence.Entity, labels map[string]string) (id, reaso
 		}
 
 		if len(ids) == 1 {
-			return ids[0], ""
+			return ids[0], ids[0], ""
 		} else if len(ids) > 1 {
-			return "", "The labels match several entities named " + name + ". Add a namespace, environment or pod label to the rule."
+			return "", name, "The labels match several entities named " + name + ". Add a namespace, environment or pod label to the rule."
 		}
 	}
-	return "", "The labels match no entity that had telemetry when the alert began. A label such as service, job or deployment must name one, and namespace and cluster must agree."
+	return "", "", "The labels match no entity that had telemetry when the alert began. A label such as service, job or deployment must name one, and namespace and cluster must agree."
 }
 
 // hasName reports whether name is the name of e or the ID of one of its instances.

@@ -35,8 +35,11 @@ func TestLabelsIdentifyEntity(t *testing.T) {
 		{labels{"service": "cart", "namespace": "shop", "cluster": "test"}, ""},
 		{labels{"namespace": "shop"}, ""},
 	} {
-		id, reason := findEntity(entities, c.labels)
+		id, _, reason := findEntity(entities, c.labels)
 		assert.Equal(t, c.want, id, c.labels)
 		assert.Equal(t, c.want == "", reason != "", c.labels)
 	}
+
+	_, subject, _ := findEntity(entities, labels{"service": "cart"})
+	assert.Equal(t, "cart", subject, "an ambiguous name still limits the facts")
 }

@@ -37,8 +37,8 @@ func environmentOf(labels map[string]string) string {
 	return cmp.Or(labels["deployment_environment_name"], labels["deployment_environment"], labels["environment"], labels["env"])
 }
 
-// addFacts gives each alert the facts of its entity, route and environment.
-func (d *Diagnoser) addFacts(ctx context.Context, batch []*diagnosisv1.Alert, now time.Time) {
+// addFacts gives each alert the facts of its route and environment, and of the subject with the same index.
+func (d *Diagnoser) addFacts(ctx context.Context, batch []*diagnosisv1.Alert, subjects []string, now time.Time) {
 	type scope struct{ service, route, environment string }
 
 	ctx, cancel := context.WithTimeout(ctx, analysisTimeout)
@@ -46,8 +46,8 @@ func (d *Diagnoser) addFacts(ctx context.Context, batch []*diagnosisv1.Alert, no
 
 	byScope := map[scope]*diagnosisv1.Difference{}
 
-	for _, a := range batch {
-		s := scope{a.GetServiceId(), routeOf(a.GetLabels()), environmentOf(a.GetLabels())}
+	for n, a := range batch {
+		s := scope{subjects[n], routeOf(a.GetLabels()), environmentOf(a.GetLabels())}
 		if byScope[s] == nil && len(byScope) >= maxScopes {
 			s = scope{}
 		}

@@ -160,7 +160,11 @@ func SetAlerts(i *diagnosisv1.Incident, alerts []*diagnosisv1.Alert) {
 	var events []*diagnosisv1.TimelineEvent
 	listed := map[string]bool{}
 	for _, a := range slices.Backward(alerts) {
-		description := "Alert " + a.GetName() + " fired for " + entity.ServiceName(a.GetServiceId())
+		description := "Alert " + a.GetName() + " fired"
+		if a.GetServiceId() != "" {
+			description += " for " + entity.ServiceName(a.GetServiceId())
+		}
+
 		if !listed[description] && len(events) < maxEventsPerKind {
 			listed[description] = true
 			events = append(events, &diagnosisv1.TimelineEvent{Time: a.GetStartTime(), Kind: alerted, Description: description})
