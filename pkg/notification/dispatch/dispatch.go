@@ -27,6 +27,8 @@ const (
 	// report, up to maxDoublings times.
 	causeInterval = 10 * time.Second
 	maxDoublings  = 6
+	// maxErrors limits the errors that a message quotes.
+	maxErrors = 2
 	// maxMessages limits the messages that an incident keeps: its first one and the latest others.
 	maxMessages = 50
 )
@@ -98,7 +100,7 @@ func (sent log) compareDetails(i *diagnosisv1.Incident) Decision {
 	lastTime := sent.last.GetTime().AsTime()
 
 	causeWait := causeInterval << min(sent.causeChanges, maxDoublings)
-	if len(pending) > 0 {
+	if len(pending) > 0 || hasNewError(i) {
 		causeWait = min(causeWait, SpreadInterval)
 	}
 
@@ -109,7 +111,7 @@ func (sent log) compareDetails(i *diagnosisv1.Incident) Decision {
 		return Decision{Kind: CauseChanged, Due: lastTime.Add(causeWait)}
 	case hasCohort(i) && !sent.hasCohort:
 		return Decision{Kind: CohortFound}
-	case len(pending) > 0:
+	case len(pending) > 0, hasNewError(i):
 		return Decision{Kind: Spread, Due: lastTime.Add(SpreadInterval)}
 	}
 
@@ -131,6 +133,13 @@ func unannounced(i *diagnosisv1.Incident) (pending []*diagnosisv1.IncidentAlert,
 	}
 
 	return pending, withheld
+}
+
+// hasNewError reports whether a firing alert has another error than when it paged.
+func hasNewError(i *diagnosisv1.Incident) bool {
+	return slices.ContainsFunc(i.GetAlerts(), func(a *diagnosisv1.IncidentAlert) bool {
+		return a.GetHasNewError() && a.GetAnnounced() && a.GetResolveTime() == nil && reasonToWithhold(i, a) == ""
+	})
 }
 
 func reasonToWithhold(i *diagnosisv1.Incident, a *diagnosisv1.IncidentAlert) string {
@@ -188,11 +197,22 @@ func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, n
 	}
 
 	pending, _ := unannounced(i)
-	for _, a := range pending {
-		a.Announced = true
-	}
-
 	m.Alerts = incidentreport.AlertNames(pending)
+
+	for _, a := range i.GetAlerts() {
+		isNews := slices.Contains(pending, a) || a.GetHasNewError() && a.GetAnnounced()
+		if isNews {
+			a.Announced = true
+			a.HasNewError = false
+		}
+
+		// Without a cause, only the errors tell the titles of two incidents apart.
+		isQuoted := isNews || kind == Resolved && cause == nil && a.GetAnnounced()
+
+		if isQuoted && a.GetError() != "" && len(m.GetErrors()) < maxErrors && !slices.Contains(m.GetErrors(), a.GetError()) {
+			m.Errors = append(m.Errors, a.GetError())
+		}
+	}
 
 	e := event.ForMessage(m, event.Summarize(i)).Masked()
 	if isFirstPage := kind == Escalated && sent.severity == info; isFirstPage {

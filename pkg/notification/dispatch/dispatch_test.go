@@ -48,6 +48,29 @@ func TestFurtherAlertsShareOneMessage(t *testing.T) {
 	require.Equal(t, "Spreading: db is down · New alerts: web GET /a (failed in db); web GET /b (failed in db)", Last(i).GetText())
 }
 
+func TestUpdatesQuoteNewErrors(t *testing.T) {
+	i := newIncident()
+	Send(i, start, false)
+
+	i.Alerts[0].Error = "disk full"
+	i.Alerts[0].HasNewError = true
+
+	Send(i, start.Add(SpreadInterval), false)
+	require.Equal(t, "New error: db is down · Error: disk full", Last(i).GetText())
+
+	addAlert(i, "GET /a")
+	i.Alerts[1].Error = "timeout"
+
+	Send(i, start.Add(time.Hour), false)
+	require.Equal(t, "Spreading: db is down · New alerts: web GET /a (failed in db) · Error: timeout", Last(i).GetText())
+	require.Len(t, i.GetMessages(), 3)
+
+	i.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
+
+	Send(i, start.Add(time.Hour), false)
+	require.Equal(t, "Resolved: db is down · Error: disk full; timeout", Last(i).GetText())
+}
+
 func TestWithheldAlertsHaveAReason(t *testing.T) {
 	for want, edit := range map[string]func(*diagnosisv1.Incident){
 		"the mute of ann: migration": func(i *diagnosisv1.Incident) { i.Mute = &diagnosisv1.Mute{Actor: "ann", Reason: "migration"} },

@@ -51,6 +51,8 @@ type Event struct {
 	Plan     Plan      `json:"plan,omitzero"`
 	// NewAlerts names the alerts that no earlier event has named.
 	NewAlerts []string `json:"newAlerts,omitempty"`
+	// Errors is as in diagnosisv1.IncidentMessage.
+	Errors []string `json:"errors,omitempty"`
 	// Condition is set in the events about Triflow itself.
 	Condition Condition `json:"condition,omitzero"`
 }
@@ -293,7 +295,7 @@ func Clip(s string) string {
 
 // ForMessage returns the event for a message of an incident, without an ID and a time.
 func ForMessage(m *diagnosisv1.IncidentMessage, in Incident) Event {
-	e := Event{Type: Type("incident." + incidentreport.EnumWord(m.GetKind())), Incident: in, NewAlerts: m.GetAlerts()}
+	e := Event{Type: Type("incident." + incidentreport.EnumWord(m.GetKind())), Incident: in, NewAlerts: m.GetAlerts(), Errors: m.GetErrors()}
 	e.Incident.Title = Clip(m.GetTitle())
 
 	if e.Type != RevertUndone {

@@ -42,6 +42,9 @@ func (e Event) Summary() string {
 	case CauseChanged:
 		return "Cause changed: " + e.Incident.Title
 	case Spread:
+		if len(e.NewAlerts) == 0 && len(e.Errors) > 0 {
+			return "New error: " + e.Incident.Title
+		}
 		return "Spreading: " + e.Incident.Title
 	case CohortFound:
 		return "Only some requests are affected: " + e.Incident.Title
@@ -235,7 +238,9 @@ func (m Message) Update() string {
 			parts = append(parts, m.harm())
 		}
 	case CauseChanged:
-		parts = append(parts, labeled("Error", in.Cause.ErrorText))
+		if len(m.Errors) == 0 {
+			parts = append(parts, labeled("Error", in.Cause.ErrorText))
+		}
 	case CohortFound:
 		parts = append(parts, in.Cause.Cohort)
 	case RevertUndone:
@@ -256,7 +261,7 @@ func (m Message) Update() string {
 	default:
 	}
 
-	parts = append(parts, labeled("New alerts", strings.Join(m.NewAlerts, "; ")))
+	parts = append(parts, labeled("New alerts", strings.Join(m.NewAlerts, "; ")), labeled("Error", strings.Join(m.Errors, "; ")))
 
 	return strings.Join(nonEmpty(parts...), Separator)
 }

@@ -25,7 +25,7 @@ const (
 	OnsetTolerance = 30 * time.Second
 	// minRecovery separates two faults from one that changes its errors, as a process that hangs and then exits.
 	minRecovery = time.Minute
-	// maxErrors limits Alert.Errors.
+	// maxErrors limits Alert.Errors and Alert.Prevailed.
 	maxErrors = 16
 )
 
@@ -41,6 +41,12 @@ func (k Key) IsCharged() bool {
 	return kind == harm.Slow || kind == harm.Missing || slices.Contains(harm.CountedKinds[:], kind)
 }
 
+// Error is a masked error message and the hash of its template.
+type Error struct {
+	Text string
+	Hash uint32
+}
+
 // Observation is what a detector currently says about one period of harm.
 type Observation struct {
 	Key
@@ -53,6 +59,8 @@ type Observation struct {
 	Returned evidence.Time
 	// Errors has the hashes of the error templates since that time. It is empty if they are unknown.
 	Errors []uint32
+	// Prevailing has the errors of at least half of the latest failures, with the most common one first.
+	Prevailing []Error
 	// Run is the index of the test result that the observation is a part of.
 	Run int
 }
@@ -64,6 +72,11 @@ type Alert struct {
 	// Severity is the highest so far.
 	Severity harm.Severity
 	Errors   []uint32
+	// Error is the text of the latest error that has begun to prevail, and Prevailed has the hashes of all of them.
+	Error     string
+	Prevailed []uint32
+	// HasNewError is true from a change of Error until a message has quoted it.
+	HasNewError bool
 	// Resolved is 0 while the alert is firing. It is the end of Range if the harm was found only after its end.
 	Resolved evidence.Time
 	// Unobserved is the time since which a firing alert has had no observation, or 0.
@@ -179,6 +192,16 @@ func (a *Alert) observe(o *Observation, now evidence.Time) {
 	for _, hash := range o.Errors {
 		if len(a.Errors) < maxErrors && !slices.Contains(a.Errors, hash) {
 			a.Errors = append(a.Errors, hash)
+		}
+	}
+
+	hadError := len(a.Prevailed) > 0
+
+	for _, e := range slices.Backward(o.Prevailing) {
+		if len(a.Prevailed) < maxErrors && !slices.Contains(a.Prevailed, e.Hash) {
+			a.Prevailed = append(a.Prevailed, e.Hash)
+			a.Error = e.Text
+			a.HasNewError = hadError
 		}
 	}
 

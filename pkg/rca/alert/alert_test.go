@@ -39,3 +39,25 @@ func TestOnlyTheSameErrorReopensAnAlert(t *testing.T) {
 		})
 	}
 }
+
+func TestEachErrorIsNewOnlyOnce(t *testing.T) {
+	timeout, diskFull := Error{"timeout", 1}, Error{"disk full", 2}
+
+	var (
+		alerts    []*Alert
+		newErrors []string
+	)
+
+	for n, e := range []Error{timeout, timeout, diskFull, timeout, diskFull} {
+		now := evidence.Time(n+2) * minute
+		o := Observation{Range: evidence.Range{Start: minute, End: now}, Ongoing: true, Prevailing: []Error{e}}
+		alerts = append(alerts, Step(alerts, []Observation{o}, now)...)
+
+		if a := alerts[0]; a.HasNewError {
+			newErrors = append(newErrors, a.Error)
+			a.HasNewError = false
+		}
+	}
+
+	require.Equal(t, []string{"disk full"}, newErrors)
+}

@@ -24,6 +24,8 @@ type Incident struct {
 	// Title and Detected are set by the detectors that can state their harm, and know when live data shows it.
 	Title    string        `json:"-"`
 	Detected evidence.Time `json:"-"`
+	// Log is the template of a new error log, or is empty.
+	Log string `json:"-"`
 	// Returned is the last time at which the harm returned after a pause, or 0.
 	Returned evidence.Time `json:"-"`
 	// Operations has the harmed entry operations, once for each harm. See Harmed.

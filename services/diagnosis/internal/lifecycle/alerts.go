@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -18,54 +19,103 @@ import (
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/security/redact"
+	"github.com/triflow/triflow/pkg/trace/statement"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
-// maxAlerts is the number of alerts of an incident beyond which it forgets those that resolved before the snapshot.
-const maxAlerts = 200
+const (
+	// maxAlerts is the number of alerts of an incident beyond which it forgets those that resolved before the snapshot.
+	maxAlerts = 200
+	// An error prevails if at least half of the failed traces of the last recentTime have it, and at least minPrevailing.
+	recentTime, minPrevailing = 30 * time.Second, 3
+	maxErrorBytes             = 240
+)
 
 // observe returns the observations of a detection, with their keys as they are stored.
 func observe(s *evidence.Snapshot, d *rca.Detection) []alert.Observation {
 	observations := d.Observations()
-	errors := map[int][]uint32{}
+	errors := map[int]*errorCounts{}
 
 	for i := range observations {
 		o := &observations[i]
-		if _, isKnown := errors[o.Run]; !isKnown {
-			errors[o.Run] = errorHashes(s, &d.Runs[o.Run].Incident)
+		if errors[o.Run] == nil {
+			errors[o.Run] = countErrors(s, &d.Runs[o.Run].Incident)
 		}
 
 		o.Operation = report.Operation(o.Operation)
-		o.Errors = errors[o.Run]
+		o.Errors = slices.Sorted(maps.Keys(errors[o.Run].texts))
+		o.Prevailing = errors[o.Run].prevailing()
+
+		if log := d.Runs[o.Run].Log; log != "" {
+			o.Prevailing = []alert.Error{{Text: summary.Shorten(log, maxErrorBytes), Hash: crc32.ChecksumIEEE([]byte(log))}}
+		}
 	}
 
 	return observations
 }
 
-// errorHashes returns alert.Observation.Errors from the sampled spans of the owner, and of the calls to it.
-func errorHashes(s *evidence.Snapshot, run *incident.Incident) []uint32 {
+// errorCounts has the errors of a run since it last returned. Its maps are keyed by the hash of a template.
+type errorCounts struct {
+	texts map[uint32]string
+	// recent counts the traces of the last recentTime with each error, and recentTraces those with any.
+	recent       map[uint32]int
+	recentTraces int
+}
+
+// countErrors reads the sampled spans of the owner, and of the calls to it.
+func countErrors(s *evidence.Snapshot, run *incident.Incident) *errorCounts {
+	counts := &errorCounts{texts: map[uint32]string{}, recent: map[uint32]int{}}
+
 	first := run.Episodes[0]
 	if first.Harm != string(harm.Failed) || !run.Ongoing {
-		return nil
+		return counts
 	}
 
 	latest := evidence.Range{Start: max(run.Window.Fault.Start, run.Returned), End: run.Window.Fault.End}
-	hashes := map[uint32]bool{}
 
 	for _, t := range s.Traces {
 		if !latest.Contains(t.Start) {
 			continue
 		}
 
+		hashes := map[uint32]bool{}
+
 		for i := range t.Spans {
 			if span := &t.Spans[i]; span.Failed && span.Error != "" && (span.Entity == first.Peer || span.Peer == first.Peer) {
-				hashes[crc32.ChecksumIEEE(summary.AppendTemplate(nil, []byte(redact.Telemetry(span.Error))))] = true
+				text := redact.Telemetry(span.Error)
+				hash := crc32.ChecksumIEEE(summary.AppendTemplate(nil, []byte(text)))
+
+				counts.texts[hash] = text
+				hashes[hash] = true
+			}
+		}
+
+		if len(hashes) > 0 && latest.End.Sub(t.Start) <= recentTime {
+			counts.recentTraces++
+
+			for hash := range hashes {
+				counts.recent[hash]++
 			}
 		}
 	}
 
-	return slices.Sorted(maps.Keys(hashes))
+	return counts
+}
+
+// prevailing returns alert.Observation.Prevailing. Among equally common errors, the longer one says more.
+func (c *errorCounts) prevailing() (errors []alert.Error) {
+	for hash, traces := range c.recent {
+		if traces >= minPrevailing && 2*traces >= c.recentTraces {
+			errors = append(errors, alert.Error{Text: summary.Shorten(statement.MaskIn(c.texts[hash]), maxErrorBytes), Hash: hash})
+		}
+	}
+
+	slices.SortFunc(errors, func(a, b alert.Error) int {
+		return cmp.Or(cmp.Compare(c.recent[b.Hash], c.recent[a.Hash]), cmp.Compare(len(b.Text), len(a.Text)), cmp.Compare(a.Hash, b.Hash))
+	})
+
+	return errors
 }
 
 // loadGroup returns the alerts of a record.
@@ -90,6 +140,7 @@ func loadGroup(record *diagnosisv1.IncidentRecord) *group.Incident {
 			Range:    evidence.Range{Start: timeOf(a.GetStartTime()), End: timeOf(a.GetLastTime())},
 			Severity: harm.Severity(max(0, a.GetSeverity()-diagnosisv1.Severity_SEVERITY_INFO)), Errors: slices.Clone(a.GetErrorHashes()),
 			Resolved: timeOf(a.GetResolveTime()), Unobserved: timeOf(a.GetUnobservedTime()),
+			Error: a.GetError(), Prevailed: slices.Clone(a.GetPrevailingErrorHashes()), HasNewError: a.GetHasNewError(),
 		}}
 
 		m.Object = rca.ProblemObject(incidentreport.Object(cause.GetObject()), cause.GetProblem(), cause.GetCluster())
@@ -134,6 +185,7 @@ func storedAlerts(g *group.Incident, s *evidence.Snapshot) (alerts []*diagnosisv
 			Severity:  severityOf(m),
 			StartTime: timestamp(m.Range.Start), LastTime: timestamp(m.Range.End), ResolveTime: timestamp(m.Resolved),
 			UnobservedTime: timestamp(m.Unobserved), ErrorHashes: m.Errors, Link: m.Link, Announced: m.Announced,
+			Error: m.Error, PrevailingErrorHashes: m.Prevailed, HasNewError: m.HasNewError,
 		})
 	}
 

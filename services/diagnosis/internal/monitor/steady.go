@@ -54,6 +54,7 @@ func (t *taskRun) findSteadyHarm(ctx context.Context, f findings) (runs []rca.Ru
 		run.Severity = incident.Warning
 		if h.Kind == steady.NewLog {
 			run.Severity = logSeverity(s, t.view.Rules, h)
+			run.Log = h.Name
 		}
 
 		run.Operations[0].Severity = run.Severity
@@ -63,7 +64,7 @@ func (t *taskRun) findSteadyHarm(ctx context.Context, f findings) (runs []rca.Ru
 	return runs, nil
 }
 
-// logSeverity applies the rules to a new error log. Package grade cannot do that, because incidents lack its message.
+// logSeverity applies the rules to a new error log. Package grade cannot do that, because a deletion of logs removes its message from incidents.
 func logSeverity(s *evidence.Snapshot, list rules.List, h steady.Harm) incident.Severity {
 	service := entity.ParseService(h.Service)
 	target := rules.Target{Environment: service.Environment, ServiceNamespace: service.Namespace, Service: service.Name}

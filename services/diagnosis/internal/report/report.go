@@ -388,6 +388,14 @@ func removeMessageTexts(i *diagnosisv1.Incident) {
 func Redact(i *diagnosisv1.Incident) {
 	removeMessageTexts(i)
 
+	for _, m := range i.GetMessages() {
+		m.Errors = nil
+	}
+	for _, a := range i.GetAlerts() {
+		a.Error = ""
+		a.HasNewError = false
+	}
+
 	if d := i.GetDifference(); d != nil {
 		i.Difference = &diagnosisv1.Difference{Period: d.GetPeriod(), Summary: "The facts were deleted with the telemetry."}
 	}

@@ -97,6 +97,9 @@ func TestRedactRemovesAttributeValues(t *testing.T) {
 	})
 	require.Equal(t, "acme", FirstCause(i).GetCohort().GetValue())
 
+	i.Alerts = []*diagnosisv1.IncidentAlert{{Error: "unknown customer acme"}}
+	i.Messages = []*diagnosisv1.IncidentMessage{{Text: "Error: unknown customer acme", Errors: []string{"unknown customer acme"}}}
+
 	Redact(i)
 	require.NotContains(t, i.String(), "acme")
 }

@@ -49,7 +49,7 @@ func (all subscriptions) filter(r receiver.Receiver, e event.Event) (event.Event
 	case e.Type == event.Located:
 		return e, false
 	default:
-		return e, r.Kind != receiver.Slack || len(e.NewAlerts) > 0 || !s.isRedundant(e)
+		return e, r.Kind != receiver.Slack || len(e.NewAlerts)+len(e.Errors) > 0 || !s.isRedundant(e)
 	}
 }
 

@@ -378,7 +378,7 @@ const (
 	// The entity or the fault type of its first cause changed.
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_CAUSE_CHANGED IncidentMessageKind = 3
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_RESOLVED      IncidentMessageKind = 4
-	// Further alerts of paging severity joined it.
+	// Further alerts of paging severity joined it, or the error of one changed.
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_SPREAD IncidentMessageKind = 5
 	// A rule lowered its severity.
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_LOWERED IncidentMessageKind = 6
@@ -1272,7 +1272,13 @@ type IncidentAlert struct {
 	// Why the alert belongs to the incident. Empty for the alert that opened it.
 	Link string `protobuf:"bytes,12,opt,name=link,proto3" json:"link,omitempty"`
 	// Whether a message has named the alert.
-	Announced     bool `protobuf:"varint,13,opt,name=announced,proto3" json:"announced,omitempty"`
+	Announced bool `protobuf:"varint,13,opt,name=announced,proto3" json:"announced,omitempty"`
+	// The latest error that most failures have had, or the template of a new error log. It is masked, and may be empty.
+	Error string `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
+	// Hashes of the templates of all such errors.
+	PrevailingErrorHashes []uint32 `protobuf:"fixed32,15,rep,packed,name=prevailing_error_hashes,json=prevailingErrorHashes,proto3" json:"prevailing_error_hashes,omitempty"`
+	// Whether that error has replaced another one, and no message has quoted it.
+	HasNewError   bool `protobuf:"varint,16,opt,name=has_new_error,json=hasNewError,proto3" json:"has_new_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1394,6 +1400,27 @@ func (x *IncidentAlert) GetLink() string {
 func (x *IncidentAlert) GetAnnounced() bool {
 	if x != nil {
 		return x.Announced
+	}
+	return false
+}
+
+func (x *IncidentAlert) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *IncidentAlert) GetPrevailingErrorHashes() []uint32 {
+	if x != nil {
+		return x.PrevailingErrorHashes
+	}
+	return nil
+}
+
+func (x *IncidentAlert) GetHasNewError() bool {
+	if x != nil {
+		return x.HasNewError
 	}
 	return false
 }
@@ -1993,7 +2020,10 @@ type IncidentMessage struct {
 	// Whether the cause had a cohort.
 	HasCohort bool `protobuf:"varint,11,opt,name=has_cohort,json=hasCohort,proto3" json:"has_cohort,omitempty"`
 	// The latest time at which a remediation had been undone.
-	UndoTime      *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=undo_time,json=undoTime,proto3" json:"undo_time,omitempty"`
+	UndoTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=undo_time,json=undoTime,proto3" json:"undo_time,omitempty"`
+	// Up to two errors of those alerts, and of the alerts whose error has changed. For a resolution without a cause,
+	// errors of the incident's alerts.
+	Errors        []string `protobuf:"bytes,13,rep,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2108,6 +2138,13 @@ func (x *IncidentMessage) GetHasCohort() bool {
 func (x *IncidentMessage) GetUndoTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.UndoTime
+	}
+	return nil
+}
+
+func (x *IncidentMessage) GetErrors() []string {
+	if x != nil {
+		return x.Errors
 	}
 	return nil
 }
@@ -7541,7 +7578,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"difference\x18* \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
 	"difference\x12;\n" +
-	"\x06alerts\x18+ \x03(\v2#.triflow.diagnosis.v1.IncidentAlertR\x06alerts\"\x9e\x04\n" +
+	"\x06alerts\x18+ \x03(\v2#.triflow.diagnosis.v1.IncidentAlertR\x06alerts\"\x90\x05\n" +
 	"\rIncidentAlert\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
@@ -7558,7 +7595,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\x0eunobservedTime\x12!\n" +
 	"\ferror_hashes\x18\v \x03(\aR\verrorHashes\x12\x12\n" +
 	"\x04link\x18\f \x01(\tR\x04link\x12\x1c\n" +
-	"\tannounced\x18\r \x01(\bR\tannounced\"\xc4\x01\n" +
+	"\tannounced\x18\r \x01(\bR\tannounced\x12\x14\n" +
+	"\x05error\x18\x0e \x01(\tR\x05error\x126\n" +
+	"\x17prevailing_error_hashes\x18\x0f \x03(\aR\x15prevailingErrorHashes\x12\"\n" +
+	"\rhas_new_error\x18\x10 \x01(\bR\vhasNewError\"\xc4\x01\n" +
 	"\x0fHarmedOperation\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
@@ -7602,7 +7642,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12G\n" +
 	"\x0fseverity_before\x18\x04 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x0eseverityBefore\x12E\n" +
 	"\x0eseverity_after\x18\x05 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\rseverityAfter\x12 \n" +
-	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xe9\x03\n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"\x81\x04\n" +
 	"\x0fIncidentMessage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12=\n" +
 	"\x04kind\x18\x02 \x01(\x0e2).triflow.diagnosis.v1.IncidentMessageKindR\x04kind\x12:\n" +
@@ -7619,7 +7659,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	" \x03(\tR\x06alerts\x12\x1d\n" +
 	"\n" +
 	"has_cohort\x18\v \x01(\bR\thasCohort\x127\n" +
-	"\tundo_time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\bundoTime\"\xa5\x01\n" +
+	"\tundo_time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\bundoTime\x12\x16\n" +
+	"\x06errors\x18\r \x03(\tR\x06errors\"\xa5\x01\n" +
 	"\vDisposition\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.triflow.diagnosis.v1.DispositionKindR\x04kind\x12!\n" +
 	"\fduplicate_of\x18\x02 \x01(\tR\vduplicateOf\x128\n" +
