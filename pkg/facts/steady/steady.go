@@ -86,14 +86,18 @@ func (h Harm) Title() string {
 // Find returns the harm in some windows, which are sorted and may have gaps. The start of a harm depends only on the
 // windows up to Harm.Fired.
 func Find(windows []*Window) (found []Harm) {
+	starts := replicaStarts(windows)
+
 	for _, s := range subjects(windows) {
 		switch s.class {
 		case errorLog:
 			found = append(found, findNewLogs(windows, s)...)
 		case backgroundCall:
-			found = slices.Concat(found, findSilences(windows, s), findFailures(windows, s))
+			found = slices.Concat(found, findSilences(windows, s, nil), findFailures(windows, s))
+		case replica:
+			found = append(found, findSilences(windows, s, starts[s.service])...)
 		default:
-			found = append(found, findSilences(windows, s)...)
+			found = append(found, findSilences(windows, s, nil)...)
 		}
 	}
 
@@ -163,7 +167,8 @@ func (u *usual) learn(spans, pooled, demand float64) {
 
 // findSilences returns the periods without the spans of a steady subject, in which its service still sent other spans and
 // nothing else did its work. The work of a replica that is shut down, or of a job that is renamed, goes elsewhere.
-func findSilences(windows []*Window, s subject) (found []Harm) {
+// starts has the first windows of the replicas that could replace s.
+func findSilences(windows []*Window, s subject, starts map[string]int64) (found []Harm) {
 	spans, _ := series(windows, s)
 	pooled, _ := series(windows, s.pool())
 	others, _ := series(windows, subject{class: allSpans, service: s.service})
@@ -197,10 +202,13 @@ func findSilences(windows []*Window, s subject) (found []Harm) {
 			lastSeen = w.End
 		case r.windows > 0 && s.class == backgroundCall && detached[i] > 0: // the work has resumed, but is no longer recognized
 			return r.end(found, s, kind, false)
+		case isReplaced(starts, s, lastSeen, w.End):
+			found = r.end(found, s, kind, false)
 		case demand[i] <= minDemand*beforeRun.demand, s.class == replica && normal.windows == 0:
 		default:
 			normal.learn(0, pooled[i], demand[i])
 			r.add(w, beforeRun.spans, -math.Log((beforeRun.idleWindows+1)/(beforeRun.windows+2)))
+
 			pooledInRun += pooled[i]
 			othersInRun += others[i]
 
@@ -216,6 +224,20 @@ func findSilences(windows []*Window, s subject) (found []Harm) {
 	}
 
 	return r.end(found, s, kind, true)
+}
+
+// isReplaced reports whether a newer replica has started by a time, and not long before s was last seen.
+func isReplaced(starts map[string]int64, s subject, lastSeen, now int64) bool {
+	// A rolling update stops the old replica once the new one is ready.
+	const overlapMillis = 2 * 60_000
+
+	for _, start := range starts {
+		if start > starts[s.name]+overlapMillis && start >= lastSeen-overlapMillis && start <= now {
+			return true
+		}
+	}
+
+	return false
 }
 
 // lacks reports whether a count is below its expectation by most of a missing number, which must itself be well above

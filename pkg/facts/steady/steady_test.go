@@ -21,6 +21,7 @@ const (
 // counts has the spans and log records of one window of the service app.
 type counts struct {
 	requestsOnA, requestsOnB float64
+	requestsOnNew            float64
 	jobs, renamedJobs        float64
 	// calls and failedCalls are made by the jobs.
 	calls, failedCalls float64
@@ -46,6 +47,7 @@ func (c counts) rows() (rows []*summary.Row) {
 
 	addRequests(summary.Step{Name: "GET /", Replica: "a"}, 0, c.requestsOnA)
 	addRequests(summary.Step{Name: "GET /", Replica: "b"}, 0, c.requestsOnB)
+	addRequests(summary.Step{Name: "GET /", Replica: "new"}, 0, c.requestsOnNew)
 	addRequests(summary.Step{Name: "sync"}, summary.Background, c.jobs)
 	addRequests(summary.Step{Name: "sync-v2"}, summary.Background, c.renamedJobs)
 
@@ -170,6 +172,25 @@ func TestLogThatIsBriefOrKnownIsNoHarm(t *testing.T) {
 			return c
 		}), name)
 	}
+}
+
+func TestNewReplicaEndsASilence(t *testing.T) {
+	replacedAt := func(start int64) []string {
+		return find(lastSecond, func(second int64) counts {
+			c := healthy()
+			if second > onset {
+				c.requestsOnA = 0
+			}
+			if second > start {
+				c.requestsOnNew = 1
+			}
+
+			return c
+		})
+	}
+
+	require.Empty(t, replacedAt(onset-30), "a rolling update during a lull")
+	require.Equal(t, []string{"Replica a of app is silent, and no other has taken its requests: 600-720, fired at 660, ongoing false"}, replacedAt(recovery))
 }
 
 func TestReplicaThatEndedBetweenTwoSamplesIsNotSilent(t *testing.T) {

@@ -163,6 +163,28 @@ func series(windows []*Window, s subject) (spans, errors []float64) {
 	return spans, errors
 }
 
+// replicaStarts returns, for each service, the end of the first window of each of its replicas.
+func replicaStarts(windows []*Window) map[string]map[string]int64 {
+	starts := map[string]map[string]int64{}
+
+	for _, w := range slices.Backward(windows) {
+		for key := range w.counts {
+			s := key.Value()
+			if s.class != replica {
+				continue
+			}
+
+			if starts[s.service] == nil {
+				starts[s.service] = map[string]int64{}
+			}
+
+			starts[s.service][s.name] = w.End
+		}
+	}
+
+	return starts
+}
+
 // subjects returns the sorted subjects that occur in enough windows to be tested.
 func subjects(windows []*Window) (all []subject) {
 	occurrences := map[unique.Handle[subject]]int{}
