@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -52,12 +53,19 @@ func (r *Relations) findCommonCauses(together []*Fault) {
 
 	unreachable := r.selectWithoutCause(together, func(f *Fault) bool { return f.isUnreachable(r.snapshot) })
 
+	// Only the network can be the cause for unrelated clients, and it delivers no answers.
+	answers := map[*Fault]bool{}
+	for _, f := range unreachable {
+		answers[f] = len(unreachable) >= minShared && f.isAnswered(r.snapshot)
+	}
+
 	for _, f := range unreachable {
 		edited := f.editedEntity(r.snapshot)
 
 		// Owners with different known reasons have no common cause.
 		related := r.selectWithoutCause(unreachable, func(other *Fault) bool {
-			return r.relation(f, other) != "" && other.editedEntity(r.snapshot) == edited
+			isRelated := r.relation(f, other) != "" || !answers[f] && !answers[other]
+			return isRelated && other.editedEntity(r.snapshot) == edited
 		})
 
 		n := countOwners(related)
@@ -208,6 +216,30 @@ func (f *Fault) isUnreachable(s *evidence.Snapshot) bool {
 	}
 
 	return failed >= minShare*answered
+}
+
+// isAnswered reports whether some sampled calls to the owner of f have failed, and all of these with an answer.
+func (f *Fault) isAnswered(s *evidence.Snapshot) (hasFailures bool) {
+	for _, t := range s.Traces {
+		if !f.Range.Contains(t.Start) {
+			continue
+		}
+
+		for i := range t.Spans {
+			span := &t.Spans[i]
+			if !span.Failed || span.Peer != f.Owner || span.Error == "" {
+				continue
+			}
+
+			if symptom.IsUnprocessed(span.Error) || symptom.ResolverIn(span.Error) != "" {
+				return false
+			}
+
+			hasFailures = true
+		}
+	}
+
+	return hasFailures
 }
 
 // editedEntity returns the owner of f or its client if f began with an edit or a problem of it, and otherwise "".

@@ -81,11 +81,25 @@ func TestOwnerThatAnswersOtherRequestsIsNotUnreachable(t *testing.T) {
 	assert.Len(t, unlinked(faults(), call(blog, "db", 1000, 0)), 3)
 }
 
-func TestDependenciesOfUnrelatedClientsHaveNoCommonCause(t *testing.T) {
-	failures := func(client, owner string) *Fault { return faultIn(call(client, owner, 0, 50), harm.Failed, 100, 200) }
+func TestDependenciesOfUnrelatedClientsShareACauseOnlyWithoutAnswers(t *testing.T) {
+	for text, wantLinked := range map[string]bool{"connection refused": true, "OOM command not allowed": false} {
+		var (
+			s      evidence.Snapshot
+			faults []*Fault
+		)
 
-	assert.Len(t, unlinked([]*Fault{failures("web", "ads"), failures("web", "tax"), failures("web", "mail")}), 1)
-	assert.Len(t, unlinked([]*Fault{failures("web", "ads"), failures("web", "tax"), failures("ledger", "mail")}), 3)
+		for _, client := range []string{"web", "ledger", "search"} {
+			e := call(client, client+"-cache", 0, 50)
+			span := evidence.Span{Entity: client, Peer: client + "-cache", Failed: true, Error: text}
+
+			s.Entries = append(s.Entries, *e)
+			s.Traces = append(s.Traces, evidence.Trace{Start: second(105), Spans: []evidence.Span{span}})
+			faults = append(faults, faultIn(e, harm.Failed, 100, 200))
+		}
+
+		reason := NewRelations(&s, incident.NewGraph(&s), faults).Follows(faults[1], faults[0])
+		assert.Equal(t, wantLinked, reason != "", text)
+	}
 }
 
 func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
