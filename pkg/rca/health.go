@@ -154,11 +154,6 @@ func window(r evidence.Range, known []incident.Known) symptom.Window {
 	return w
 }
 
-// knownTimes returns a function that gives the times of the known incidents that affect an entity.
-func knownTimes(s *evidence.Snapshot, known []incident.Known) func(entity string) []evidence.Range {
-	return incident.NewGraph(s).Times(known, s.Range.Start)
-}
-
 // unharmed returns an observation without a symptom for each omitted service that has requests in r. A service that
 // harms any is a suspect, and is not omitted.
 func unharmed(s *evidence.Snapshot, r evidence.Range) (observations []symptom.Observation) {

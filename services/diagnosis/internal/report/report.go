@@ -391,6 +391,7 @@ func Redact(i *diagnosisv1.Incident) {
 	for _, m := range i.GetMessages() {
 		m.Errors = nil
 	}
+
 	for _, a := range i.GetAlerts() {
 		a.Error = ""
 		a.HasNewError = false
