@@ -171,6 +171,12 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	messages := r.unrelayed(in, isNew, wasOpen)
 	isOpen := dispatch.IsOpen(in)
 
+	// The replay of a backlog ignores mutes, so an incident may reach the present with an opening.
+	if lacksOpening := isNew || r.Held; lacksOpening && in.GetMute() != nil {
+		messages = nil
+		isOpen = false
+	}
+
 	held := !isOpen && (r.Incident.IsOpen() || len(messages) == 0 && (isNew || r.Held))
 	t.Changed = t.Changed || held != r.Held
 	r.Held = held

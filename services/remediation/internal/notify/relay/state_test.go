@@ -135,6 +135,20 @@ func TestMutedIncidentIsReportedOnlyIfItOutlastsTheMute(t *testing.T) {
 	}
 }
 
+func TestMuteHoldsAnIncidentThatOpenedInABacklog(t *testing.T) {
+	h := newHistory()
+	h.incident.Live = false
+	require.Empty(t, h.after(time.Second))
+
+	h.incident.Live = true
+	h.incident.Mute = new(diagnosisv1.Mute)
+	require.Empty(t, h.after(time.Second))
+	require.Empty(t, h.firing())
+
+	h.incident.Mute = nil
+	require.Equal(t, []event.Type{event.Opened}, h.after(time.Second))
+}
+
 func TestMuteHoldsUpdatesOfReportedIncident(t *testing.T) {
 	h := newHistory()
 	h.after(0)
