@@ -194,7 +194,7 @@ func (d *populatedData) check(t *testing.T, damaged string, damage func(storedFi
 		require.NoError(t, os.Truncate(filepath.Join(dir, name), f.sizeBytes))
 	}
 
-	control := regexp.MustCompile(`^(sampling|remediation/\w+|diagnosis/records|diagnosis/mutes|diagnosis/rules)`).FindString(damaged)
+	control := regexp.MustCompile(`^(sampling|remediation/\w+|diagnosis/records|diagnosis/mutes|diagnosis/rules|diagnosis/links)`).FindString(damaged)
 	s := tryStartAll(t, dir, d.flags...)
 	if s.rest == "" {
 		output := s.gateway.output.String()

@@ -162,7 +162,12 @@ test("an incident shows three facts, expands them and leads to their period", as
 
 test("an alert shows its facts, or only a summary if it has no period", async () => {
   const alerts = [
-    { id: "a", name: "Errors", serviceId: "cart", labels: { http_route: "/cart" }, difference },
+    {
+      id: "a",
+      name: "Errors",
+      serviceId: "cart",
+      difference: { ...difference, services: ["cart"], routes: ["/cart"] },
+    },
     { id: "b", name: "Latency", difference: { summary: "There is no telemetry." } },
   ];
 
