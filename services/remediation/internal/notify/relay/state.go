@@ -216,7 +216,10 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 func (r record) unrelayed(in *diagnosisv1.Incident, isNew, wasOpen bool) (messages []*diagnosisv1.IncidentMessage) {
 	last := dispatch.Last(in)
 
-	if isOpen := dispatch.IsOpen(in); isNew && last != nil || r.Held && isOpen {
+	isOpen := dispatch.IsOpen(in)
+	hasNews := last.GetSequence() > r.Sequence
+
+	if isNew && last != nil || r.Held && (isOpen || hasNews) {
 		opening := proto.CloneOf(last)
 		opening.Kind = dispatch.Opened
 

@@ -136,17 +136,23 @@ func TestMutedIncidentIsReportedOnlyIfItOutlastsTheMute(t *testing.T) {
 }
 
 func TestMuteHoldsAnIncidentThatOpenedInABacklog(t *testing.T) {
-	h := newHistory()
-	h.incident.Live = false
-	require.Empty(t, h.after(time.Second))
+	for endsAfterMute, want := range map[bool][]event.Type{false: {event.Opened}, true: {event.Opened, event.Resolved}} {
+		h := newHistory()
+		h.incident.Live = false
+		require.Empty(t, h.after(time.Second))
 
-	h.incident.Live = true
-	h.incident.Mute = new(diagnosisv1.Mute)
-	require.Empty(t, h.after(time.Second))
-	require.Empty(t, h.firing())
+		h.incident.Live = true
+		h.incident.Mute = new(diagnosisv1.Mute)
+		require.Empty(t, h.after(time.Second))
+		require.Empty(t, h.firing())
 
-	h.incident.Mute = nil
-	require.Equal(t, []event.Type{event.Opened}, h.after(time.Second))
+		h.incident.Mute = nil
+		if endsAfterMute {
+			h.resolve()
+		}
+
+		require.Equal(t, want, h.after(time.Second))
+	}
 }
 
 func TestMuteHoldsUpdatesOfReportedIncident(t *testing.T) {
