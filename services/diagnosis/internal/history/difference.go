@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/errorgroup"
@@ -80,6 +81,15 @@ func newProfile(record *diagnosisv1.IncidentRecord) profile {
 			p.frequentErrors = append(p.frequentErrors, group.GetPattern())
 		}
 	}
+
+	// Only their messages tell the new error logs of one service apart.
+	for _, a := range i.GetAlerts() {
+		if steady.Kind(a.GetKind()) == steady.NewLog && a.GetError() != "" && len(impact.GetErrors()) == 0 {
+			p.errors = append(p.errors, a.GetError())
+			p.frequentErrors = append(p.frequentErrors, a.GetError())
+		}
+	}
+
 	return p
 }
 
@@ -188,7 +198,7 @@ func (p *profile) newHarm(earlier *profile) string {
 }
 
 func (p *profile) hasError(pattern string) bool {
-	return slices.ContainsFunc(p.errors, func(known string) bool { return errorgroup.Covers(known, pattern) })
+	return slices.ContainsFunc(p.errors, func(known string) bool { return known == pattern || errorgroup.Covers(known, pattern) })
 }
 
 // intensified returns a clause that says how the harm of p is more intense than the earlier one, or "".

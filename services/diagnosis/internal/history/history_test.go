@@ -108,6 +108,26 @@ func TestHistoryHasOnlyEarlierIncidentsOfTheCause(t *testing.T) {
 	require.Nil(t, i.GetHistory())
 }
 
+func TestNewErrorLogsOfOneServiceDiffer(t *testing.T) {
+	logs := func(r *record, message string) *record {
+		r.Incident.Causes = nil
+		r.Incident.Impact = nil
+		r.Incident.ServiceIds = []string{"mail"}
+		r.Incident.Alerts = []*diagnosisv1.IncidentAlert{{ServiceId: "mail", Kind: "new_error_log", Error: message}}
+
+		return r
+	}
+
+	i, _ := apply(logs(failures(1), "relay denied"), logs(failures(2), "relay denied"))
+	require.EqualValues(t, 1, i.GetHistory().GetCount())
+
+	i, _ = apply(logs(failures(1), "relay denied"), logs(failures(2), "disk full"))
+	require.Nil(t, i.GetHistory())
+
+	i, _ = apply(logs(falseAlarm(1), "relay denied"), logs(failures(2), "disk full"))
+	require.Nil(t, i.GetDowngrade())
+}
+
 func TestConcurrentIncidentWasNotSeenBefore(t *testing.T) {
 	concurrent := failures(1)
 	concurrent.Incident.LastTime = timestamppb.New(at(3))
