@@ -1,0 +1,127 @@
+package report
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// Summary removes the details that a list omits from i, and returns it.
+func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
+	i.Anomalies = nil
+	i.RejectedCauses = nil
+	i.Timeline = nil
+	i.Notes = nil
+	i.Alerts = slices.DeleteFunc(i.GetAlerts(), func(a *diagnosisv1.IncidentAlert) bool { return a.GetResolveTime() != nil })
+	removeMessageTexts(i)
+
+	if d := i.GetDifference(); len(d.GetFacts()) > incidentreport.MessageFacts {
+		d.OmittedFacts += int32(len(d.GetFacts()) - incidentreport.MessageFacts)
+		d.Facts = d.GetFacts()[:incidentreport.MessageFacts]
+	}
+	if i.GetImpact() != nil {
+		i.Impact.Chart = nil
+	}
+
+	for _, c := range i.GetCauses() {
+		c.Evidence, c.WhyChain = nil, nil
+	}
+	return i
+}
+
+func removeMessageTexts(i *diagnosisv1.Incident) {
+	for _, m := range i.GetMessages() {
+		m.Text = ""
+	}
+}
+
+// Redact removes everything from i that may quote a span or log record.
+func Redact(i *diagnosisv1.Incident) {
+	removeMessageTexts(i)
+
+	for _, m := range i.GetMessages() {
+		m.Errors = nil
+	}
+
+	for _, a := range i.GetAlerts() {
+		a.Error = ""
+		a.HasNewError = false
+	}
+
+	if d := i.GetDifference(); d != nil {
+		i.Difference = &diagnosisv1.Difference{Period: d.GetPeriod(), Summary: "The facts were deleted with the telemetry."}
+	}
+
+	// The steps about edits quote their values, which the watcher has sent as logs.
+	hasEdit := slices.ContainsFunc(i.GetChanges(), func(c *diagnosisv1.Change) bool { return c.GetObject() != nil })
+
+	for _, c := range i.GetCauses() {
+		value := c.GetCohort().GetValue()
+		c.Explanation = c.GetTitle()
+		c.ErrorText = ""
+		c.WhyChain = nil
+		c.Cohort = nil
+		c.Hotspot = nil
+		c.Frame = ""
+		c.Witnesses = slices.DeleteFunc(c.GetWitnesses(), func(w *diagnosisv1.Witness) bool { return w.GetKind() == diagnosisv1.WitnessKind_WITNESS_KIND_STATE })
+		c.Steps = slices.DeleteFunc(c.GetSteps(), func(s *diagnosisv1.NextStep) bool { return s.GetView() == string(knowledge.ComparisonView) })
+		c.NextSteps = slices.DeleteFunc(c.GetNextSteps(), func(step string) bool { return value != "" && strings.Contains(step, value) })
+		c.Evidence = slices.DeleteFunc(c.GetEvidence(), mayQuoteTelemetry)
+
+		if hasEdit {
+			removeSteps(c, knowledge.SignalsView)
+		}
+	}
+
+	for _, c := range i.GetChanges() {
+		if c.GetReason() != "" || c.GetObject() != nil || c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_EVENT {
+			c.Description = ""
+			c.Fields = nil
+			c.OtherEdits = nil
+		}
+		if c.GetObject() != nil {
+			c.Assessment = ""
+		}
+
+		if isFlagFromSpans := c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_FLAG && c.GetActor() == ""; isFlagFromSpans {
+			c.Description = ""
+		}
+	}
+
+	if i.GetImpact() != nil {
+		i.Impact.Errors = nil
+	}
+
+	// The reason for a reopening may quote an error.
+	i.ReopenReason = ""
+	i.Timeline = slices.DeleteFunc(i.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() == disposed })
+
+	i.RejectedCauses, i.Anomalies = nil, nil
+	Warn(i, "Some evidence was removed when the traces or logs of the tenant were deleted.")
+}
+
+// removeSteps removes the next steps of a view from both lists of c.
+func removeSteps(c *diagnosisv1.Cause, view knowledge.View) {
+	var kept []*diagnosisv1.NextStep
+
+	for _, step := range c.GetSteps() {
+		if step.GetView() == string(view) {
+			c.NextSteps = slices.DeleteFunc(c.GetNextSteps(), func(text string) bool { return text == step.GetText() })
+		} else {
+			kept = append(kept, step)
+		}
+	}
+
+	c.Steps = kept
+}
+
+// mayQuoteTelemetry reports whether e may quote a span or log record. Only a plain chart cannot.
+func mayQuoteTelemetry(e *diagnosisv1.Evidence) bool {
+	if e.GetChart() == nil {
+		return true
+	}
+	return e.GetLogTemplate() != nil || e.GetTrace() != nil || e.GetErrorText() != ""
+}
