@@ -61,16 +61,18 @@ func (c *comparison) compareRate(s step, g *group, weight float64) bool {
 		return false
 	}
 
+	subject := capitalize(s.description(g.rows))
+
 	fact := &Fact{
-		Kind: KindCount, Text: fmt.Sprintf("%s rise to %.0f.%s", capitalize(s.String()), g.now.Count, c.formatUsual(g.before.Count)),
+		Kind: KindCount, Text: fmt.Sprintf("%s rise to %.0f.%s", subject, g.now.Count, c.formatUsual(g.before.Count)),
 		Notable: weight >= weightCount && strength >= 1.5*minSurprise, Entities: s.entities(), Source: g.source(),
 		Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, weight: weight * saturate(strength, minSurprise),
 	}
 	if share < 1 {
-		fact.Text = fmt.Sprintf("%s fall to %.0f.%s", capitalize(s.String()), g.now.Count, c.formatUsual(g.before.Count))
+		fact.Text = fmt.Sprintf("%s fall to %.0f.%s", subject, g.now.Count, c.formatUsual(g.before.Count))
 	}
 	if g.now.Count == 0 {
-		fact.Text = fmt.Sprintf("%s have stopped.%s", capitalize(s.String()), c.formatUsual(g.before.Count))
+		fact.Text = fmt.Sprintf("%s have stopped.%s", subject, c.formatUsual(g.before.Count))
 	}
 
 	c.add(fact)

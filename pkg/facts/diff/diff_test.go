@@ -303,10 +303,11 @@ func TestFirstFact(t *testing.T) {
 			name: "a job of the route fails without a baseline",
 			change: func(s *shop) {
 				s.job.fail("", "no template")
+				s.job.Flags |= summary.Background
 				s.Scope.Routes = []string{"/cart"}
 				s.Baseline = nil
 			},
-			want: `60 of 60 requests to worker (mail) fail after 5.0 ms: "no template".`,
+			want: `60 of 60 jobs of worker (mail) fail after 5.0 ms: "no template".`,
 		},
 	}
 	for _, test := range tests {
@@ -375,4 +376,36 @@ func TestLogsOfAnotherRouteAreNotNotable(t *testing.T) {
 	texts, err := s.notable()
 	require.NoError(t, err)
 	require.Empty(t, texts)
+}
+
+func TestRouteOfAnotherServiceNamesTheService(t *testing.T) {
+	s := newShop()
+	s.Scope = Scope{Services: []string{"worker"}, Routes: []string{"/cart"}}
+
+	_, err := s.notable()
+	require.EqualError(t, err, `route "/cart" matches no telemetry of the period or its baseline in worker`)
+}
+
+func TestJobWhoseCallsFailDoesNotStillWork(t *testing.T) {
+	s := newShop()
+	s.job.Flags = summary.Background
+
+	call := s.job
+	call.Name = "POST"
+	call.Role = summary.Call
+	call.fail("503", "")
+	s.added = append(s.added, call)
+
+	s.Rows = s.rows(1)
+	s.BaselineRows = newShop().rows(10)
+
+	facts, err := Compare(&s.Input, identity.New(nil, slices.Concat(s.Rows, s.BaselineRows), nil))
+	require.NoError(t, err)
+
+	var texts []string
+	for _, f := range facts {
+		texts = append(texts, f.Text)
+	}
+
+	require.Contains(t, texts, "Entry requests that still work: web GET /cart (120), web GET /search (60).")
 }

@@ -17,6 +17,15 @@ const maxUnchanged = 5
 func (c *comparison) compareEntries() {
 	entries := filter(c.requests, func(r *row) bool { return r.Flags&summary.Entry != 0 })
 
+	// A job may report success although its calls fail.
+	hasFailingSteps := map[operation]bool{}
+
+	for _, g := range unusualEndings(c.steps) {
+		for _, r := range g.current() {
+			hasFailingSteps[r.operation()] = hasFailingSteps[r.operation()] || r.Flags&summary.Background != 0
+		}
+	}
+
 	var working []*group
 
 	for _, all := range groupBy(entries, (*row).edgeKey).all {
@@ -44,7 +53,7 @@ func (c *comparison) compareEntries() {
 
 			if failing.get(s).now.Count > 0 {
 				withErrors.add(g.rows...)
-			} else if !isSlow && c.isSteady(g) {
+			} else if !isSlow && c.isSteady(g) && !hasFailingSteps[g.rows[0].operation()] {
 				working = append(working, g)
 			}
 		}

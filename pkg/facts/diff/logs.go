@@ -2,6 +2,7 @@ package diff
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
@@ -149,5 +150,10 @@ func (c *comparison) formatUsual(before float64) string {
 		return " Before: none."
 	}
 
-	return fmt.Sprintf(" Before: %s in the same time.", formatNumber(before*c.scale()))
+	usual := before * c.scale()
+	if usual < 0.5 {
+		return " Before: less than 1 in the same time."
+	}
+
+	return fmt.Sprintf(" Before: %.0f in the same time.", math.Round(usual))
 }

@@ -18,7 +18,12 @@ type NoMatchError struct {
 }
 
 func (e *NoMatchError) Error() string {
-	return fmt.Sprintf("%s %q matches no telemetry of the period or its baseline", e.Field, e.Value)
+	text := fmt.Sprintf("%s %q matches no telemetry of the period or its baseline", e.Field, e.Value)
+	if services := e.Wider.Services; e.Field == "route" && len(services) > 0 {
+		text += " in " + strings.Join(services, ", ")
+	}
+
+	return text
 }
 
 // Scope selects a part of the system. The zero value selects all of it.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,8 +46,10 @@ func (s step) title() string {
 	return summary.Shorten(name+" "+s.detail, maxNameBytes)
 }
 
-// subject returns a plural noun phrase such as "calls from cart to redis@cache".
-func (s step) subject() string {
+// subject returns a plural noun phrase for some rows of s, such as "calls from cart to redis@cache".
+func (s step) subject(rows []*row) string {
+	hasCaller := slices.ContainsFunc(rows, func(r *row) bool { return r.Flags&summary.Background == 0 })
+
 	target := ""
 	if s.callee != nil {
 		target = " to " + s.callee.Label
@@ -55,6 +58,8 @@ func (s step) subject() string {
 	switch {
 	case s.role == summary.Request && s.callee != nil:
 		return "requests through " + s.sender.Label + target
+	case s.role == summary.Request && !hasCaller:
+		return "jobs of " + s.sender.Label
 	case s.role == summary.Request:
 		return "requests to " + s.sender.Label
 	case s.role == summary.Connect:
@@ -68,13 +73,13 @@ func (s step) subject() string {
 	return "internal spans of " + s.sender.Label
 }
 
-// String returns the subject with the title.
-func (s step) String() string {
+// description returns the subject with the title.
+func (s step) description(rows []*row) string {
 	if title := s.title(); title != "" {
-		return s.subject() + " (" + title + ")"
+		return s.subject(rows) + " (" + title + ")"
 	}
 
-	return s.subject()
+	return s.subject(rows)
 }
 
 // describe returns the subject of some rows, with the title of the most frequent step.
@@ -83,10 +88,10 @@ func describe(rows []*row) string {
 
 	top, _ := steps.largest()
 	if len(steps.keys) == 1 {
-		return top.String()
+		return top.description(rows)
 	}
 
-	return fmt.Sprintf("%s (%s, and %s)", top.subject(), top.title(), plural(float64(len(steps.keys)-1), "other operation"))
+	return fmt.Sprintf("%s (%s, and %s)", top.subject(rows), top.title(), plural(float64(len(steps.keys)-1), "other operation"))
 }
 
 func quote(text string) string {

@@ -124,7 +124,7 @@ func (c *comparison) compareSteps(all *group, usual *summary.Counts) {
 	slices.SortStableFunc(slowdowns, func(a, b slowdown) int { return cmp.Compare(b.harm, a.harm) })
 
 	if isGeneral := len(slowdowns) > 1 && 2*whole.slow >= all.now.Count && slowdowns[0].harm < dominantShare*whole.harm; isGeneral {
-		fact := c.timeFact(whole, all.rows[0].step().subject())
+		fact := c.timeFact(whole, all.rows[0].step().subject(all.rows))
 		fact.Text += fmt.Sprintf(" %d of %d operations are slower.", len(slowdowns), len(groupBy(all.current(), (*row).step).keys))
 		c.add(fact)
 
@@ -136,7 +136,7 @@ func (c *comparison) compareSteps(all *group, usual *summary.Counts) {
 			break
 		}
 
-		fact := c.timeFact(s, s.rows[0].step().String())
+		fact := c.timeFact(s, s.rows[0].step().description(s.rows))
 		if i == 0 {
 			fact.harm = whole.harm
 			fact.Text += formatControl(all, slowdowns)

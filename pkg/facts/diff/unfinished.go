@@ -42,7 +42,7 @@ func (c *comparison) compareUnfinished() {
 
 		last, stopped := groupBy(g.current(), (*row).step).largest()
 		text := fmt.Sprintf("%.0f requests to %s have begun, but not ended.%s In %.0f, the last finished spans are %s.",
-			g.now.Count, replicaOf(g), c.formatUsual(g.before.Count), stopped.now.Count, last)
+			g.now.Count, replicaOf(g), c.formatUsual(g.before.Count), stopped.now.Count, last.description(stopped.rows))
 
 		entities := []*identity.Entity{sender}
 		if last.callee != nil && last.callee != sender {
@@ -81,7 +81,7 @@ func (c *comparison) compareMessages() {
 			Figure: Figure{waiting.now.Count, all.now.Count}, Baseline: Figure{waiting.before.Count, all.before.Count},
 		}
 		fact.Text = fmt.Sprintf("%.0f of %.0f %s are not handled by %s within %v.%s",
-			waiting.now.Count, all.now.Count, s, consumer.Label, summary.StallTime, c.formatBefore(fact.Baseline))
+			waiting.now.Count, all.now.Count, s.description(all.rows), consumer.Label, summary.StallTime, c.formatBefore(fact.Baseline))
 
 		c.add(fact)
 	}
