@@ -189,6 +189,9 @@ func findSilences(windows []*Window, s subject, starts map[string]int64) (found 
 	)
 
 	for i, w := range windows {
+		// A single window with detached calls may only have a request that ends in the next one.
+		continuesDetached := s.class == backgroundCall && r.windows > 0 && detached[i] > 0 && detached[i-1] > 0
+
 		switch {
 		case spans[i] > 0:
 			if r.Fired != 0 || r.windows >= minWindows && normal.windows > normal.idleWindows {
@@ -200,7 +203,7 @@ func findSilences(windows []*Window, s subject, starts map[string]int64) (found 
 			beforeRun = normal
 			pooledInRun, othersInRun = 0, 0
 			lastSeen = w.End
-		case r.windows > 0 && s.class == backgroundCall && detached[i] > 0: // the work has resumed, but is no longer recognized
+		case continuesDetached: // the work has resumed, but is no longer recognized
 			return r.end(found, s, kind, false)
 		case isReplaced(starts, s, lastSeen, w.End):
 			found = r.end(found, s, kind, false)

@@ -25,8 +25,10 @@ type counts struct {
 	jobs, renamedJobs        float64
 	// calls and failedCalls are made by the jobs.
 	calls, failedCalls float64
-	detachedCalls      float64
-	errorLogs          float64
+	// detachedCalls belong to detachedRequest, which may be empty.
+	detachedCalls   float64
+	detachedRequest string
+	errorLogs       float64
 }
 
 func healthy() counts { return counts{requestsOnA: 20, requestsOnB: 20, jobs: 10, calls: 10} }
@@ -51,7 +53,7 @@ func (c counts) rows() (rows []*summary.Row) {
 	addRequests(summary.Step{Name: "sync"}, summary.Background, c.jobs)
 	addRequests(summary.Step{Name: "sync-v2"}, summary.Background, c.renamedJobs)
 
-	call := summary.Key{Step: summary.Step{Peer: summary.Peer{ID: "crm"}}, Role: summary.Call}
+	call := summary.Key{Step: summary.Step{Peer: summary.Peer{ID: "crm"}}, Role: summary.Call, Request: c.detachedRequest}
 	add(call, c.detachedCalls)
 
 	call.Request = "sync"
@@ -142,19 +144,39 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestCallsThatResumeWithALostParentEndTheHarm(t *testing.T) {
-	found := find(lastSecond, func(second int64) counts {
-		c := healthy()
-		if second > onset {
-			c.calls = 0
-		}
-		if second > recovery {
-			c.detachedCalls = 10
-		}
+func TestCallsThatResumeInAnOldTraceEndTheHarm(t *testing.T) {
+	const (
+		ended   = "Background calls from app to crm have stopped: 600-730, fired at 660, ongoing false"
+		ongoing = "Background calls from app to crm have stopped: 600-900, fired at 660, ongoing true"
+	)
 
-		return c
-	})
-	require.Equal(t, []string{"Background calls from app to crm have stopped: 600-720, fired at 660, ongoing false"}, found)
+	tests := []struct {
+		name, request string
+		until         int64
+		want          string
+	}{
+		{name: "the request is unknown", until: lastSecond, want: ended},
+		{name: "the request has ended long ago", request: "POST /restart", until: lastSecond, want: ended},
+		{name: "a request ends in the next window", request: "POST /restart", until: recovery + 10, want: ongoing},
+		{name: "current requests make the calls", request: "GET /", until: lastSecond, want: ongoing},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			found := find(lastSecond, func(second int64) counts {
+				c := healthy()
+				if second > onset {
+					c.calls = 0
+				}
+				if recovery < second && second <= test.until {
+					c.detachedCalls = 10
+					c.detachedRequest = test.request
+				}
+
+				return c
+			})
+			require.Equal(t, []string{test.want}, found)
+		})
+	}
 }
 
 func TestLogThatIsBriefOrKnownIsNoHarm(t *testing.T) {

@@ -39,7 +39,9 @@ const (
 
 	// errorLog is the error records of a service with one message.
 	errorLog
-	// detachedCall is the calls to one peer whose request is unknown. A thread that has kept an old context makes these.
+	// detachedCall is the calls to one peer whose request is unknown, or has not ended in their window. A thread that has kept
+	// an old context makes these. For example, with the Java agent 2.34.0, a task of Kafka Connect 4.3.2 stays in the trace of
+	// the REST request that has restarted it.
 	detachedCall
 )
 
@@ -76,6 +78,14 @@ func NewWindow(end int64, rows []*summary.Row) *Window {
 
 	w.addErrorLogs(rows)
 
+	hasEnded := map[[2]string]bool{}
+
+	for _, r := range rows {
+		if r.Measure == summary.Duration {
+			hasEnded[[2]string{r.Service, r.Name}] = true
+		}
+	}
+
 	for _, r := range rows {
 		if r.Role == summary.Log {
 			continue
@@ -87,7 +97,7 @@ func NewWindow(end int64, rows []*summary.Row) *Window {
 			w.add(demandOf(r.Service), r)
 		}
 
-		if isCall(r) && r.Request == "" {
+		if isCall(r) && !hasEnded[[2]string{r.Service, r.Request}] {
 			w.add(subject{detachedCall, r.Service, r.Peer.ID}, r)
 		}
 
