@@ -9,6 +9,7 @@ package diff
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
@@ -159,6 +160,26 @@ func Compare(in *Input, table *identity.Table) ([]*Fact, error) {
 	}
 
 	return rank(c.facts), nil
+}
+
+// AppendOtherRoutes appends the notable facts of in without its routes to the facts of in, unless these have one of the same kind
+// and entities. The harm to some routes may come from other work in their services.
+func AppendOtherRoutes(facts []*Fact, in Input, table *identity.Table) ([]*Fact, error) {
+	in.Scope.Routes = nil
+
+	wider, err := Compare(&in, table)
+	own := facts
+
+	for _, f := range wider {
+		isCovered := slices.ContainsFunc(own, func(other *Fact) bool { return other.Kind == f.Kind && slices.Equal(other.Entities, f.Entities) })
+
+		if f.Notable && !isCovered {
+			f.Text = "Outside the harmed routes: " + f.Text
+			facts = append(facts, f)
+		}
+	}
+
+	return facts, err
 }
 
 func (c *comparison) hasBaseline() bool { return len(c.Baseline) > 0 }

@@ -409,3 +409,41 @@ func TestJobWhoseCallsFailDoesNotStillWork(t *testing.T) {
 
 	require.Contains(t, texts, "Entry requests that still work: web GET /cart (120), web GET /search (60).")
 }
+
+func TestScopeOfAnIdleConsumerHasItsProducer(t *testing.T) {
+	const logged = `web (replica a) logs 60 errors: "message too large". Before: none.`
+
+	s := newShop()
+	s.Scope.Services = []string{"worker"}
+	s.logError("message too large")
+
+	texts, err := s.notable()
+	require.NoError(t, err)
+	require.NotContains(t, texts, logged)
+
+	s.send.perMinute = 0
+	s.job.perMinute = 0
+
+	texts, err = s.notable()
+	require.NoError(t, err)
+	require.Contains(t, texts, logged)
+}
+
+func TestFactsOfOtherRoutesComeLast(t *testing.T) {
+	s := newShop()
+	s.Scope.Routes = []string{"/search"}
+	s.search.duration = time.Second
+	s.write.fail("", "database space exceeded")
+	s.Rows = s.rows(1)
+	s.BaselineRows = newShop().rows(10)
+
+	table := identity.New(nil, slices.Concat(s.Rows, s.BaselineRows), nil)
+
+	own, err := Compare(&s.Input, table)
+	require.NoError(t, err)
+
+	all, err := AppendOtherRoutes(own, s.Input, table)
+	require.NoError(t, err)
+	require.Equal(t, own, all[:len(all)-1])
+	require.Contains(t, all[len(own)].Text, "Outside the harmed routes: 60 of 60 calls from web to postgresql@db (UPDATE) fail")
+}

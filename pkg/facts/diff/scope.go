@@ -29,7 +29,8 @@ func (e *NoMatchError) Error() string {
 // Scope selects a part of the system. The zero value selects all of it.
 //
 // A scope includes the calls to its entities, and what its entities or requests depend on. If these have spans, it also
-// includes the entities without spans that nothing is known to use, such as a database with only an exporter.
+// includes the entities without spans that nothing is known to use, such as a database with only an exporter. Without routes, it
+// includes the producers whose messages have stopped arriving.
 type Scope struct {
 	// Services has names or IDs of entities.
 	Services []string
@@ -90,6 +91,8 @@ func (c *comparison) applyScope(rows []*row) ([]*row, error) {
 		for e := range roots {
 			c.includeWithDependencies(e)
 		}
+
+		c.includeStoppedProducers(rows, roots)
 	} else if rows, err = c.applyRoute(rows, roots); err != nil {
 		return nil, err
 	}
@@ -147,6 +150,20 @@ func (c *comparison) includeWithDependencies(e *identity.Entity) {
 
 	for dependency := range e.Dependencies {
 		c.includeWithDependencies(dependency)
+	}
+}
+
+// includeStoppedProducers adds the entities whose messages have nearly stopped reaching a root. An idle consumer shows
+// nothing about the reason.
+func (c *comparison) includeStoppedProducers(rows []*row, roots map[*identity.Entity]bool) {
+	consumed := filter(rows, func(r *row) bool {
+		return r.Role == summary.Send && r.Measure == summary.SelfTime && r.Callee.Service != "" && roots[c.table.Sender(r.Callee.Service, "")]
+	})
+
+	for producer, g := range groupBy(consumed, func(r *row) *identity.Entity { return r.sender }).all {
+		if expected := g.before.Count * c.scale() * c.settledShare(); expected >= minNotableCount && countFactor*g.now.Count < expected {
+			c.includeWithDependencies(producer)
+		}
 	}
 }
 

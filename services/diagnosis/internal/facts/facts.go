@@ -175,6 +175,10 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 		facts, err = diff.Compare(&in.Input, table)
 	}
 
+	if req.mayWiden && len(in.Scope.Routes) > 0 && err == nil {
+		facts, err = diff.AppendOtherRoutes(facts, in.Input, table)
+	}
+
 	return in.toProto(facts, cmp.Or(req.Limit, DefaultLimit)), err
 }
 

@@ -56,8 +56,8 @@ func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Inci
 	return found
 }
 
-// Nearest is like Diff, but widens a scope that matches nothing. It reports a failure in a result without a period,
-// because an incident or an alert must be stored with or without its facts.
+// Nearest is like Diff, but widens a scope that matches nothing, and ends with the facts of other routes. It reports a failure
+// in a result without a period, because an incident or an alert must be stored with or without its facts.
 func (r *Reader) Nearest(ctx context.Context, req Request) (out *diagnosisv1.Difference) {
 	defer func() {
 		if p := recover(); p != nil {

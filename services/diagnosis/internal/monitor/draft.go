@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/storage/table"
@@ -198,7 +199,11 @@ func (t *taskRun) routesOf(record *diagnosisv1.IncidentRecord) (routes []string)
 	})
 
 	for _, op := range record.GetOperations() {
-		if isShared && op.GetOperation() != "" {
+		isReplica := slices.ContainsFunc(i.GetAlerts(), func(a *diagnosisv1.IncidentAlert) bool {
+			return steady.Kind(a.GetKind()) == steady.Silent && a.GetOperation() == op.GetOperation()
+		})
+
+		if isShared && op.GetOperation() != "" && !isReplica {
 			routes = append(routes, op.GetOperation())
 		}
 	}
