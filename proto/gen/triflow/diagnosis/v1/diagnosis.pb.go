@@ -386,6 +386,8 @@ const (
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_COHORT_FOUND IncidentMessageKind = 7
 	// A tool undid its remediation.
 	IncidentMessageKind_INCIDENT_MESSAGE_KIND_REVERT_UNDONE IncidentMessageKind = 8
+	// A language model has answered, or has named another entity than before. It follows only a page.
+	IncidentMessageKind_INCIDENT_MESSAGE_KIND_SECOND_OPINION IncidentMessageKind = 9
 )
 
 // Enum value maps for IncidentMessageKind.
@@ -400,17 +402,19 @@ var (
 		6: "INCIDENT_MESSAGE_KIND_LOWERED",
 		7: "INCIDENT_MESSAGE_KIND_COHORT_FOUND",
 		8: "INCIDENT_MESSAGE_KIND_REVERT_UNDONE",
+		9: "INCIDENT_MESSAGE_KIND_SECOND_OPINION",
 	}
 	IncidentMessageKind_value = map[string]int32{
-		"INCIDENT_MESSAGE_KIND_UNSPECIFIED":   0,
-		"INCIDENT_MESSAGE_KIND_OPENED":        1,
-		"INCIDENT_MESSAGE_KIND_ESCALATED":     2,
-		"INCIDENT_MESSAGE_KIND_CAUSE_CHANGED": 3,
-		"INCIDENT_MESSAGE_KIND_RESOLVED":      4,
-		"INCIDENT_MESSAGE_KIND_SPREAD":        5,
-		"INCIDENT_MESSAGE_KIND_LOWERED":       6,
-		"INCIDENT_MESSAGE_KIND_COHORT_FOUND":  7,
-		"INCIDENT_MESSAGE_KIND_REVERT_UNDONE": 8,
+		"INCIDENT_MESSAGE_KIND_UNSPECIFIED":    0,
+		"INCIDENT_MESSAGE_KIND_OPENED":         1,
+		"INCIDENT_MESSAGE_KIND_ESCALATED":      2,
+		"INCIDENT_MESSAGE_KIND_CAUSE_CHANGED":  3,
+		"INCIDENT_MESSAGE_KIND_RESOLVED":       4,
+		"INCIDENT_MESSAGE_KIND_SPREAD":         5,
+		"INCIDENT_MESSAGE_KIND_LOWERED":        6,
+		"INCIDENT_MESSAGE_KIND_COHORT_FOUND":   7,
+		"INCIDENT_MESSAGE_KIND_REVERT_UNDONE":  8,
+		"INCIDENT_MESSAGE_KIND_SECOND_OPINION": 9,
 	}
 )
 
@@ -910,7 +914,9 @@ type Incident struct {
 	Difference *Difference `protobuf:"bytes,42,opt,name=difference,proto3" json:"difference,omitempty"`
 	// The alerts of which the incident consists, in the order in which they joined. Lists have only the firing
 	// ones. It is empty for the incidents of older versions and of evidence bundles.
-	Alerts        []*IncidentAlert `protobuf:"bytes,43,rep,name=alerts,proto3" json:"alerts,omitempty"`
+	Alerts []*IncidentAlert `protobuf:"bytes,43,rep,name=alerts,proto3" json:"alerts,omitempty"`
+	// Set if a language model is enabled for the tenant, or has been asked about the incident.
+	SecondOpinion *SecondOpinion `protobuf:"bytes,44,opt,name=second_opinion,json=secondOpinion,proto3" json:"second_opinion,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1242,6 +1248,13 @@ func (x *Incident) GetDifference() *Difference {
 func (x *Incident) GetAlerts() []*IncidentAlert {
 	if x != nil {
 		return x.Alerts
+	}
+	return nil
+}
+
+func (x *Incident) GetSecondOpinion() *SecondOpinion {
+	if x != nil {
+		return x.SecondOpinion
 	}
 	return nil
 }
@@ -2023,7 +2036,11 @@ type IncidentMessage struct {
 	UndoTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=undo_time,json=undoTime,proto3" json:"undo_time,omitempty"`
 	// Up to two errors of those alerts, and of the alerts whose error has changed. For a resolution without a cause,
 	// errors of the incident's alerts.
-	Errors        []string `protobuf:"bytes,13,rep,name=errors,proto3" json:"errors,omitempty"`
+	Errors []string `protobuf:"bytes,13,rep,name=errors,proto3" json:"errors,omitempty"`
+	// Set for the kind SECOND_OPINION.
+	Answer *ModelAnswer `protobuf:"bytes,14,opt,name=answer,proto3" json:"answer,omitempty"`
+	// For a page of an incident that is not live, the facts as they were known at its time. Lists omit them.
+	Difference    *Difference `protobuf:"bytes,15,opt,name=difference,proto3" json:"difference,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2145,6 +2162,20 @@ func (x *IncidentMessage) GetUndoTime() *timestamppb.Timestamp {
 func (x *IncidentMessage) GetErrors() []string {
 	if x != nil {
 		return x.Errors
+	}
+	return nil
+}
+
+func (x *IncidentMessage) GetAnswer() *ModelAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
+func (x *IncidentMessage) GetDifference() *Difference {
+	if x != nil {
+		return x.Difference
 	}
 	return nil
 }
@@ -7525,7 +7556,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xac\x10\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xf8\x10\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -7578,7 +7609,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"difference\x18* \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
 	"difference\x12;\n" +
-	"\x06alerts\x18+ \x03(\v2#.triflow.diagnosis.v1.IncidentAlertR\x06alerts\"\x90\x05\n" +
+	"\x06alerts\x18+ \x03(\v2#.triflow.diagnosis.v1.IncidentAlertR\x06alerts\x12J\n" +
+	"\x0esecond_opinion\x18, \x01(\v2#.triflow.diagnosis.v1.SecondOpinionR\rsecondOpinion\"\x90\x05\n" +
 	"\rIncidentAlert\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
@@ -7642,7 +7674,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12G\n" +
 	"\x0fseverity_before\x18\x04 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x0eseverityBefore\x12E\n" +
 	"\x0eseverity_after\x18\x05 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\rseverityAfter\x12 \n" +
-	"\vdescription\x18\x06 \x01(\tR\vdescription\"\x81\x04\n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xfe\x04\n" +
 	"\x0fIncidentMessage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12=\n" +
 	"\x04kind\x18\x02 \x01(\x0e2).triflow.diagnosis.v1.IncidentMessageKindR\x04kind\x12:\n" +
@@ -7660,7 +7692,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"has_cohort\x18\v \x01(\bR\thasCohort\x127\n" +
 	"\tundo_time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\bundoTime\x12\x16\n" +
-	"\x06errors\x18\r \x03(\tR\x06errors\"\xa5\x01\n" +
+	"\x06errors\x18\r \x03(\tR\x06errors\x129\n" +
+	"\x06answer\x18\x0e \x01(\v2!.triflow.diagnosis.v1.ModelAnswerR\x06answer\x12@\n" +
+	"\n" +
+	"difference\x18\x0f \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
+	"difference\"\xa5\x01\n" +
 	"\vDisposition\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.triflow.diagnosis.v1.DispositionKindR\x04kind\x12!\n" +
 	"\fduplicate_of\x18\x02 \x01(\tR\vduplicateOf\x128\n" +
@@ -8159,7 +8195,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSEVERITY_INFO\x10\x01\x12\x14\n" +
 	"\x10SEVERITY_WARNING\x10\x02\x12\x15\n" +
-	"\x11SEVERITY_CRITICAL\x10\x03*\xe6\x02\n" +
+	"\x11SEVERITY_CRITICAL\x10\x03*\x90\x03\n" +
 	"\x13IncidentMessageKind\x12%\n" +
 	"!INCIDENT_MESSAGE_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cINCIDENT_MESSAGE_KIND_OPENED\x10\x01\x12#\n" +
@@ -8169,7 +8205,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x1cINCIDENT_MESSAGE_KIND_SPREAD\x10\x05\x12!\n" +
 	"\x1dINCIDENT_MESSAGE_KIND_LOWERED\x10\x06\x12&\n" +
 	"\"INCIDENT_MESSAGE_KIND_COHORT_FOUND\x10\a\x12'\n" +
-	"#INCIDENT_MESSAGE_KIND_REVERT_UNDONE\x10\b*u\n" +
+	"#INCIDENT_MESSAGE_KIND_REVERT_UNDONE\x10\b\x12(\n" +
+	"$INCIDENT_MESSAGE_KIND_SECOND_OPINION\x10\t*u\n" +
 	"\x0fDispositionKind\x12 \n" +
 	"\x1cDISPOSITION_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cDISPOSITION_KIND_FALSE_ALARM\x10\x01\x12\x1e\n" +
@@ -8214,13 +8251,15 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
-	"\x14HEALTH_STATE_UNKNOWN\x10\x042\x9a\x1c\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xc8\x1e\n" +
 	"\x10DiagnosisService\x12\x83\x01\n" +
 	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
 	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x9b\x01\n" +
 	"\x11GetIncidentReport\x12..triflow.diagnosis.v1.GetIncidentReportRequest\x1a/.triflow.diagnosis.v1.GetIncidentReportResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/incidents/{id}/report\x12t\n" +
 	"\bDiagnose\x12%.triflow.diagnosis.v1.DiagnoseRequest\x1a&.triflow.diagnosis.v1.DiagnoseResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/diagnosis\x12c\n" +
-	"\x04Diff\x12!.triflow.diagnosis.v1.DiffRequest\x1a\".triflow.diagnosis.v1.DiffResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/diff\x12\x87\x01\n" +
+	"\x04Diff\x12!.triflow.diagnosis.v1.DiffRequest\x1a\".triflow.diagnosis.v1.DiffResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/diff\x12t\n" +
+	"\tGetPrompt\x12&.triflow.diagnosis.v1.GetPromptRequest\x1a'.triflow.diagnosis.v1.GetPromptResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/prompt\x12\xb5\x01\n" +
+	"\x14RequestSecondOpinion\x121.triflow.diagnosis.v1.RequestSecondOpinionRequest\x1a2.triflow.diagnosis.v1.RequestSecondOpinionResponse\"6\x82\xd3\xe4\x93\x020:\x01*\"+/api/v1/incidents/{id}:requestSecondOpinion\x12\x87\x01\n" +
 	"\x0eListIdentities\x12+.triflow.diagnosis.v1.ListIdentitiesRequest\x1a,.triflow.diagnosis.v1.ListIdentitiesResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/identities\x12\x9f\x01\n" +
 	"\x12CreateIdentityLink\x12/.triflow.diagnosis.v1.CreateIdentityLinkRequest\x1a0.triflow.diagnosis.v1.CreateIdentityLinkResponse\"&\x82\xd3\xe4\x93\x02 :\x04link\"\x18/api/v1/identities/links\x12\x9e\x01\n" +
 	"\x12DeleteIdentityLink\x12/.triflow.diagnosis.v1.DeleteIdentityLinkRequest\x1a0.triflow.diagnosis.v1.DeleteIdentityLinkResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/identities/links/{id}\x12\x97\x01\n" +
@@ -8261,115 +8300,121 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
 var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
-	(IncidentState)(0),                  // 0: triflow.diagnosis.v1.IncidentState
-	(CauseKind)(0),                      // 1: triflow.diagnosis.v1.CauseKind
-	(Verdict)(0),                        // 2: triflow.diagnosis.v1.Verdict
-	(Severity)(0),                       // 3: triflow.diagnosis.v1.Severity
-	(IncidentMessageKind)(0),            // 4: triflow.diagnosis.v1.IncidentMessageKind
-	(DispositionKind)(0),                // 5: triflow.diagnosis.v1.DispositionKind
-	(TimelineEventKind)(0),              // 6: triflow.diagnosis.v1.TimelineEventKind
-	(WitnessKind)(0),                    // 7: triflow.diagnosis.v1.WitnessKind
-	(Recovery)(0),                       // 8: triflow.diagnosis.v1.Recovery
-	(ChangeKind)(0),                     // 9: triflow.diagnosis.v1.ChangeKind
-	(HealthState)(0),                    // 10: triflow.diagnosis.v1.HealthState
-	(*Incident)(nil),                    // 11: triflow.diagnosis.v1.Incident
-	(*IncidentAlert)(nil),               // 12: triflow.diagnosis.v1.IncidentAlert
-	(*HarmedOperation)(nil),             // 13: triflow.diagnosis.v1.HarmedOperation
-	(*Rule)(nil),                        // 14: triflow.diagnosis.v1.Rule
-	(*GetRulesRequest)(nil),             // 15: triflow.diagnosis.v1.GetRulesRequest
-	(*GetRulesResponse)(nil),            // 16: triflow.diagnosis.v1.GetRulesResponse
-	(*UpdateRulesRequest)(nil),          // 17: triflow.diagnosis.v1.UpdateRulesRequest
-	(*UpdateRulesResponse)(nil),         // 18: triflow.diagnosis.v1.UpdateRulesResponse
-	(*PreviewRulesRequest)(nil),         // 19: triflow.diagnosis.v1.PreviewRulesRequest
-	(*PreviewRulesResponse)(nil),        // 20: triflow.diagnosis.v1.PreviewRulesResponse
-	(*RuleEffect)(nil),                  // 21: triflow.diagnosis.v1.RuleEffect
-	(*IncidentMessage)(nil),             // 22: triflow.diagnosis.v1.IncidentMessage
-	(*Disposition)(nil),                 // 23: triflow.diagnosis.v1.Disposition
-	(*Downgrade)(nil),                   // 24: triflow.diagnosis.v1.Downgrade
-	(*History)(nil),                     // 25: triflow.diagnosis.v1.History
-	(*SimilarIncident)(nil),             // 26: triflow.diagnosis.v1.SimilarIncident
-	(*AddNoteRequest)(nil),              // 27: triflow.diagnosis.v1.AddNoteRequest
-	(*AddNoteResponse)(nil),             // 28: triflow.diagnosis.v1.AddNoteResponse
-	(*SetDispositionRequest)(nil),       // 29: triflow.diagnosis.v1.SetDispositionRequest
-	(*SetDispositionResponse)(nil),      // 30: triflow.diagnosis.v1.SetDispositionResponse
-	(*Mute)(nil),                        // 31: triflow.diagnosis.v1.Mute
-	(*CreateMuteRequest)(nil),           // 32: triflow.diagnosis.v1.CreateMuteRequest
-	(*CreateMuteResponse)(nil),          // 33: triflow.diagnosis.v1.CreateMuteResponse
-	(*ListMutesRequest)(nil),            // 34: triflow.diagnosis.v1.ListMutesRequest
-	(*ListMutesResponse)(nil),           // 35: triflow.diagnosis.v1.ListMutesResponse
-	(*EndMuteRequest)(nil),              // 36: triflow.diagnosis.v1.EndMuteRequest
-	(*EndMuteResponse)(nil),             // 37: triflow.diagnosis.v1.EndMuteResponse
-	(*GetIncidentReportRequest)(nil),    // 38: triflow.diagnosis.v1.GetIncidentReportRequest
-	(*GetIncidentReportResponse)(nil),   // 39: triflow.diagnosis.v1.GetIncidentReportResponse
-	(*UserAction)(nil),                  // 40: triflow.diagnosis.v1.UserAction
-	(*Impact)(nil),                      // 41: triflow.diagnosis.v1.Impact
-	(*ErrorGroup)(nil),                  // 42: triflow.diagnosis.v1.ErrorGroup
-	(*TimelineEvent)(nil),               // 43: triflow.diagnosis.v1.TimelineEvent
-	(*Feedback)(nil),                    // 44: triflow.diagnosis.v1.Feedback
-	(*NextStep)(nil),                    // 45: triflow.diagnosis.v1.NextStep
-	(*Cause)(nil),                       // 46: triflow.diagnosis.v1.Cause
-	(*KubernetesField)(nil),             // 47: triflow.diagnosis.v1.KubernetesField
-	(*Hotspot)(nil),                     // 48: triflow.diagnosis.v1.Hotspot
-	(*Witness)(nil),                     // 49: triflow.diagnosis.v1.Witness
-	(*Cohort)(nil),                      // 50: triflow.diagnosis.v1.Cohort
-	(*WhyStep)(nil),                     // 51: triflow.diagnosis.v1.WhyStep
-	(*RejectedCause)(nil),               // 52: triflow.diagnosis.v1.RejectedCause
-	(*Evidence)(nil),                    // 53: triflow.diagnosis.v1.Evidence
-	(*Chart)(nil),                       // 54: triflow.diagnosis.v1.Chart
-	(*UsualRange)(nil),                  // 55: triflow.diagnosis.v1.UsualRange
-	(*ChartPoint)(nil),                  // 56: triflow.diagnosis.v1.ChartPoint
-	(*EdgeEvidence)(nil),                // 57: triflow.diagnosis.v1.EdgeEvidence
-	(*TraceEvidence)(nil),               // 58: triflow.diagnosis.v1.TraceEvidence
-	(*LogTemplateEvidence)(nil),         // 59: triflow.diagnosis.v1.LogTemplateEvidence
-	(*ListIncidentsRequest)(nil),        // 60: triflow.diagnosis.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),       // 61: triflow.diagnosis.v1.ListIncidentsResponse
-	(*GetIncidentRequest)(nil),          // 62: triflow.diagnosis.v1.GetIncidentRequest
-	(*GetIncidentResponse)(nil),         // 63: triflow.diagnosis.v1.GetIncidentResponse
-	(*DiagnoseRequest)(nil),             // 64: triflow.diagnosis.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),            // 65: triflow.diagnosis.v1.DiagnoseResponse
-	(*SubmitFeedbackRequest)(nil),       // 66: triflow.diagnosis.v1.SubmitFeedbackRequest
-	(*SubmitFeedbackResponse)(nil),      // 67: triflow.diagnosis.v1.SubmitFeedbackResponse
-	(*AcknowledgeIncidentRequest)(nil),  // 68: triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	(*AcknowledgeIncidentResponse)(nil), // 69: triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	(*ResolveIncidentRequest)(nil),      // 70: triflow.diagnosis.v1.ResolveIncidentRequest
-	(*ResolveIncidentResponse)(nil),     // 71: triflow.diagnosis.v1.ResolveIncidentResponse
-	(*RecoverySignal)(nil),              // 72: triflow.diagnosis.v1.RecoverySignal
-	(*CheckRecoveryRequest)(nil),        // 73: triflow.diagnosis.v1.CheckRecoveryRequest
-	(*CheckRecoveryResponse)(nil),       // 74: triflow.diagnosis.v1.CheckRecoveryResponse
-	(*ReportActionRequest)(nil),         // 75: triflow.diagnosis.v1.ReportActionRequest
-	(*ReportActionResponse)(nil),        // 76: triflow.diagnosis.v1.ReportActionResponse
-	(*ReportOutcomeRequest)(nil),        // 77: triflow.diagnosis.v1.ReportOutcomeRequest
-	(*ReportOutcomeResponse)(nil),       // 78: triflow.diagnosis.v1.ReportOutcomeResponse
-	(*Change)(nil),                      // 79: triflow.diagnosis.v1.Change
-	(*Source)(nil),                      // 80: triflow.diagnosis.v1.Source
-	(*KubernetesObject)(nil),            // 81: triflow.diagnosis.v1.KubernetesObject
-	(*FieldChange)(nil),                 // 82: triflow.diagnosis.v1.FieldChange
-	(*ReportChangeRequest)(nil),         // 83: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),        // 84: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),          // 85: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),         // 86: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                // 87: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),              // 88: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),    // 89: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),   // 90: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),          // 91: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),         // 92: triflow.diagnosis.v1.ListTenantsResponse
-	(*ListMetricMeaningsRequest)(nil),   // 93: triflow.diagnosis.v1.ListMetricMeaningsRequest
-	(*ListMetricMeaningsResponse)(nil),  // 94: triflow.diagnosis.v1.ListMetricMeaningsResponse
-	(*MetricMeaning)(nil),               // 95: triflow.diagnosis.v1.MetricMeaning
-	nil,                                 // 96: triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	(*timestamppb.Timestamp)(nil),       // 97: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                  // 98: triflow.anomaly.v1.Anomaly
-	(*Difference)(nil),                  // 99: triflow.diagnosis.v1.Difference
-	(*durationpb.Duration)(nil),         // 100: google.protobuf.Duration
-	(*DiffRequest)(nil),                 // 101: triflow.diagnosis.v1.DiffRequest
-	(*ListIdentitiesRequest)(nil),       // 102: triflow.diagnosis.v1.ListIdentitiesRequest
-	(*CreateIdentityLinkRequest)(nil),   // 103: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*DeleteIdentityLinkRequest)(nil),   // 104: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DiffResponse)(nil),                // 105: triflow.diagnosis.v1.DiffResponse
-	(*ListIdentitiesResponse)(nil),      // 106: triflow.diagnosis.v1.ListIdentitiesResponse
-	(*CreateIdentityLinkResponse)(nil),  // 107: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkResponse)(nil),  // 108: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(IncidentState)(0),                   // 0: triflow.diagnosis.v1.IncidentState
+	(CauseKind)(0),                       // 1: triflow.diagnosis.v1.CauseKind
+	(Verdict)(0),                         // 2: triflow.diagnosis.v1.Verdict
+	(Severity)(0),                        // 3: triflow.diagnosis.v1.Severity
+	(IncidentMessageKind)(0),             // 4: triflow.diagnosis.v1.IncidentMessageKind
+	(DispositionKind)(0),                 // 5: triflow.diagnosis.v1.DispositionKind
+	(TimelineEventKind)(0),               // 6: triflow.diagnosis.v1.TimelineEventKind
+	(WitnessKind)(0),                     // 7: triflow.diagnosis.v1.WitnessKind
+	(Recovery)(0),                        // 8: triflow.diagnosis.v1.Recovery
+	(ChangeKind)(0),                      // 9: triflow.diagnosis.v1.ChangeKind
+	(HealthState)(0),                     // 10: triflow.diagnosis.v1.HealthState
+	(*Incident)(nil),                     // 11: triflow.diagnosis.v1.Incident
+	(*IncidentAlert)(nil),                // 12: triflow.diagnosis.v1.IncidentAlert
+	(*HarmedOperation)(nil),              // 13: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                         // 14: triflow.diagnosis.v1.Rule
+	(*GetRulesRequest)(nil),              // 15: triflow.diagnosis.v1.GetRulesRequest
+	(*GetRulesResponse)(nil),             // 16: triflow.diagnosis.v1.GetRulesResponse
+	(*UpdateRulesRequest)(nil),           // 17: triflow.diagnosis.v1.UpdateRulesRequest
+	(*UpdateRulesResponse)(nil),          // 18: triflow.diagnosis.v1.UpdateRulesResponse
+	(*PreviewRulesRequest)(nil),          // 19: triflow.diagnosis.v1.PreviewRulesRequest
+	(*PreviewRulesResponse)(nil),         // 20: triflow.diagnosis.v1.PreviewRulesResponse
+	(*RuleEffect)(nil),                   // 21: triflow.diagnosis.v1.RuleEffect
+	(*IncidentMessage)(nil),              // 22: triflow.diagnosis.v1.IncidentMessage
+	(*Disposition)(nil),                  // 23: triflow.diagnosis.v1.Disposition
+	(*Downgrade)(nil),                    // 24: triflow.diagnosis.v1.Downgrade
+	(*History)(nil),                      // 25: triflow.diagnosis.v1.History
+	(*SimilarIncident)(nil),              // 26: triflow.diagnosis.v1.SimilarIncident
+	(*AddNoteRequest)(nil),               // 27: triflow.diagnosis.v1.AddNoteRequest
+	(*AddNoteResponse)(nil),              // 28: triflow.diagnosis.v1.AddNoteResponse
+	(*SetDispositionRequest)(nil),        // 29: triflow.diagnosis.v1.SetDispositionRequest
+	(*SetDispositionResponse)(nil),       // 30: triflow.diagnosis.v1.SetDispositionResponse
+	(*Mute)(nil),                         // 31: triflow.diagnosis.v1.Mute
+	(*CreateMuteRequest)(nil),            // 32: triflow.diagnosis.v1.CreateMuteRequest
+	(*CreateMuteResponse)(nil),           // 33: triflow.diagnosis.v1.CreateMuteResponse
+	(*ListMutesRequest)(nil),             // 34: triflow.diagnosis.v1.ListMutesRequest
+	(*ListMutesResponse)(nil),            // 35: triflow.diagnosis.v1.ListMutesResponse
+	(*EndMuteRequest)(nil),               // 36: triflow.diagnosis.v1.EndMuteRequest
+	(*EndMuteResponse)(nil),              // 37: triflow.diagnosis.v1.EndMuteResponse
+	(*GetIncidentReportRequest)(nil),     // 38: triflow.diagnosis.v1.GetIncidentReportRequest
+	(*GetIncidentReportResponse)(nil),    // 39: triflow.diagnosis.v1.GetIncidentReportResponse
+	(*UserAction)(nil),                   // 40: triflow.diagnosis.v1.UserAction
+	(*Impact)(nil),                       // 41: triflow.diagnosis.v1.Impact
+	(*ErrorGroup)(nil),                   // 42: triflow.diagnosis.v1.ErrorGroup
+	(*TimelineEvent)(nil),                // 43: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                     // 44: triflow.diagnosis.v1.Feedback
+	(*NextStep)(nil),                     // 45: triflow.diagnosis.v1.NextStep
+	(*Cause)(nil),                        // 46: triflow.diagnosis.v1.Cause
+	(*KubernetesField)(nil),              // 47: triflow.diagnosis.v1.KubernetesField
+	(*Hotspot)(nil),                      // 48: triflow.diagnosis.v1.Hotspot
+	(*Witness)(nil),                      // 49: triflow.diagnosis.v1.Witness
+	(*Cohort)(nil),                       // 50: triflow.diagnosis.v1.Cohort
+	(*WhyStep)(nil),                      // 51: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),                // 52: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                     // 53: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                        // 54: triflow.diagnosis.v1.Chart
+	(*UsualRange)(nil),                   // 55: triflow.diagnosis.v1.UsualRange
+	(*ChartPoint)(nil),                   // 56: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),                 // 57: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),                // 58: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),          // 59: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),         // 60: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),        // 61: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),           // 62: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),          // 63: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),              // 64: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),             // 65: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),        // 66: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),       // 67: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*AcknowledgeIncidentRequest)(nil),   // 68: triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	(*AcknowledgeIncidentResponse)(nil),  // 69: triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	(*ResolveIncidentRequest)(nil),       // 70: triflow.diagnosis.v1.ResolveIncidentRequest
+	(*ResolveIncidentResponse)(nil),      // 71: triflow.diagnosis.v1.ResolveIncidentResponse
+	(*RecoverySignal)(nil),               // 72: triflow.diagnosis.v1.RecoverySignal
+	(*CheckRecoveryRequest)(nil),         // 73: triflow.diagnosis.v1.CheckRecoveryRequest
+	(*CheckRecoveryResponse)(nil),        // 74: triflow.diagnosis.v1.CheckRecoveryResponse
+	(*ReportActionRequest)(nil),          // 75: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),         // 76: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),         // 77: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),        // 78: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                       // 79: triflow.diagnosis.v1.Change
+	(*Source)(nil),                       // 80: triflow.diagnosis.v1.Source
+	(*KubernetesObject)(nil),             // 81: triflow.diagnosis.v1.KubernetesObject
+	(*FieldChange)(nil),                  // 82: triflow.diagnosis.v1.FieldChange
+	(*ReportChangeRequest)(nil),          // 83: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),         // 84: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),           // 85: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),          // 86: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                 // 87: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),               // 88: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),     // 89: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),    // 90: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),           // 91: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),          // 92: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),    // 93: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),   // 94: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),                // 95: triflow.diagnosis.v1.MetricMeaning
+	nil,                                  // 96: triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	(*timestamppb.Timestamp)(nil),        // 97: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                   // 98: triflow.anomaly.v1.Anomaly
+	(*Difference)(nil),                   // 99: triflow.diagnosis.v1.Difference
+	(*SecondOpinion)(nil),                // 100: triflow.diagnosis.v1.SecondOpinion
+	(*ModelAnswer)(nil),                  // 101: triflow.diagnosis.v1.ModelAnswer
+	(*durationpb.Duration)(nil),          // 102: google.protobuf.Duration
+	(*DiffRequest)(nil),                  // 103: triflow.diagnosis.v1.DiffRequest
+	(*GetPromptRequest)(nil),             // 104: triflow.diagnosis.v1.GetPromptRequest
+	(*RequestSecondOpinionRequest)(nil),  // 105: triflow.diagnosis.v1.RequestSecondOpinionRequest
+	(*ListIdentitiesRequest)(nil),        // 106: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*CreateIdentityLinkRequest)(nil),    // 107: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*DeleteIdentityLinkRequest)(nil),    // 108: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DiffResponse)(nil),                 // 109: triflow.diagnosis.v1.DiffResponse
+	(*GetPromptResponse)(nil),            // 110: triflow.diagnosis.v1.GetPromptResponse
+	(*RequestSecondOpinionResponse)(nil), // 111: triflow.diagnosis.v1.RequestSecondOpinionResponse
+	(*ListIdentitiesResponse)(nil),       // 112: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*CreateIdentityLinkResponse)(nil),   // 113: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkResponse)(nil),   // 114: triflow.diagnosis.v1.DeleteIdentityLinkResponse
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
@@ -8397,179 +8442,186 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	13,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
 	99,  // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
 	12,  // 24: triflow.diagnosis.v1.Incident.alerts:type_name -> triflow.diagnosis.v1.IncidentAlert
-	3,   // 25: triflow.diagnosis.v1.IncidentAlert.severity:type_name -> triflow.diagnosis.v1.Severity
-	97,  // 26: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
-	97,  // 27: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
-	97,  // 28: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
-	97,  // 29: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
-	3,   // 30: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
-	14,  // 31: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
-	14,  // 32: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	14,  // 33: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	21,  // 34: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
-	97,  // 35: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
-	3,   // 36: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
-	3,   // 37: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
-	97,  // 38: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
-	4,   // 39: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
-	3,   // 40: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
-	2,   // 41: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
-	97,  // 42: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
-	5,   // 43: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	40,  // 44: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
-	40,  // 45: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
-	3,   // 46: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
-	26,  // 47: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	97,  // 48: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	97,  // 49: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	44,  // 50: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	23,  // 51: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	40,  // 52: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	11,  // 53: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	5,   // 54: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	11,  // 55: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	97,  // 56: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	97,  // 57: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	97,  // 58: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
-	31,  // 59: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 60: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 61: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	97,  // 62: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	54,  // 63: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	100, // 64: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	42,  // 65: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	97,  // 66: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	6,   // 67: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,   // 68: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	97,  // 69: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	45,  // 70: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	1,   // 71: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	53,  // 72: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 73: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	51,  // 74: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	81,  // 75: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	50,  // 76: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	45,  // 77: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	48,  // 78: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
-	49,  // 79: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
-	47,  // 80: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	81,  // 81: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	100, // 82: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	100, // 83: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
-	7,   // 84: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
-	53,  // 85: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 86: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	98,  // 87: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	57,  // 88: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	58,  // 89: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	59,  // 90: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	54,  // 91: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	56,  // 92: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	55,  // 93: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	97,  // 94: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	96,  // 95: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	0,   // 96: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	97,  // 97: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	97,  // 98: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 99: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	97,  // 100: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	97,  // 101: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
-	11,  // 102: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	97,  // 103: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	97,  // 104: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 105: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 106: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 107: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	11,  // 108: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 109: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 110: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,   // 111: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	97,  // 112: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 113: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	97,  // 114: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	97,  // 115: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
-	8,   // 116: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	72,  // 117: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	97,  // 118: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	97,  // 119: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	9,   // 120: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	81,  // 121: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	82,  // 122: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	80,  // 123: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
-	79,  // 124: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	81,  // 125: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	97,  // 126: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 127: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	97,  // 128: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	79,  // 129: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	97,  // 130: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	97,  // 131: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	79,  // 132: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	10,  // 133: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	88,  // 134: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	87,  // 135: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	100, // 136: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	100, // 137: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	95,  // 138: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	60,  // 139: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	62,  // 140: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	38,  // 141: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	64,  // 142: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	101, // 143: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
-	102, // 144: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
-	103, // 145: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
-	104, // 146: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	66,  // 147: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	68,  // 148: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	70,  // 149: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	27,  // 150: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	29,  // 151: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	73,  // 152: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	75,  // 153: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	77,  // 154: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	83,  // 155: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	85,  // 156: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	32,  // 157: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	34,  // 158: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	36,  // 159: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	15,  // 160: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
-	17,  // 161: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
-	19,  // 162: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
-	89,  // 163: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	93,  // 164: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	91,  // 165: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	61,  // 166: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	63,  // 167: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	39,  // 168: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	65,  // 169: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	105, // 170: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
-	106, // 171: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
-	107, // 172: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
-	108, // 173: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	67,  // 174: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	69,  // 175: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	71,  // 176: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	28,  // 177: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	30,  // 178: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	74,  // 179: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	76,  // 180: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	78,  // 181: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	84,  // 182: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	86,  // 183: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	33,  // 184: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	35,  // 185: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	37,  // 186: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	16,  // 187: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
-	18,  // 188: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
-	20,  // 189: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
-	90,  // 190: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	94,  // 191: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	92,  // 192: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	166, // [166:193] is the sub-list for method output_type
-	139, // [139:166] is the sub-list for method input_type
-	139, // [139:139] is the sub-list for extension type_name
-	139, // [139:139] is the sub-list for extension extendee
-	0,   // [0:139] is the sub-list for field type_name
+	100, // 25: triflow.diagnosis.v1.Incident.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
+	3,   // 26: triflow.diagnosis.v1.IncidentAlert.severity:type_name -> triflow.diagnosis.v1.Severity
+	97,  // 27: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 28: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
+	97,  // 29: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
+	97,  // 30: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
+	3,   // 31: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
+	14,  // 32: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
+	14,  // 33: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	14,  // 34: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	21,  // 35: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
+	97,  // 36: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
+	3,   // 37: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
+	3,   // 38: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
+	97,  // 39: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
+	4,   // 40: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
+	3,   // 41: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
+	2,   // 42: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
+	97,  // 43: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
+	101, // 44: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
+	99,  // 45: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
+	5,   // 46: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	40,  // 47: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
+	40,  // 48: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
+	3,   // 49: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
+	26,  // 50: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
+	97,  // 51: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 52: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	44,  // 53: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	23,  // 54: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	40,  // 55: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	11,  // 56: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	5,   // 57: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	11,  // 58: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	97,  // 59: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	97,  // 60: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	97,  // 61: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	31,  // 62: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 63: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 64: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	97,  // 65: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	54,  // 66: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	102, // 67: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	42,  // 68: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	97,  // 69: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	6,   // 70: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,   // 71: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	97,  // 72: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	45,  // 73: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	1,   // 74: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	53,  // 75: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 76: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	51,  // 77: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	81,  // 78: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	50,  // 79: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	45,  // 80: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	48,  // 81: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
+	49,  // 82: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
+	47,  // 83: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
+	81,  // 84: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	102, // 85: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	102, // 86: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	7,   // 87: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
+	53,  // 88: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 89: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	98,  // 90: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	57,  // 91: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	58,  // 92: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	59,  // 93: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	54,  // 94: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	56,  // 95: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	55,  // 96: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
+	97,  // 97: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	96,  // 98: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	0,   // 99: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	97,  // 100: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 101: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 102: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	97,  // 103: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	97,  // 104: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	11,  // 105: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	97,  // 106: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 107: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 108: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 109: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 110: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	11,  // 111: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 112: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 113: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,   // 114: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	97,  // 115: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	102, // 116: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	97,  // 117: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	97,  // 118: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	8,   // 119: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	72,  // 120: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	97,  // 121: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	97,  // 122: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	9,   // 123: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	81,  // 124: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	82,  // 125: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	80,  // 126: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	79,  // 127: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
+	81,  // 128: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	97,  // 129: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	9,   // 130: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	97,  // 131: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	79,  // 132: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	97,  // 133: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	97,  // 134: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	79,  // 135: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	10,  // 136: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	88,  // 137: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	87,  // 138: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	102, // 139: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	102, // 140: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	95,  // 141: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	60,  // 142: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	62,  // 143: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	38,  // 144: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	64,  // 145: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	103, // 146: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
+	104, // 147: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
+	105, // 148: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
+	106, // 149: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
+	107, // 150: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
+	108, // 151: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	66,  // 152: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	68,  // 153: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	70,  // 154: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	27,  // 155: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	29,  // 156: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	73,  // 157: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	75,  // 158: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	77,  // 159: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	83,  // 160: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	85,  // 161: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	32,  // 162: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	34,  // 163: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	36,  // 164: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	15,  // 165: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	17,  // 166: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	19,  // 167: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	89,  // 168: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	93,  // 169: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	91,  // 170: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	61,  // 171: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	63,  // 172: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	39,  // 173: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	65,  // 174: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	109, // 175: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
+	110, // 176: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
+	111, // 177: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
+	112, // 178: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
+	113, // 179: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
+	114, // 180: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	67,  // 181: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	69,  // 182: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	71,  // 183: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	28,  // 184: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	30,  // 185: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	74,  // 186: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	76,  // 187: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	78,  // 188: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	84,  // 189: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	86,  // 190: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	33,  // 191: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	35,  // 192: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	37,  // 193: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	16,  // 194: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	18,  // 195: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	20,  // 196: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	90,  // 197: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	94,  // 198: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	92,  // 199: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	171, // [171:200] is the sub-list for method output_type
+	142, // [142:171] is the sub-list for method input_type
+	142, // [142:142] is the sub-list for extension type_name
+	142, // [142:142] is the sub-list for extension extendee
+	0,   // [0:142] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }

@@ -218,6 +218,86 @@ func local_request_DiagnosisService_Diff_0(ctx context.Context, marshaler runtim
 	return msg, metadata, err
 }
 
+var filter_DiagnosisService_GetPrompt_0 = &utilities.DoubleArray{Encoding: map[string]int{}, Base: []int(nil), Check: []int(nil)}
+
+func request_DiagnosisService_GetPrompt_0(ctx context.Context, marshaler runtime.Marshaler, client DiagnosisServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq GetPromptRequest
+		metadata runtime.ServerMetadata
+	)
+	if err := req.ParseForm(); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if err := runtime.PopulateQueryParameters(&protoReq, req.Form, filter_DiagnosisService_GetPrompt_0); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if req.Body != nil {
+		_, _ = io.Copy(io.Discard, req.Body)
+	}
+	msg, err := client.GetPrompt(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
+	return msg, metadata, err
+}
+
+func local_request_DiagnosisService_GetPrompt_0(ctx context.Context, marshaler runtime.Marshaler, server DiagnosisServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq GetPromptRequest
+		metadata runtime.ServerMetadata
+	)
+	if err := req.ParseForm(); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if err := runtime.PopulateQueryParameters(&protoReq, req.Form, filter_DiagnosisService_GetPrompt_0); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	msg, err := server.GetPrompt(ctx, &protoReq)
+	return msg, metadata, err
+}
+
+func request_DiagnosisService_RequestSecondOpinion_0(ctx context.Context, marshaler runtime.Marshaler, client DiagnosisServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq RequestSecondOpinionRequest
+		metadata runtime.ServerMetadata
+		err      error
+	)
+	if err := marshaler.NewDecoder(req.Body).Decode(&protoReq); err != nil && !errors.Is(err, io.EOF) {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	val, ok := pathParams["id"]
+	if !ok {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "missing parameter %s", "id")
+	}
+	protoReq.Id, err = runtime.String(val)
+	if err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "type mismatch, parameter: %s, error: %v", "id", err)
+	}
+	if req.Body != nil {
+		_, _ = io.Copy(io.Discard, req.Body)
+	}
+	msg, err := client.RequestSecondOpinion(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
+	return msg, metadata, err
+}
+
+func local_request_DiagnosisService_RequestSecondOpinion_0(ctx context.Context, marshaler runtime.Marshaler, server DiagnosisServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq RequestSecondOpinionRequest
+		metadata runtime.ServerMetadata
+		err      error
+	)
+	if err := marshaler.NewDecoder(req.Body).Decode(&protoReq); err != nil && !errors.Is(err, io.EOF) {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	val, ok := pathParams["id"]
+	if !ok {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "missing parameter %s", "id")
+	}
+	protoReq.Id, err = runtime.String(val)
+	if err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "type mismatch, parameter: %s, error: %v", "id", err)
+	}
+	msg, err := server.RequestSecondOpinion(ctx, &protoReq)
+	return msg, metadata, err
+}
+
 var filter_DiagnosisService_ListIdentities_0 = &utilities.DoubleArray{Encoding: map[string]int{}, Base: []int(nil), Check: []int(nil)}
 
 func request_DiagnosisService_ListIdentities_0(ctx context.Context, marshaler runtime.Marshaler, client DiagnosisServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
@@ -936,6 +1016,46 @@ func RegisterDiagnosisServiceHandlerServer(ctx context.Context, mux *runtime.Ser
 		}
 		forward_DiagnosisService_Diff_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
+	mux.Handle(http.MethodGet, pattern_DiagnosisService_GetPrompt_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		var stream runtime.ServerTransportStream
+		ctx = grpc.NewContextWithServerTransportStream(ctx, &stream)
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.diagnosis.v1.DiagnosisService/GetPrompt", runtime.WithHTTPPathPattern("/api/v1/prompt"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := local_request_DiagnosisService_GetPrompt_0(annotatedContext, inboundMarshaler, server, req, pathParams)
+		md.HeaderMD, md.TrailerMD = metadata.Join(md.HeaderMD, stream.Header()), metadata.Join(md.TrailerMD, stream.Trailer())
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_DiagnosisService_GetPrompt_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
+	mux.Handle(http.MethodPost, pattern_DiagnosisService_RequestSecondOpinion_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		var stream runtime.ServerTransportStream
+		ctx = grpc.NewContextWithServerTransportStream(ctx, &stream)
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.diagnosis.v1.DiagnosisService/RequestSecondOpinion", runtime.WithHTTPPathPattern("/api/v1/incidents/{id}:requestSecondOpinion"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := local_request_DiagnosisService_RequestSecondOpinion_0(annotatedContext, inboundMarshaler, server, req, pathParams)
+		md.HeaderMD, md.TrailerMD = metadata.Join(md.HeaderMD, stream.Header()), metadata.Join(md.TrailerMD, stream.Trailer())
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_DiagnosisService_RequestSecondOpinion_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
 	mux.Handle(http.MethodGet, pattern_DiagnosisService_ListIdentities_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
@@ -1421,6 +1541,40 @@ func RegisterDiagnosisServiceHandlerClient(ctx context.Context, mux *runtime.Ser
 		}
 		forward_DiagnosisService_Diff_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
+	mux.Handle(http.MethodGet, pattern_DiagnosisService_GetPrompt_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.diagnosis.v1.DiagnosisService/GetPrompt", runtime.WithHTTPPathPattern("/api/v1/prompt"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := request_DiagnosisService_GetPrompt_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_DiagnosisService_GetPrompt_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
+	mux.Handle(http.MethodPost, pattern_DiagnosisService_RequestSecondOpinion_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.diagnosis.v1.DiagnosisService/RequestSecondOpinion", runtime.WithHTTPPathPattern("/api/v1/incidents/{id}:requestSecondOpinion"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := request_DiagnosisService_RequestSecondOpinion_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_DiagnosisService_RequestSecondOpinion_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
 	mux.Handle(http.MethodGet, pattern_DiagnosisService_ListIdentities_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
@@ -1731,53 +1885,57 @@ func RegisterDiagnosisServiceHandlerClient(ctx context.Context, mux *runtime.Ser
 }
 
 var (
-	pattern_DiagnosisService_ListIncidents_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "incidents"}, ""))
-	pattern_DiagnosisService_GetIncident_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "incidents", "id"}, ""))
-	pattern_DiagnosisService_GetIncidentReport_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "report"}, ""))
-	pattern_DiagnosisService_Diagnose_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "diagnosis"}, ""))
-	pattern_DiagnosisService_Diff_0                = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "diff"}, ""))
-	pattern_DiagnosisService_ListIdentities_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "identities"}, ""))
-	pattern_DiagnosisService_CreateIdentityLink_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "identities", "links"}, ""))
-	pattern_DiagnosisService_DeleteIdentityLink_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3, 1, 0, 4, 1, 5, 4}, []string{"api", "v1", "identities", "links", "id"}, ""))
-	pattern_DiagnosisService_SubmitFeedback_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "feedback"}, ""))
-	pattern_DiagnosisService_AcknowledgeIncident_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "incidents", "id"}, "acknowledge"))
-	pattern_DiagnosisService_ResolveIncident_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "incidents", "id"}, "resolve"))
-	pattern_DiagnosisService_AddNote_0             = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "notes"}, ""))
-	pattern_DiagnosisService_SetDisposition_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "disposition"}, ""))
-	pattern_DiagnosisService_ReportChange_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "changes"}, ""))
-	pattern_DiagnosisService_ListChanges_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "changes"}, ""))
-	pattern_DiagnosisService_CreateMute_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "mutes"}, ""))
-	pattern_DiagnosisService_ListMutes_0           = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "mutes"}, ""))
-	pattern_DiagnosisService_EndMute_0             = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "mutes", "id"}, "end"))
-	pattern_DiagnosisService_GetRules_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "rules"}, ""))
-	pattern_DiagnosisService_UpdateRules_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "rules"}, ""))
-	pattern_DiagnosisService_PreviewRules_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "rules"}, "preview"))
-	pattern_DiagnosisService_ListServiceStates_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "service-states"}, ""))
-	pattern_DiagnosisService_ListMetricMeanings_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "metric-meanings"}, ""))
+	pattern_DiagnosisService_ListIncidents_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "incidents"}, ""))
+	pattern_DiagnosisService_GetIncident_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "incidents", "id"}, ""))
+	pattern_DiagnosisService_GetIncidentReport_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "report"}, ""))
+	pattern_DiagnosisService_Diagnose_0             = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "diagnosis"}, ""))
+	pattern_DiagnosisService_Diff_0                 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "diff"}, ""))
+	pattern_DiagnosisService_GetPrompt_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "prompt"}, ""))
+	pattern_DiagnosisService_RequestSecondOpinion_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "incidents", "id"}, "requestSecondOpinion"))
+	pattern_DiagnosisService_ListIdentities_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "identities"}, ""))
+	pattern_DiagnosisService_CreateIdentityLink_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "identities", "links"}, ""))
+	pattern_DiagnosisService_DeleteIdentityLink_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3, 1, 0, 4, 1, 5, 4}, []string{"api", "v1", "identities", "links", "id"}, ""))
+	pattern_DiagnosisService_SubmitFeedback_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "feedback"}, ""))
+	pattern_DiagnosisService_AcknowledgeIncident_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "incidents", "id"}, "acknowledge"))
+	pattern_DiagnosisService_ResolveIncident_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "incidents", "id"}, "resolve"))
+	pattern_DiagnosisService_AddNote_0              = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "notes"}, ""))
+	pattern_DiagnosisService_SetDisposition_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3, 2, 4}, []string{"api", "v1", "incidents", "id", "disposition"}, ""))
+	pattern_DiagnosisService_ReportChange_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "changes"}, ""))
+	pattern_DiagnosisService_ListChanges_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "changes"}, ""))
+	pattern_DiagnosisService_CreateMute_0           = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "mutes"}, ""))
+	pattern_DiagnosisService_ListMutes_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "mutes"}, ""))
+	pattern_DiagnosisService_EndMute_0              = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 1, 0, 4, 1, 5, 3}, []string{"api", "v1", "mutes", "id"}, "end"))
+	pattern_DiagnosisService_GetRules_0             = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "rules"}, ""))
+	pattern_DiagnosisService_UpdateRules_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "rules"}, ""))
+	pattern_DiagnosisService_PreviewRules_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "rules"}, "preview"))
+	pattern_DiagnosisService_ListServiceStates_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "service-states"}, ""))
+	pattern_DiagnosisService_ListMetricMeanings_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "metric-meanings"}, ""))
 )
 
 var (
-	forward_DiagnosisService_ListIncidents_0       = runtime.ForwardResponseMessage
-	forward_DiagnosisService_GetIncident_0         = runtime.ForwardResponseMessage
-	forward_DiagnosisService_GetIncidentReport_0   = runtime.ForwardResponseMessage
-	forward_DiagnosisService_Diagnose_0            = runtime.ForwardResponseMessage
-	forward_DiagnosisService_Diff_0                = runtime.ForwardResponseMessage
-	forward_DiagnosisService_ListIdentities_0      = runtime.ForwardResponseMessage
-	forward_DiagnosisService_CreateIdentityLink_0  = runtime.ForwardResponseMessage
-	forward_DiagnosisService_DeleteIdentityLink_0  = runtime.ForwardResponseMessage
-	forward_DiagnosisService_SubmitFeedback_0      = runtime.ForwardResponseMessage
-	forward_DiagnosisService_AcknowledgeIncident_0 = runtime.ForwardResponseMessage
-	forward_DiagnosisService_ResolveIncident_0     = runtime.ForwardResponseMessage
-	forward_DiagnosisService_AddNote_0             = runtime.ForwardResponseMessage
-	forward_DiagnosisService_SetDisposition_0      = runtime.ForwardResponseMessage
-	forward_DiagnosisService_ReportChange_0        = runtime.ForwardResponseMessage
-	forward_DiagnosisService_ListChanges_0         = runtime.ForwardResponseMessage
-	forward_DiagnosisService_CreateMute_0          = runtime.ForwardResponseMessage
-	forward_DiagnosisService_ListMutes_0           = runtime.ForwardResponseMessage
-	forward_DiagnosisService_EndMute_0             = runtime.ForwardResponseMessage
-	forward_DiagnosisService_GetRules_0            = runtime.ForwardResponseMessage
-	forward_DiagnosisService_UpdateRules_0         = runtime.ForwardResponseMessage
-	forward_DiagnosisService_PreviewRules_0        = runtime.ForwardResponseMessage
-	forward_DiagnosisService_ListServiceStates_0   = runtime.ForwardResponseMessage
-	forward_DiagnosisService_ListMetricMeanings_0  = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ListIncidents_0        = runtime.ForwardResponseMessage
+	forward_DiagnosisService_GetIncident_0          = runtime.ForwardResponseMessage
+	forward_DiagnosisService_GetIncidentReport_0    = runtime.ForwardResponseMessage
+	forward_DiagnosisService_Diagnose_0             = runtime.ForwardResponseMessage
+	forward_DiagnosisService_Diff_0                 = runtime.ForwardResponseMessage
+	forward_DiagnosisService_GetPrompt_0            = runtime.ForwardResponseMessage
+	forward_DiagnosisService_RequestSecondOpinion_0 = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ListIdentities_0       = runtime.ForwardResponseMessage
+	forward_DiagnosisService_CreateIdentityLink_0   = runtime.ForwardResponseMessage
+	forward_DiagnosisService_DeleteIdentityLink_0   = runtime.ForwardResponseMessage
+	forward_DiagnosisService_SubmitFeedback_0       = runtime.ForwardResponseMessage
+	forward_DiagnosisService_AcknowledgeIncident_0  = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ResolveIncident_0      = runtime.ForwardResponseMessage
+	forward_DiagnosisService_AddNote_0              = runtime.ForwardResponseMessage
+	forward_DiagnosisService_SetDisposition_0       = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ReportChange_0         = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ListChanges_0          = runtime.ForwardResponseMessage
+	forward_DiagnosisService_CreateMute_0           = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ListMutes_0            = runtime.ForwardResponseMessage
+	forward_DiagnosisService_EndMute_0              = runtime.ForwardResponseMessage
+	forward_DiagnosisService_GetRules_0             = runtime.ForwardResponseMessage
+	forward_DiagnosisService_UpdateRules_0          = runtime.ForwardResponseMessage
+	forward_DiagnosisService_PreviewRules_0         = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ListServiceStates_0    = runtime.ForwardResponseMessage
+	forward_DiagnosisService_ListMetricMeanings_0   = runtime.ForwardResponseMessage
 )

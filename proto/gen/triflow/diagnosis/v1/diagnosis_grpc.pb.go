@@ -21,33 +21,35 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	DiagnosisService_ListIncidents_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListIncidents"
-	DiagnosisService_GetIncident_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
-	DiagnosisService_GetIncidentReport_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/GetIncidentReport"
-	DiagnosisService_Diagnose_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
-	DiagnosisService_Diff_FullMethodName                = "/triflow.diagnosis.v1.DiagnosisService/Diff"
-	DiagnosisService_ListIdentities_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/ListIdentities"
-	DiagnosisService_CreateIdentityLink_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/CreateIdentityLink"
-	DiagnosisService_DeleteIdentityLink_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/DeleteIdentityLink"
-	DiagnosisService_SubmitFeedback_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
-	DiagnosisService_AcknowledgeIncident_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
-	DiagnosisService_ResolveIncident_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
-	DiagnosisService_AddNote_FullMethodName             = "/triflow.diagnosis.v1.DiagnosisService/AddNote"
-	DiagnosisService_SetDisposition_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/SetDisposition"
-	DiagnosisService_CheckRecovery_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
-	DiagnosisService_ReportAction_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportAction"
-	DiagnosisService_ReportOutcome_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
-	DiagnosisService_ReportChange_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
-	DiagnosisService_ListChanges_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
-	DiagnosisService_CreateMute_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/CreateMute"
-	DiagnosisService_ListMutes_FullMethodName           = "/triflow.diagnosis.v1.DiagnosisService/ListMutes"
-	DiagnosisService_EndMute_FullMethodName             = "/triflow.diagnosis.v1.DiagnosisService/EndMute"
-	DiagnosisService_GetRules_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/GetRules"
-	DiagnosisService_UpdateRules_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/UpdateRules"
-	DiagnosisService_PreviewRules_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/PreviewRules"
-	DiagnosisService_ListServiceStates_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
-	DiagnosisService_ListMetricMeanings_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/ListMetricMeanings"
-	DiagnosisService_ListTenants_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
+	DiagnosisService_ListIncidents_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ListIncidents"
+	DiagnosisService_GetIncident_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
+	DiagnosisService_GetIncidentReport_FullMethodName    = "/triflow.diagnosis.v1.DiagnosisService/GetIncidentReport"
+	DiagnosisService_Diagnose_FullMethodName             = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
+	DiagnosisService_Diff_FullMethodName                 = "/triflow.diagnosis.v1.DiagnosisService/Diff"
+	DiagnosisService_GetPrompt_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/GetPrompt"
+	DiagnosisService_RequestSecondOpinion_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/RequestSecondOpinion"
+	DiagnosisService_ListIdentities_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListIdentities"
+	DiagnosisService_CreateIdentityLink_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/CreateIdentityLink"
+	DiagnosisService_DeleteIdentityLink_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/DeleteIdentityLink"
+	DiagnosisService_SubmitFeedback_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
+	DiagnosisService_AcknowledgeIncident_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
+	DiagnosisService_ResolveIncident_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
+	DiagnosisService_AddNote_FullMethodName              = "/triflow.diagnosis.v1.DiagnosisService/AddNote"
+	DiagnosisService_SetDisposition_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/SetDisposition"
+	DiagnosisService_CheckRecovery_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
+	DiagnosisService_ReportAction_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ReportAction"
+	DiagnosisService_ReportOutcome_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
+	DiagnosisService_ReportChange_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
+	DiagnosisService_ListChanges_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
+	DiagnosisService_CreateMute_FullMethodName           = "/triflow.diagnosis.v1.DiagnosisService/CreateMute"
+	DiagnosisService_ListMutes_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/ListMutes"
+	DiagnosisService_EndMute_FullMethodName              = "/triflow.diagnosis.v1.DiagnosisService/EndMute"
+	DiagnosisService_GetRules_FullMethodName             = "/triflow.diagnosis.v1.DiagnosisService/GetRules"
+	DiagnosisService_UpdateRules_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/UpdateRules"
+	DiagnosisService_PreviewRules_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/PreviewRules"
+	DiagnosisService_ListServiceStates_FullMethodName    = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
+	DiagnosisService_ListMetricMeanings_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/ListMetricMeanings"
+	DiagnosisService_ListTenants_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
 )
 
 // DiagnosisServiceClient is the client API for DiagnosisService service.
@@ -70,6 +72,13 @@ type DiagnosisServiceClient interface {
 	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
 	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
 	Diff(ctx context.Context, in *DiffRequest, opts ...grpc.CallOption) (*DiffResponse, error)
+	// GetPrompt returns the text that a language model would be sent, whether or not one is configured. Errors: those of
+	// GetIncident and Diff; FAILED_PRECONDITION if there are no facts.
+	GetPrompt(ctx context.Context, in *GetPromptRequest, opts ...grpc.CallOption) (*GetPromptResponse, error)
+	// RequestSecondOpinion queues a request to the configured language model, unless one is pending. The result appears
+	// in Incident.second_opinion. Errors: NOT_FOUND; FAILED_PRECONDITION if the tenant has no model or the incident no
+	// facts; RESOURCE_EXHAUSTED at the limit of the incident, the day or the queue.
+	RequestSecondOpinion(ctx context.Context, in *RequestSecondOpinionRequest, opts ...grpc.CallOption) (*RequestSecondOpinionResponse, error)
 	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
 	ListIdentities(ctx context.Context, in *ListIdentitiesRequest, opts ...grpc.CallOption) (*ListIdentitiesResponse, error)
 	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
@@ -186,6 +195,26 @@ func (c *diagnosisServiceClient) Diff(ctx context.Context, in *DiffRequest, opts
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DiffResponse)
 	err := c.cc.Invoke(ctx, DiagnosisService_Diff_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) GetPrompt(ctx context.Context, in *GetPromptRequest, opts ...grpc.CallOption) (*GetPromptResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetPromptResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_GetPrompt_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) RequestSecondOpinion(ctx context.Context, in *RequestSecondOpinionRequest, opts ...grpc.CallOption) (*RequestSecondOpinionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RequestSecondOpinionResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_RequestSecondOpinion_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -432,6 +461,13 @@ type DiagnosisServiceServer interface {
 	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
 	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
 	Diff(context.Context, *DiffRequest) (*DiffResponse, error)
+	// GetPrompt returns the text that a language model would be sent, whether or not one is configured. Errors: those of
+	// GetIncident and Diff; FAILED_PRECONDITION if there are no facts.
+	GetPrompt(context.Context, *GetPromptRequest) (*GetPromptResponse, error)
+	// RequestSecondOpinion queues a request to the configured language model, unless one is pending. The result appears
+	// in Incident.second_opinion. Errors: NOT_FOUND; FAILED_PRECONDITION if the tenant has no model or the incident no
+	// facts; RESOURCE_EXHAUSTED at the limit of the incident, the day or the queue.
+	RequestSecondOpinion(context.Context, *RequestSecondOpinionRequest) (*RequestSecondOpinionResponse, error)
 	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
 	ListIdentities(context.Context, *ListIdentitiesRequest) (*ListIdentitiesResponse, error)
 	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
@@ -518,6 +554,12 @@ func (UnimplementedDiagnosisServiceServer) Diagnose(context.Context, *DiagnoseRe
 }
 func (UnimplementedDiagnosisServiceServer) Diff(context.Context, *DiffRequest) (*DiffResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Diff not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) GetPrompt(context.Context, *GetPromptRequest) (*GetPromptResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetPrompt not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) RequestSecondOpinion(context.Context, *RequestSecondOpinionRequest) (*RequestSecondOpinionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RequestSecondOpinion not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) ListIdentities(context.Context, *ListIdentitiesRequest) (*ListIdentitiesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListIdentities not implemented")
@@ -692,6 +734,42 @@ func _DiagnosisService_Diff_Handler(srv interface{}, ctx context.Context, dec fu
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DiagnosisServiceServer).Diff(ctx, req.(*DiffRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_GetPrompt_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetPromptRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).GetPrompt(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_GetPrompt_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).GetPrompt(ctx, req.(*GetPromptRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_RequestSecondOpinion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RequestSecondOpinionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).RequestSecondOpinion(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_RequestSecondOpinion_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).RequestSecondOpinion(ctx, req.(*RequestSecondOpinionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1118,6 +1196,14 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Diff",
 			Handler:    _DiagnosisService_Diff_Handler,
+		},
+		{
+			MethodName: "GetPrompt",
+			Handler:    _DiagnosisService_GetPrompt_Handler,
+		},
+		{
+			MethodName: "RequestSecondOpinion",
+			Handler:    _DiagnosisService_RequestSecondOpinion_Handler,
 		},
 		{
 			MethodName: "ListIdentities",

@@ -106,6 +106,57 @@ func (FactKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{0}
 }
 
+// Agreement compares the entity of an answer with the entity of the first cause, or with the one that a user has stated.
+type Agreement int32
+
+const (
+	// One of the two is unknown.
+	Agreement_AGREEMENT_UNSPECIFIED  Agreement = 0
+	Agreement_AGREEMENT_SAME_ENTITY  Agreement = 1
+	Agreement_AGREEMENT_OTHER_ENTITY Agreement = 2
+)
+
+// Enum value maps for Agreement.
+var (
+	Agreement_name = map[int32]string{
+		0: "AGREEMENT_UNSPECIFIED",
+		1: "AGREEMENT_SAME_ENTITY",
+		2: "AGREEMENT_OTHER_ENTITY",
+	}
+	Agreement_value = map[string]int32{
+		"AGREEMENT_UNSPECIFIED":  0,
+		"AGREEMENT_SAME_ENTITY":  1,
+		"AGREEMENT_OTHER_ENTITY": 2,
+	}
+)
+
+func (x Agreement) Enum() *Agreement {
+	p := new(Agreement)
+	*p = x
+	return p
+}
+
+func (x Agreement) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Agreement) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_diff_proto_enumTypes[1].Descriptor()
+}
+
+func (Agreement) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[1]
+}
+
+func (x Agreement) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Agreement.Descriptor instead.
+func (Agreement) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{1}
+}
+
 // IdentityLinkKind is the meaning of a link.
 type IdentityLinkKind int32
 
@@ -142,11 +193,11 @@ func (x IdentityLinkKind) String() string {
 }
 
 func (IdentityLinkKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diff_proto_enumTypes[1].Descriptor()
+	return file_triflow_diagnosis_v1_diff_proto_enumTypes[2].Descriptor()
 }
 
 func (IdentityLinkKind) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[1]
+	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[2]
 }
 
 func (x IdentityLinkKind) Number() protoreflect.EnumNumber {
@@ -155,7 +206,7 @@ func (x IdentityLinkKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use IdentityLinkKind.Descriptor instead.
 func (IdentityLinkKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{1}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{2}
 }
 
 // DiffRequest selects a period and a part of the system.
@@ -253,8 +304,10 @@ func (x *DiffRequest) GetLimit() int32 {
 
 // DiffResponse contains the comparison.
 type DiffResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Difference    *Difference            `protobuf:"bytes,1,opt,name=difference,proto3" json:"difference,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Difference *Difference            `protobuf:"bytes,1,opt,name=difference,proto3" json:"difference,omitempty"`
+	// Set only in the output of "triflow diff" with a language model.
+	SecondOpinion *SecondOpinion `protobuf:"bytes,2,opt,name=second_opinion,json=secondOpinion,proto3" json:"second_opinion,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -296,6 +349,13 @@ func (x *DiffResponse) GetDifference() *Difference {
 	return nil
 }
 
+func (x *DiffResponse) GetSecondOpinion() *SecondOpinion {
+	if x != nil {
+		return x.SecondOpinion
+	}
+	return nil
+}
+
 // Difference is the comparison of a period with the healthy time before it.
 type Difference struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -313,9 +373,11 @@ type Difference struct {
 	Warnings []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The part of the system that was compared, as in DiffRequest. The facts of an incident may have several services
 	// and routes.
-	Services      []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
-	Routes        []string `protobuf:"bytes,8,rep,name=routes,proto3" json:"routes,omitempty"`
-	Environment   string   `protobuf:"bytes,9,opt,name=environment,proto3" json:"environment,omitempty"`
+	Services    []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
+	Routes      []string `protobuf:"bytes,8,rep,name=routes,proto3" json:"routes,omitempty"`
+	Environment string   `protobuf:"bytes,9,opt,name=environment,proto3" json:"environment,omitempty"`
+	// The entities of the facts, in their order, followed by their direct dependencies. At most 50. Lists omit them.
+	Entities      []*ComparedEntity `protobuf:"bytes,10,rep,name=entities,proto3" json:"entities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -413,6 +475,85 @@ func (x *Difference) GetEnvironment() string {
 	return ""
 }
 
+func (x *Difference) GetEntities() []*ComparedEntity {
+	if x != nil {
+		return x.Entities
+	}
+	return nil
+}
+
+// ComparedEntity is a part of the identity table at the time of a comparison.
+type ComparedEntity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The name in facts.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Up to 20 other names and IDs.
+	Aliases []string `protobuf:"bytes,3,rep,name=aliases,proto3" json:"aliases,omitempty"`
+	// The names of up to 20 entities that it depends on.
+	Dependencies  []string `protobuf:"bytes,4,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ComparedEntity) Reset() {
+	*x = ComparedEntity{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ComparedEntity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ComparedEntity) ProtoMessage() {}
+
+func (x *ComparedEntity) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ComparedEntity.ProtoReflect.Descriptor instead.
+func (*ComparedEntity) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ComparedEntity) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ComparedEntity) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ComparedEntity) GetAliases() []string {
+	if x != nil {
+		return x.Aliases
+	}
+	return nil
+}
+
+func (x *ComparedEntity) GetDependencies() []string {
+	if x != nil {
+		return x.Dependencies
+	}
+	return nil
+}
+
 // Period is a range of event time. It excludes its start and includes its end.
 type Period struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -424,7 +565,7 @@ type Period struct {
 
 func (x *Period) Reset() {
 	*x = Period{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -436,7 +577,7 @@ func (x *Period) String() string {
 func (*Period) ProtoMessage() {}
 
 func (x *Period) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -449,7 +590,7 @@ func (x *Period) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Period.ProtoReflect.Descriptor instead.
 func (*Period) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{3}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Period) GetStartTime() *timestamppb.Timestamp {
@@ -487,7 +628,7 @@ type Fact struct {
 
 func (x *Fact) Reset() {
 	*x = Fact{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +640,7 @@ func (x *Fact) String() string {
 func (*Fact) ProtoMessage() {}
 
 func (x *Fact) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +653,7 @@ func (x *Fact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fact.ProtoReflect.Descriptor instead.
 func (*Fact) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{4}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Fact) GetKind() FactKind {
@@ -583,7 +724,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +736,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +749,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{5}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Figure) GetValue() float64 {
@@ -642,7 +783,7 @@ type FactSource struct {
 
 func (x *FactSource) Reset() {
 	*x = FactSource{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -654,7 +795,7 @@ func (x *FactSource) String() string {
 func (*FactSource) ProtoMessage() {}
 
 func (x *FactSource) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -667,7 +808,7 @@ func (x *FactSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactSource.ProtoReflect.Descriptor instead.
 func (*FactSource) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{6}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FactSource) GetServiceId() string {
@@ -705,6 +846,394 @@ func (x *FactSource) GetMetric() string {
 	return ""
 }
 
+// SecondOpinion is what a language model has said about some facts. It has no effect on pages, severities, verdicts
+// or plans.
+type SecondOpinion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The model that was asked last or, before the first request, the configured one.
+	Model string `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	// The latest valid answer. It is unset if there is none.
+	Answer *ModelAnswer `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	// One sentence that says why the latest request was not sent or gave no answer. It may be empty.
+	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// Whether a request is waiting or running.
+	Pending bool `protobuf:"varint,4,opt,name=pending,proto3" json:"pending,omitempty"`
+	// The wall-clock times of the requests, oldest first. An incident has at most three.
+	RequestTimes []*timestamppb.Timestamp `protobuf:"bytes,5,rep,name=request_times,json=requestTimes,proto3" json:"request_times,omitempty"`
+	// The whole text of the latest request. Lists omit it.
+	Prompt string `protobuf:"bytes,6,opt,name=prompt,proto3" json:"prompt,omitempty"`
+	// The period of the facts in that text.
+	Period        *Period `protobuf:"bytes,7,opt,name=period,proto3" json:"period,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecondOpinion) Reset() {
+	*x = SecondOpinion{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecondOpinion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecondOpinion) ProtoMessage() {}
+
+func (x *SecondOpinion) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecondOpinion.ProtoReflect.Descriptor instead.
+func (*SecondOpinion) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SecondOpinion) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *SecondOpinion) GetAnswer() *ModelAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
+func (x *SecondOpinion) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *SecondOpinion) GetPending() bool {
+	if x != nil {
+		return x.Pending
+	}
+	return false
+}
+
+func (x *SecondOpinion) GetRequestTimes() []*timestamppb.Timestamp {
+	if x != nil {
+		return x.RequestTimes
+	}
+	return nil
+}
+
+func (x *SecondOpinion) GetPrompt() string {
+	if x != nil {
+		return x.Prompt
+	}
+	return ""
+}
+
+func (x *SecondOpinion) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+// ModelAnswer is untrusted. Its strings are single lines of plain text without links or mentions, and must not be
+// rendered as markup.
+type ModelAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Model string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	// The name of the faulty entity. It is empty if the model has answered "unknown".
+	Entity string `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
+	// The ID of that entity, followed by its aliases. It is empty if the prompt has listed no such entity, as for a
+	// dependency that only an error mentions.
+	EntityIds    []string `protobuf:"bytes,3,rep,name=entity_ids,json=entityIds,proto3" json:"entity_ids,omitempty"`
+	WhatHappened string   `protobuf:"bytes,4,opt,name=what_happened,json=whatHappened,proto3" json:"what_happened,omitempty"`
+	NextStep     string   `protobuf:"bytes,5,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
+	// The one to five facts that the answer rests on, as they were sent.
+	Facts         []*Fact   `protobuf:"bytes,6,rep,name=facts,proto3" json:"facts,omitempty"`
+	Period        *Period   `protobuf:"bytes,7,opt,name=period,proto3" json:"period,omitempty"`
+	Agreement     Agreement `protobuf:"varint,8,opt,name=agreement,proto3,enum=triflow.diagnosis.v1.Agreement" json:"agreement,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelAnswer) Reset() {
+	*x = ModelAnswer{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelAnswer) ProtoMessage() {}
+
+func (x *ModelAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelAnswer.ProtoReflect.Descriptor instead.
+func (*ModelAnswer) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ModelAnswer) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *ModelAnswer) GetEntity() string {
+	if x != nil {
+		return x.Entity
+	}
+	return ""
+}
+
+func (x *ModelAnswer) GetEntityIds() []string {
+	if x != nil {
+		return x.EntityIds
+	}
+	return nil
+}
+
+func (x *ModelAnswer) GetWhatHappened() string {
+	if x != nil {
+		return x.WhatHappened
+	}
+	return ""
+}
+
+func (x *ModelAnswer) GetNextStep() string {
+	if x != nil {
+		return x.NextStep
+	}
+	return ""
+}
+
+func (x *ModelAnswer) GetFacts() []*Fact {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+func (x *ModelAnswer) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *ModelAnswer) GetAgreement() Agreement {
+	if x != nil {
+		return x.Agreement
+	}
+	return Agreement_AGREEMENT_UNSPECIFIED
+}
+
+// GetPromptRequest selects the facts of an incident or, without incident_id, of a period.
+type GetPromptRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IncidentId    string                 `protobuf:"bytes,1,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	Diff          *DiffRequest           `protobuf:"bytes,2,opt,name=diff,proto3" json:"diff,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetPromptRequest) Reset() {
+	*x = GetPromptRequest{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetPromptRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetPromptRequest) ProtoMessage() {}
+
+func (x *GetPromptRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetPromptRequest.ProtoReflect.Descriptor instead.
+func (*GetPromptRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *GetPromptRequest) GetIncidentId() string {
+	if x != nil {
+		return x.IncidentId
+	}
+	return ""
+}
+
+func (x *GetPromptRequest) GetDiff() *DiffRequest {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
+// GetPromptResponse contains the prompt.
+type GetPromptResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The only message of a request to the model, with at most 4,000 tokens. Credentials in it are masked.
+	Prompt        string `protobuf:"bytes,1,opt,name=prompt,proto3" json:"prompt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetPromptResponse) Reset() {
+	*x = GetPromptResponse{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetPromptResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetPromptResponse) ProtoMessage() {}
+
+func (x *GetPromptResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetPromptResponse.ProtoReflect.Descriptor instead.
+func (*GetPromptResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GetPromptResponse) GetPrompt() string {
+	if x != nil {
+		return x.Prompt
+	}
+	return ""
+}
+
+// RequestSecondOpinionRequest identifies an incident.
+type RequestSecondOpinionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestSecondOpinionRequest) Reset() {
+	*x = RequestSecondOpinionRequest{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestSecondOpinionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestSecondOpinionRequest) ProtoMessage() {}
+
+func (x *RequestSecondOpinionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestSecondOpinionRequest.ProtoReflect.Descriptor instead.
+func (*RequestSecondOpinionRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RequestSecondOpinionRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// RequestSecondOpinionResponse is empty.
+type RequestSecondOpinionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestSecondOpinionResponse) Reset() {
+	*x = RequestSecondOpinionResponse{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestSecondOpinionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestSecondOpinionResponse) ProtoMessage() {}
+
+func (x *RequestSecondOpinionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestSecondOpinionResponse.ProtoReflect.Descriptor instead.
+func (*RequestSecondOpinionResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{13}
+}
+
 // ListIdentitiesRequest selects the telemetry from which the table is built.
 type ListIdentitiesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -716,7 +1245,7 @@ type ListIdentitiesRequest struct {
 
 func (x *ListIdentitiesRequest) Reset() {
 	*x = ListIdentitiesRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +1257,7 @@ func (x *ListIdentitiesRequest) String() string {
 func (*ListIdentitiesRequest) ProtoMessage() {}
 
 func (x *ListIdentitiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +1270,7 @@ func (x *ListIdentitiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIdentitiesRequest.ProtoReflect.Descriptor instead.
 func (*ListIdentitiesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{7}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListIdentitiesRequest) GetEndTime() *timestamppb.Timestamp {
@@ -764,7 +1293,7 @@ type ListIdentitiesResponse struct {
 
 func (x *ListIdentitiesResponse) Reset() {
 	*x = ListIdentitiesResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +1305,7 @@ func (x *ListIdentitiesResponse) String() string {
 func (*ListIdentitiesResponse) ProtoMessage() {}
 
 func (x *ListIdentitiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +1318,7 @@ func (x *ListIdentitiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIdentitiesResponse.ProtoReflect.Descriptor instead.
 func (*ListIdentitiesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{8}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListIdentitiesResponse) GetIdentities() []*Identity {
@@ -822,7 +1351,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +1363,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +1376,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{9}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Identity) GetId() string {
@@ -897,7 +1426,7 @@ type Relation struct {
 
 func (x *Relation) Reset() {
 	*x = Relation{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +1438,7 @@ func (x *Relation) String() string {
 func (*Relation) ProtoMessage() {}
 
 func (x *Relation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +1451,7 @@ func (x *Relation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relation.ProtoReflect.Descriptor instead.
 func (*Relation) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{10}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Relation) GetName() string {
@@ -956,7 +1485,7 @@ type IdentityLink struct {
 
 func (x *IdentityLink) Reset() {
 	*x = IdentityLink{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1497,7 @@ func (x *IdentityLink) String() string {
 func (*IdentityLink) ProtoMessage() {}
 
 func (x *IdentityLink) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1510,7 @@ func (x *IdentityLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentityLink.ProtoReflect.Descriptor instead.
 func (*IdentityLink) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{11}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *IdentityLink) GetId() string {
@@ -1029,7 +1558,7 @@ type CreateIdentityLinkRequest struct {
 
 func (x *CreateIdentityLinkRequest) Reset() {
 	*x = CreateIdentityLinkRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1570,7 @@ func (x *CreateIdentityLinkRequest) String() string {
 func (*CreateIdentityLinkRequest) ProtoMessage() {}
 
 func (x *CreateIdentityLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1583,7 @@ func (x *CreateIdentityLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateIdentityLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateIdentityLinkRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{12}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CreateIdentityLinkRequest) GetLink() *IdentityLink {
@@ -1074,7 +1603,7 @@ type CreateIdentityLinkResponse struct {
 
 func (x *CreateIdentityLinkResponse) Reset() {
 	*x = CreateIdentityLinkResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1615,7 @@ func (x *CreateIdentityLinkResponse) String() string {
 func (*CreateIdentityLinkResponse) ProtoMessage() {}
 
 func (x *CreateIdentityLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1628,7 @@ func (x *CreateIdentityLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateIdentityLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateIdentityLinkResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{13}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateIdentityLinkResponse) GetLink() *IdentityLink {
@@ -1119,7 +1648,7 @@ type DeleteIdentityLinkRequest struct {
 
 func (x *DeleteIdentityLinkRequest) Reset() {
 	*x = DeleteIdentityLinkRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1131,7 +1660,7 @@ func (x *DeleteIdentityLinkRequest) String() string {
 func (*DeleteIdentityLinkRequest) ProtoMessage() {}
 
 func (x *DeleteIdentityLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1144,7 +1673,7 @@ func (x *DeleteIdentityLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteIdentityLinkRequest.ProtoReflect.Descriptor instead.
 func (*DeleteIdentityLinkRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{14}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteIdentityLinkRequest) GetId() string {
@@ -1163,7 +1692,7 @@ type DeleteIdentityLinkResponse struct {
 
 func (x *DeleteIdentityLinkResponse) Reset() {
 	*x = DeleteIdentityLinkResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1704,7 @@ func (x *DeleteIdentityLinkResponse) String() string {
 func (*DeleteIdentityLinkResponse) ProtoMessage() {}
 
 func (x *DeleteIdentityLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1717,7 @@ func (x *DeleteIdentityLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteIdentityLinkResponse.ProtoReflect.Descriptor instead.
 func (*DeleteIdentityLinkResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{15}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{22}
 }
 
 var File_triflow_diagnosis_v1_diff_proto protoreflect.FileDescriptor
@@ -1203,11 +1732,12 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\aservice\x18\x03 \x01(\tR\aservice\x12\x14\n" +
 	"\x05route\x18\x04 \x01(\tR\x05route\x12 \n" +
 	"\venvironment\x18\x05 \x01(\tR\venvironment\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x05R\x05limit\"P\n" +
+	"\x05limit\x18\x06 \x01(\x05R\x05limit\"\x9c\x01\n" +
 	"\fDiffResponse\x12@\n" +
 	"\n" +
 	"difference\x18\x01 \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
-	"difference\"\xdf\x02\n" +
+	"difference\x12J\n" +
+	"\x0esecond_opinion\x18\x02 \x01(\v2#.triflow.diagnosis.v1.SecondOpinionR\rsecondOpinion\"\xa1\x03\n" +
 	"\n" +
 	"Difference\x124\n" +
 	"\x06period\x18\x01 \x01(\v2\x1c.triflow.diagnosis.v1.PeriodR\x06period\x128\n" +
@@ -1218,7 +1748,14 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x1a\n" +
 	"\bservices\x18\a \x03(\tR\bservices\x12\x16\n" +
 	"\x06routes\x18\b \x03(\tR\x06routes\x12 \n" +
-	"\venvironment\x18\t \x01(\tR\venvironment\"z\n" +
+	"\venvironment\x18\t \x01(\tR\venvironment\x12@\n" +
+	"\bentities\x18\n" +
+	" \x03(\v2$.triflow.diagnosis.v1.ComparedEntityR\bentities\"r\n" +
+	"\x0eComparedEntity\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aaliases\x18\x03 \x03(\tR\aaliases\x12\"\n" +
+	"\fdependencies\x18\x04 \x03(\tR\fdependencies\"z\n" +
 	"\x06Period\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
@@ -1245,7 +1782,34 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\ttrace_ids\x18\x03 \x03(\tR\btraceIds\x12\x1f\n" +
 	"\vtemplate_id\x18\x04 \x01(\tR\n" +
 	"templateId\x12\x16\n" +
-	"\x06metric\x18\x05 \x01(\tR\x06metric\"N\n" +
+	"\x06metric\x18\x05 \x01(\tR\x06metric\"\x9f\x02\n" +
+	"\rSecondOpinion\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x129\n" +
+	"\x06answer\x18\x02 \x01(\v2!.triflow.diagnosis.v1.ModelAnswerR\x06answer\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x18\n" +
+	"\apending\x18\x04 \x01(\bR\apending\x12?\n" +
+	"\rrequest_times\x18\x05 \x03(\v2\x1a.google.protobuf.TimestampR\frequestTimes\x12\x16\n" +
+	"\x06prompt\x18\x06 \x01(\tR\x06prompt\x124\n" +
+	"\x06period\x18\a \x01(\v2\x1c.triflow.diagnosis.v1.PeriodR\x06period\"\xc3\x02\n" +
+	"\vModelAnswer\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x16\n" +
+	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x1d\n" +
+	"\n" +
+	"entity_ids\x18\x03 \x03(\tR\tentityIds\x12#\n" +
+	"\rwhat_happened\x18\x04 \x01(\tR\fwhatHappened\x12\x1b\n" +
+	"\tnext_step\x18\x05 \x01(\tR\bnextStep\x120\n" +
+	"\x05facts\x18\x06 \x03(\v2\x1a.triflow.diagnosis.v1.FactR\x05facts\x124\n" +
+	"\x06period\x18\a \x01(\v2\x1c.triflow.diagnosis.v1.PeriodR\x06period\x12=\n" +
+	"\tagreement\x18\b \x01(\x0e2\x1f.triflow.diagnosis.v1.AgreementR\tagreement\"j\n" +
+	"\x10GetPromptRequest\x12\x1f\n" +
+	"\vincident_id\x18\x01 \x01(\tR\n" +
+	"incidentId\x125\n" +
+	"\x04diff\x18\x02 \x01(\v2!.triflow.diagnosis.v1.DiffRequestR\x04diff\"+\n" +
+	"\x11GetPromptResponse\x12\x16\n" +
+	"\x06prompt\x18\x01 \x01(\tR\x06prompt\"-\n" +
+	"\x1bRequestSecondOpinionRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\x1e\n" +
+	"\x1cRequestSecondOpinionResponse\"N\n" +
 	"\x15ListIdentitiesRequest\x125\n" +
 	"\bend_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\x92\x01\n" +
 	"\x16ListIdentitiesResponse\x12>\n" +
@@ -1287,7 +1851,11 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x10FACT_KIND_CHANGE\x10\b\x12\x14\n" +
 	"\x10FACT_KIND_METRIC\x10\t\x12\x17\n" +
 	"\x13FACT_KIND_UNCHANGED\x10\n" +
-	"*w\n" +
+	"*]\n" +
+	"\tAgreement\x12\x19\n" +
+	"\x15AGREEMENT_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15AGREEMENT_SAME_ENTITY\x10\x01\x12\x1a\n" +
+	"\x16AGREEMENT_OTHER_ENTITY\x10\x02*w\n" +
 	"\x10IdentityLinkKind\x12\"\n" +
 	"\x1eIDENTITY_LINK_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18IDENTITY_LINK_KIND_ALIAS\x10\x01\x12!\n" +
@@ -1306,56 +1874,73 @@ func file_triflow_diagnosis_v1_diff_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_diff_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_diff_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_diagnosis_v1_diff_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_triflow_diagnosis_v1_diff_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_triflow_diagnosis_v1_diff_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_triflow_diagnosis_v1_diff_proto_goTypes = []any{
-	(FactKind)(0),                      // 0: triflow.diagnosis.v1.FactKind
-	(IdentityLinkKind)(0),              // 1: triflow.diagnosis.v1.IdentityLinkKind
-	(*DiffRequest)(nil),                // 2: triflow.diagnosis.v1.DiffRequest
-	(*DiffResponse)(nil),               // 3: triflow.diagnosis.v1.DiffResponse
-	(*Difference)(nil),                 // 4: triflow.diagnosis.v1.Difference
-	(*Period)(nil),                     // 5: triflow.diagnosis.v1.Period
-	(*Fact)(nil),                       // 6: triflow.diagnosis.v1.Fact
-	(*Figure)(nil),                     // 7: triflow.diagnosis.v1.Figure
-	(*FactSource)(nil),                 // 8: triflow.diagnosis.v1.FactSource
-	(*ListIdentitiesRequest)(nil),      // 9: triflow.diagnosis.v1.ListIdentitiesRequest
-	(*ListIdentitiesResponse)(nil),     // 10: triflow.diagnosis.v1.ListIdentitiesResponse
-	(*Identity)(nil),                   // 11: triflow.diagnosis.v1.Identity
-	(*Relation)(nil),                   // 12: triflow.diagnosis.v1.Relation
-	(*IdentityLink)(nil),               // 13: triflow.diagnosis.v1.IdentityLink
-	(*CreateIdentityLinkRequest)(nil),  // 14: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*CreateIdentityLinkResponse)(nil), // 15: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkRequest)(nil),  // 16: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DeleteIdentityLinkResponse)(nil), // 17: triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	(*timestamppb.Timestamp)(nil),      // 18: google.protobuf.Timestamp
+	(FactKind)(0),                        // 0: triflow.diagnosis.v1.FactKind
+	(Agreement)(0),                       // 1: triflow.diagnosis.v1.Agreement
+	(IdentityLinkKind)(0),                // 2: triflow.diagnosis.v1.IdentityLinkKind
+	(*DiffRequest)(nil),                  // 3: triflow.diagnosis.v1.DiffRequest
+	(*DiffResponse)(nil),                 // 4: triflow.diagnosis.v1.DiffResponse
+	(*Difference)(nil),                   // 5: triflow.diagnosis.v1.Difference
+	(*ComparedEntity)(nil),               // 6: triflow.diagnosis.v1.ComparedEntity
+	(*Period)(nil),                       // 7: triflow.diagnosis.v1.Period
+	(*Fact)(nil),                         // 8: triflow.diagnosis.v1.Fact
+	(*Figure)(nil),                       // 9: triflow.diagnosis.v1.Figure
+	(*FactSource)(nil),                   // 10: triflow.diagnosis.v1.FactSource
+	(*SecondOpinion)(nil),                // 11: triflow.diagnosis.v1.SecondOpinion
+	(*ModelAnswer)(nil),                  // 12: triflow.diagnosis.v1.ModelAnswer
+	(*GetPromptRequest)(nil),             // 13: triflow.diagnosis.v1.GetPromptRequest
+	(*GetPromptResponse)(nil),            // 14: triflow.diagnosis.v1.GetPromptResponse
+	(*RequestSecondOpinionRequest)(nil),  // 15: triflow.diagnosis.v1.RequestSecondOpinionRequest
+	(*RequestSecondOpinionResponse)(nil), // 16: triflow.diagnosis.v1.RequestSecondOpinionResponse
+	(*ListIdentitiesRequest)(nil),        // 17: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*ListIdentitiesResponse)(nil),       // 18: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*Identity)(nil),                     // 19: triflow.diagnosis.v1.Identity
+	(*Relation)(nil),                     // 20: triflow.diagnosis.v1.Relation
+	(*IdentityLink)(nil),                 // 21: triflow.diagnosis.v1.IdentityLink
+	(*CreateIdentityLinkRequest)(nil),    // 22: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*CreateIdentityLinkResponse)(nil),   // 23: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkRequest)(nil),    // 24: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DeleteIdentityLinkResponse)(nil),   // 25: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(*timestamppb.Timestamp)(nil),        // 26: google.protobuf.Timestamp
 }
 var file_triflow_diagnosis_v1_diff_proto_depIdxs = []int32{
-	18, // 0: triflow.diagnosis.v1.DiffRequest.start_time:type_name -> google.protobuf.Timestamp
-	18, // 1: triflow.diagnosis.v1.DiffRequest.end_time:type_name -> google.protobuf.Timestamp
-	4,  // 2: triflow.diagnosis.v1.DiffResponse.difference:type_name -> triflow.diagnosis.v1.Difference
-	5,  // 3: triflow.diagnosis.v1.Difference.period:type_name -> triflow.diagnosis.v1.Period
-	5,  // 4: triflow.diagnosis.v1.Difference.baseline:type_name -> triflow.diagnosis.v1.Period
-	6,  // 5: triflow.diagnosis.v1.Difference.facts:type_name -> triflow.diagnosis.v1.Fact
-	18, // 6: triflow.diagnosis.v1.Period.start_time:type_name -> google.protobuf.Timestamp
-	18, // 7: triflow.diagnosis.v1.Period.end_time:type_name -> google.protobuf.Timestamp
-	0,  // 8: triflow.diagnosis.v1.Fact.kind:type_name -> triflow.diagnosis.v1.FactKind
-	18, // 9: triflow.diagnosis.v1.Fact.onset_time:type_name -> google.protobuf.Timestamp
-	7,  // 10: triflow.diagnosis.v1.Fact.figure:type_name -> triflow.diagnosis.v1.Figure
-	7,  // 11: triflow.diagnosis.v1.Fact.baseline_figure:type_name -> triflow.diagnosis.v1.Figure
-	8,  // 12: triflow.diagnosis.v1.Fact.source:type_name -> triflow.diagnosis.v1.FactSource
-	18, // 13: triflow.diagnosis.v1.ListIdentitiesRequest.end_time:type_name -> google.protobuf.Timestamp
-	11, // 14: triflow.diagnosis.v1.ListIdentitiesResponse.identities:type_name -> triflow.diagnosis.v1.Identity
-	13, // 15: triflow.diagnosis.v1.ListIdentitiesResponse.links:type_name -> triflow.diagnosis.v1.IdentityLink
-	12, // 16: triflow.diagnosis.v1.Identity.aliases:type_name -> triflow.diagnosis.v1.Relation
-	12, // 17: triflow.diagnosis.v1.Identity.dependencies:type_name -> triflow.diagnosis.v1.Relation
-	1,  // 18: triflow.diagnosis.v1.IdentityLink.kind:type_name -> triflow.diagnosis.v1.IdentityLinkKind
-	13, // 19: triflow.diagnosis.v1.CreateIdentityLinkRequest.link:type_name -> triflow.diagnosis.v1.IdentityLink
-	13, // 20: triflow.diagnosis.v1.CreateIdentityLinkResponse.link:type_name -> triflow.diagnosis.v1.IdentityLink
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	26, // 0: triflow.diagnosis.v1.DiffRequest.start_time:type_name -> google.protobuf.Timestamp
+	26, // 1: triflow.diagnosis.v1.DiffRequest.end_time:type_name -> google.protobuf.Timestamp
+	5,  // 2: triflow.diagnosis.v1.DiffResponse.difference:type_name -> triflow.diagnosis.v1.Difference
+	11, // 3: triflow.diagnosis.v1.DiffResponse.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
+	7,  // 4: triflow.diagnosis.v1.Difference.period:type_name -> triflow.diagnosis.v1.Period
+	7,  // 5: triflow.diagnosis.v1.Difference.baseline:type_name -> triflow.diagnosis.v1.Period
+	8,  // 6: triflow.diagnosis.v1.Difference.facts:type_name -> triflow.diagnosis.v1.Fact
+	6,  // 7: triflow.diagnosis.v1.Difference.entities:type_name -> triflow.diagnosis.v1.ComparedEntity
+	26, // 8: triflow.diagnosis.v1.Period.start_time:type_name -> google.protobuf.Timestamp
+	26, // 9: triflow.diagnosis.v1.Period.end_time:type_name -> google.protobuf.Timestamp
+	0,  // 10: triflow.diagnosis.v1.Fact.kind:type_name -> triflow.diagnosis.v1.FactKind
+	26, // 11: triflow.diagnosis.v1.Fact.onset_time:type_name -> google.protobuf.Timestamp
+	9,  // 12: triflow.diagnosis.v1.Fact.figure:type_name -> triflow.diagnosis.v1.Figure
+	9,  // 13: triflow.diagnosis.v1.Fact.baseline_figure:type_name -> triflow.diagnosis.v1.Figure
+	10, // 14: triflow.diagnosis.v1.Fact.source:type_name -> triflow.diagnosis.v1.FactSource
+	12, // 15: triflow.diagnosis.v1.SecondOpinion.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
+	26, // 16: triflow.diagnosis.v1.SecondOpinion.request_times:type_name -> google.protobuf.Timestamp
+	7,  // 17: triflow.diagnosis.v1.SecondOpinion.period:type_name -> triflow.diagnosis.v1.Period
+	8,  // 18: triflow.diagnosis.v1.ModelAnswer.facts:type_name -> triflow.diagnosis.v1.Fact
+	7,  // 19: triflow.diagnosis.v1.ModelAnswer.period:type_name -> triflow.diagnosis.v1.Period
+	1,  // 20: triflow.diagnosis.v1.ModelAnswer.agreement:type_name -> triflow.diagnosis.v1.Agreement
+	3,  // 21: triflow.diagnosis.v1.GetPromptRequest.diff:type_name -> triflow.diagnosis.v1.DiffRequest
+	26, // 22: triflow.diagnosis.v1.ListIdentitiesRequest.end_time:type_name -> google.protobuf.Timestamp
+	19, // 23: triflow.diagnosis.v1.ListIdentitiesResponse.identities:type_name -> triflow.diagnosis.v1.Identity
+	21, // 24: triflow.diagnosis.v1.ListIdentitiesResponse.links:type_name -> triflow.diagnosis.v1.IdentityLink
+	20, // 25: triflow.diagnosis.v1.Identity.aliases:type_name -> triflow.diagnosis.v1.Relation
+	20, // 26: triflow.diagnosis.v1.Identity.dependencies:type_name -> triflow.diagnosis.v1.Relation
+	2,  // 27: triflow.diagnosis.v1.IdentityLink.kind:type_name -> triflow.diagnosis.v1.IdentityLinkKind
+	21, // 28: triflow.diagnosis.v1.CreateIdentityLinkRequest.link:type_name -> triflow.diagnosis.v1.IdentityLink
+	21, // 29: triflow.diagnosis.v1.CreateIdentityLinkResponse.link:type_name -> triflow.diagnosis.v1.IdentityLink
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diff_proto_init() }
@@ -1368,8 +1953,8 @@ func file_triflow_diagnosis_v1_diff_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diff_proto_rawDesc), len(file_triflow_diagnosis_v1_diff_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   16,
+			NumEnums:      3,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

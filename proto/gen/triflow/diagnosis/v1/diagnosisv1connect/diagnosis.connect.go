@@ -48,6 +48,12 @@ const (
 	DiagnosisServiceDiagnoseProcedure = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
 	// DiagnosisServiceDiffProcedure is the fully-qualified name of the DiagnosisService's Diff RPC.
 	DiagnosisServiceDiffProcedure = "/triflow.diagnosis.v1.DiagnosisService/Diff"
+	// DiagnosisServiceGetPromptProcedure is the fully-qualified name of the DiagnosisService's
+	// GetPrompt RPC.
+	DiagnosisServiceGetPromptProcedure = "/triflow.diagnosis.v1.DiagnosisService/GetPrompt"
+	// DiagnosisServiceRequestSecondOpinionProcedure is the fully-qualified name of the
+	// DiagnosisService's RequestSecondOpinion RPC.
+	DiagnosisServiceRequestSecondOpinionProcedure = "/triflow.diagnosis.v1.DiagnosisService/RequestSecondOpinion"
 	// DiagnosisServiceListIdentitiesProcedure is the fully-qualified name of the DiagnosisService's
 	// ListIdentities RPC.
 	DiagnosisServiceListIdentitiesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListIdentities"
@@ -131,6 +137,13 @@ type DiagnosisServiceClient interface {
 	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
 	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
 	Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error)
+	// GetPrompt returns the text that a language model would be sent, whether or not one is configured. Errors: those of
+	// GetIncident and Diff; FAILED_PRECONDITION if there are no facts.
+	GetPrompt(context.Context, *connect.Request[v1.GetPromptRequest]) (*connect.Response[v1.GetPromptResponse], error)
+	// RequestSecondOpinion queues a request to the configured language model, unless one is pending. The result appears
+	// in Incident.second_opinion. Errors: NOT_FOUND; FAILED_PRECONDITION if the tenant has no model or the incident no
+	// facts; RESOURCE_EXHAUSTED at the limit of the incident, the day or the queue.
+	RequestSecondOpinion(context.Context, *connect.Request[v1.RequestSecondOpinionRequest]) (*connect.Response[v1.RequestSecondOpinionResponse], error)
 	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
 	ListIdentities(context.Context, *connect.Request[v1.ListIdentitiesRequest]) (*connect.Response[v1.ListIdentitiesResponse], error)
 	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
@@ -234,6 +247,18 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			httpClient,
 			baseURL+DiagnosisServiceDiffProcedure,
 			connect.WithSchema(diagnosisServiceMethods.ByName("Diff")),
+			connect.WithClientOptions(opts...),
+		),
+		getPrompt: connect.NewClient[v1.GetPromptRequest, v1.GetPromptResponse](
+			httpClient,
+			baseURL+DiagnosisServiceGetPromptProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("GetPrompt")),
+			connect.WithClientOptions(opts...),
+		),
+		requestSecondOpinion: connect.NewClient[v1.RequestSecondOpinionRequest, v1.RequestSecondOpinionResponse](
+			httpClient,
+			baseURL+DiagnosisServiceRequestSecondOpinionProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("RequestSecondOpinion")),
 			connect.WithClientOptions(opts...),
 		),
 		listIdentities: connect.NewClient[v1.ListIdentitiesRequest, v1.ListIdentitiesResponse](
@@ -373,33 +398,35 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 
 // diagnosisServiceClient implements DiagnosisServiceClient.
 type diagnosisServiceClient struct {
-	listIncidents       *connect.Client[v1.ListIncidentsRequest, v1.ListIncidentsResponse]
-	getIncident         *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
-	getIncidentReport   *connect.Client[v1.GetIncidentReportRequest, v1.GetIncidentReportResponse]
-	diagnose            *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
-	diff                *connect.Client[v1.DiffRequest, v1.DiffResponse]
-	listIdentities      *connect.Client[v1.ListIdentitiesRequest, v1.ListIdentitiesResponse]
-	createIdentityLink  *connect.Client[v1.CreateIdentityLinkRequest, v1.CreateIdentityLinkResponse]
-	deleteIdentityLink  *connect.Client[v1.DeleteIdentityLinkRequest, v1.DeleteIdentityLinkResponse]
-	submitFeedback      *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
-	acknowledgeIncident *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
-	resolveIncident     *connect.Client[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse]
-	addNote             *connect.Client[v1.AddNoteRequest, v1.AddNoteResponse]
-	setDisposition      *connect.Client[v1.SetDispositionRequest, v1.SetDispositionResponse]
-	checkRecovery       *connect.Client[v1.CheckRecoveryRequest, v1.CheckRecoveryResponse]
-	reportAction        *connect.Client[v1.ReportActionRequest, v1.ReportActionResponse]
-	reportOutcome       *connect.Client[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse]
-	reportChange        *connect.Client[v1.ReportChangeRequest, v1.ReportChangeResponse]
-	listChanges         *connect.Client[v1.ListChangesRequest, v1.ListChangesResponse]
-	createMute          *connect.Client[v1.CreateMuteRequest, v1.CreateMuteResponse]
-	listMutes           *connect.Client[v1.ListMutesRequest, v1.ListMutesResponse]
-	endMute             *connect.Client[v1.EndMuteRequest, v1.EndMuteResponse]
-	getRules            *connect.Client[v1.GetRulesRequest, v1.GetRulesResponse]
-	updateRules         *connect.Client[v1.UpdateRulesRequest, v1.UpdateRulesResponse]
-	previewRules        *connect.Client[v1.PreviewRulesRequest, v1.PreviewRulesResponse]
-	listServiceStates   *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
-	listMetricMeanings  *connect.Client[v1.ListMetricMeaningsRequest, v1.ListMetricMeaningsResponse]
-	listTenants         *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
+	listIncidents        *connect.Client[v1.ListIncidentsRequest, v1.ListIncidentsResponse]
+	getIncident          *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
+	getIncidentReport    *connect.Client[v1.GetIncidentReportRequest, v1.GetIncidentReportResponse]
+	diagnose             *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
+	diff                 *connect.Client[v1.DiffRequest, v1.DiffResponse]
+	getPrompt            *connect.Client[v1.GetPromptRequest, v1.GetPromptResponse]
+	requestSecondOpinion *connect.Client[v1.RequestSecondOpinionRequest, v1.RequestSecondOpinionResponse]
+	listIdentities       *connect.Client[v1.ListIdentitiesRequest, v1.ListIdentitiesResponse]
+	createIdentityLink   *connect.Client[v1.CreateIdentityLinkRequest, v1.CreateIdentityLinkResponse]
+	deleteIdentityLink   *connect.Client[v1.DeleteIdentityLinkRequest, v1.DeleteIdentityLinkResponse]
+	submitFeedback       *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
+	acknowledgeIncident  *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
+	resolveIncident      *connect.Client[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse]
+	addNote              *connect.Client[v1.AddNoteRequest, v1.AddNoteResponse]
+	setDisposition       *connect.Client[v1.SetDispositionRequest, v1.SetDispositionResponse]
+	checkRecovery        *connect.Client[v1.CheckRecoveryRequest, v1.CheckRecoveryResponse]
+	reportAction         *connect.Client[v1.ReportActionRequest, v1.ReportActionResponse]
+	reportOutcome        *connect.Client[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse]
+	reportChange         *connect.Client[v1.ReportChangeRequest, v1.ReportChangeResponse]
+	listChanges          *connect.Client[v1.ListChangesRequest, v1.ListChangesResponse]
+	createMute           *connect.Client[v1.CreateMuteRequest, v1.CreateMuteResponse]
+	listMutes            *connect.Client[v1.ListMutesRequest, v1.ListMutesResponse]
+	endMute              *connect.Client[v1.EndMuteRequest, v1.EndMuteResponse]
+	getRules             *connect.Client[v1.GetRulesRequest, v1.GetRulesResponse]
+	updateRules          *connect.Client[v1.UpdateRulesRequest, v1.UpdateRulesResponse]
+	previewRules         *connect.Client[v1.PreviewRulesRequest, v1.PreviewRulesResponse]
+	listServiceStates    *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
+	listMetricMeanings   *connect.Client[v1.ListMetricMeaningsRequest, v1.ListMetricMeaningsResponse]
+	listTenants          *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
 }
 
 // ListIncidents calls triflow.diagnosis.v1.DiagnosisService.ListIncidents.
@@ -425,6 +452,16 @@ func (c *diagnosisServiceClient) Diagnose(ctx context.Context, req *connect.Requ
 // Diff calls triflow.diagnosis.v1.DiagnosisService.Diff.
 func (c *diagnosisServiceClient) Diff(ctx context.Context, req *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error) {
 	return c.diff.CallUnary(ctx, req)
+}
+
+// GetPrompt calls triflow.diagnosis.v1.DiagnosisService.GetPrompt.
+func (c *diagnosisServiceClient) GetPrompt(ctx context.Context, req *connect.Request[v1.GetPromptRequest]) (*connect.Response[v1.GetPromptResponse], error) {
+	return c.getPrompt.CallUnary(ctx, req)
+}
+
+// RequestSecondOpinion calls triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion.
+func (c *diagnosisServiceClient) RequestSecondOpinion(ctx context.Context, req *connect.Request[v1.RequestSecondOpinionRequest]) (*connect.Response[v1.RequestSecondOpinionResponse], error) {
+	return c.requestSecondOpinion.CallUnary(ctx, req)
 }
 
 // ListIdentities calls triflow.diagnosis.v1.DiagnosisService.ListIdentities.
@@ -553,6 +590,13 @@ type DiagnosisServiceHandler interface {
 	// has an incident. Errors: INVALID_ARGUMENT; NOT_FOUND if the period has no telemetry, or nothing
 	// matches the service, route or environment; RESOURCE_EXHAUSTED if the period has too many rows.
 	Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error)
+	// GetPrompt returns the text that a language model would be sent, whether or not one is configured. Errors: those of
+	// GetIncident and Diff; FAILED_PRECONDITION if there are no facts.
+	GetPrompt(context.Context, *connect.Request[v1.GetPromptRequest]) (*connect.Response[v1.GetPromptResponse], error)
+	// RequestSecondOpinion queues a request to the configured language model, unless one is pending. The result appears
+	// in Incident.second_opinion. Errors: NOT_FOUND; FAILED_PRECONDITION if the tenant has no model or the incident no
+	// facts; RESOURCE_EXHAUSTED at the limit of the incident, the day or the queue.
+	RequestSecondOpinion(context.Context, *connect.Request[v1.RequestSecondOpinionRequest]) (*connect.Response[v1.RequestSecondOpinionResponse], error)
 	// ListIdentities returns the names, replicas and dependencies of each entity, as facts use them.
 	ListIdentities(context.Context, *connect.Request[v1.ListIdentitiesRequest]) (*connect.Response[v1.ListIdentitiesResponse], error)
 	// CreateIdentityLink declares an alias or a dependency. An alias replaces an earlier one from the same
@@ -652,6 +696,18 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		DiagnosisServiceDiffProcedure,
 		svc.Diff,
 		connect.WithSchema(diagnosisServiceMethods.ByName("Diff")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceGetPromptHandler := connect.NewUnaryHandler(
+		DiagnosisServiceGetPromptProcedure,
+		svc.GetPrompt,
+		connect.WithSchema(diagnosisServiceMethods.ByName("GetPrompt")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceRequestSecondOpinionHandler := connect.NewUnaryHandler(
+		DiagnosisServiceRequestSecondOpinionProcedure,
+		svc.RequestSecondOpinion,
+		connect.WithSchema(diagnosisServiceMethods.ByName("RequestSecondOpinion")),
 		connect.WithHandlerOptions(opts...),
 	)
 	diagnosisServiceListIdentitiesHandler := connect.NewUnaryHandler(
@@ -798,6 +854,10 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceDiagnoseHandler.ServeHTTP(w, r)
 		case DiagnosisServiceDiffProcedure:
 			diagnosisServiceDiffHandler.ServeHTTP(w, r)
+		case DiagnosisServiceGetPromptProcedure:
+			diagnosisServiceGetPromptHandler.ServeHTTP(w, r)
+		case DiagnosisServiceRequestSecondOpinionProcedure:
+			diagnosisServiceRequestSecondOpinionHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListIdentitiesProcedure:
 			diagnosisServiceListIdentitiesHandler.ServeHTTP(w, r)
 		case DiagnosisServiceCreateIdentityLinkProcedure:
@@ -869,6 +929,14 @@ func (UnimplementedDiagnosisServiceHandler) Diagnose(context.Context, *connect.R
 
 func (UnimplementedDiagnosisServiceHandler) Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.Diff is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) GetPrompt(context.Context, *connect.Request[v1.GetPromptRequest]) (*connect.Response[v1.GetPromptResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.GetPrompt is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) RequestSecondOpinion(context.Context, *connect.Request[v1.RequestSecondOpinionRequest]) (*connect.Response[v1.RequestSecondOpinionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) ListIdentities(context.Context, *connect.Request[v1.ListIdentitiesRequest]) (*connect.Response[v1.ListIdentitiesResponse], error) {

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/diff.proto.
  */
 export const file_triflow_diagnosis_v1_diff: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2RpYWdub3Npcy92MS9kaWZmLnByb3RvEhR0cmlmbG93LmRpYWdub3Npcy52MSKvAQoLRGlmZlJlcXVlc3QSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB3NlcnZpY2UYAyABKAkSDQoFcm91dGUYBCABKAkSEwoLZW52aXJvbm1lbnQYBSABKAkSDQoFbGltaXQYBiABKAUiRAoMRGlmZlJlc3BvbnNlEjQKCmRpZmZlcmVuY2UYASABKAsyIC50cmlmbG93LmRpYWdub3Npcy52MS5EaWZmZXJlbmNlIoYCCgpEaWZmZXJlbmNlEiwKBnBlcmlvZBgBIAEoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlBlcmlvZBIuCghiYXNlbGluZRgCIAMoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlBlcmlvZBIPCgdzdW1tYXJ5GAMgASgJEikKBWZhY3RzGAQgAygLMhoudHJpZmxvdy5kaWFnbm9zaXMudjEuRmFjdBIVCg1vbWl0dGVkX2ZhY3RzGAUgASgFEhAKCHdhcm5pbmdzGAYgAygJEhAKCHNlcnZpY2VzGAcgAygJEg4KBnJvdXRlcxgIIAMoCRITCgtlbnZpcm9ubWVudBgJIAEoCSJmCgZQZXJpb2QSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIq4CCgRGYWN0EiwKBGtpbmQYASABKA4yHi50cmlmbG93LmRpYWdub3Npcy52MS5GYWN0S2luZBIMCgR0ZXh0GAIgASgJEg8KB25vdGFibGUYAyABKAgSEgoKZW50aXR5X2lkcxgEIAMoCRIuCgpvbnNldF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCgZmaWd1cmUYBiABKAsyHC50cmlmbG93LmRpYWdub3Npcy52MS5GaWd1cmUSNQoPYmFzZWxpbmVfZmlndXJlGAcgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuRmlndXJlEjAKBnNvdXJjZRgIIAEoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkZhY3RTb3VyY2UiJgoGRmlndXJlEg0KBXZhbHVlGAEgASgBEg0KBXRvdGFsGAIgASgBImsKCkZhY3RTb3VyY2USEgoKc2VydmljZV9pZBgBIAEoCRIRCglzcGFuX25hbWUYAiABKAkSEQoJdHJhY2VfaWRzGAMgAygJEhMKC3RlbXBsYXRlX2lkGAQgASgJEg4KBm1ldHJpYxgFIAEoCSJFChVMaXN0SWRlbnRpdGllc1JlcXVlc3QSLAoIZW5kX3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIn8KFkxpc3RJZGVudGl0aWVzUmVzcG9uc2USMgoKaWRlbnRpdGllcxgBIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLklkZW50aXR5EjEKBWxpbmtzGAIgAygLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHlMaW5rIp0BCghJZGVudGl0eRIKCgJpZBgBIAEoCRIMCgRuYW1lGAIgASgJEi8KB2FsaWFzZXMYAyADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5SZWxhdGlvbhIQCghyZXBsaWNhcxgEIAMoCRI0CgxkZXBlbmRlbmNpZXMYBSADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5SZWxhdGlvbiIqCghSZWxhdGlvbhIMCgRuYW1lGAEgASgJEhAKCGV2aWRlbmNlGAIgASgJInwKDElkZW50aXR5TGluaxIKCgJpZBgBIAEoCRI0CgRraW5kGAIgASgOMiYudHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHlMaW5rS2luZBIMCgRmcm9tGAMgASgJEgoKAnRvGAQgASgJEhAKCGV2aWRlbmNlGAUgASgJIk0KGUNyZWF0ZUlkZW50aXR5TGlua1JlcXVlc3QSMAoEbGluaxgBIAEoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLklkZW50aXR5TGluayJOChpDcmVhdGVJZGVudGl0eUxpbmtSZXNwb25zZRIwCgRsaW5rGAEgASgLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHlMaW5rIicKGURlbGV0ZUlkZW50aXR5TGlua1JlcXVlc3QSCgoCaWQYASABKAkiHAoaRGVsZXRlSWRlbnRpdHlMaW5rUmVzcG9uc2UqgwIKCEZhY3RLaW5kEhkKFUZBQ1RfS0lORF9VTlNQRUNJRklFRBAAEhMKD0ZBQ1RfS0lORF9FTlRSWRABEhUKEUZBQ1RfS0lORF9GQUlMVVJFEAISEgoORkFDVF9LSU5EX1RJTUUQAxIYChRGQUNUX0tJTkRfVU5GSU5JU0hFRBAEEhMKD0ZBQ1RfS0lORF9DT1VOVBAFEhEKDUZBQ1RfS0lORF9MT0cQBhIVChFGQUNUX0tJTkRfUkVQTElDQRAHEhQKEEZBQ1RfS0lORF9DSEFOR0UQCBIUChBGQUNUX0tJTkRfTUVUUklDEAkSFwoTRkFDVF9LSU5EX1VOQ0hBTkdFRBAKKncKEElkZW50aXR5TGlua0tpbmQSIgoeSURFTlRJVFlfTElOS19LSU5EX1VOU1BFQ0lGSUVEEAASHAoYSURFTlRJVFlfTElOS19LSU5EX0FMSUFTEAESIQodSURFTlRJVFlfTElOS19LSU5EX0RFUEVOREVOQ1kQAkLeAQoYY29tLnRyaWZsb3cuZGlhZ25vc2lzLnYxQglEaWZmUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2RpYWdub3Npcy92MS9kaWZmLnByb3RvEhR0cmlmbG93LmRpYWdub3Npcy52MSKvAQoLRGlmZlJlcXVlc3QSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB3NlcnZpY2UYAyABKAkSDQoFcm91dGUYBCABKAkSEwoLZW52aXJvbm1lbnQYBSABKAkSDQoFbGltaXQYBiABKAUigQEKDERpZmZSZXNwb25zZRI0CgpkaWZmZXJlbmNlGAEgASgLMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuRGlmZmVyZW5jZRI7Cg5zZWNvbmRfb3BpbmlvbhgCIAEoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNlY29uZE9waW5pb24ivgIKCkRpZmZlcmVuY2USLAoGcGVyaW9kGAEgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kEi4KCGJhc2VsaW5lGAIgAygLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kEg8KB3N1bW1hcnkYAyABKAkSKQoFZmFjdHMYBCADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5GYWN0EhUKDW9taXR0ZWRfZmFjdHMYBSABKAUSEAoId2FybmluZ3MYBiADKAkSEAoIc2VydmljZXMYByADKAkSDgoGcm91dGVzGAggAygJEhMKC2Vudmlyb25tZW50GAkgASgJEjYKCGVudGl0aWVzGAogAygLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuQ29tcGFyZWRFbnRpdHkiUQoOQ29tcGFyZWRFbnRpdHkSCgoCaWQYASABKAkSDAoEbmFtZRgCIAEoCRIPCgdhbGlhc2VzGAMgAygJEhQKDGRlcGVuZGVuY2llcxgEIAMoCSJmCgZQZXJpb2QSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIq4CCgRGYWN0EiwKBGtpbmQYASABKA4yHi50cmlmbG93LmRpYWdub3Npcy52MS5GYWN0S2luZBIMCgR0ZXh0GAIgASgJEg8KB25vdGFibGUYAyABKAgSEgoKZW50aXR5X2lkcxgEIAMoCRIuCgpvbnNldF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCgZmaWd1cmUYBiABKAsyHC50cmlmbG93LmRpYWdub3Npcy52MS5GaWd1cmUSNQoPYmFzZWxpbmVfZmlndXJlGAcgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuRmlndXJlEjAKBnNvdXJjZRgIIAEoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkZhY3RTb3VyY2UiJgoGRmlndXJlEg0KBXZhbHVlGAEgASgBEg0KBXRvdGFsGAIgASgBImsKCkZhY3RTb3VyY2USEgoKc2VydmljZV9pZBgBIAEoCRIRCglzcGFuX25hbWUYAiABKAkSEQoJdHJhY2VfaWRzGAMgAygJEhMKC3RlbXBsYXRlX2lkGAQgASgJEg4KBm1ldHJpYxgFIAEoCSLiAQoNU2Vjb25kT3BpbmlvbhINCgVtb2RlbBgBIAEoCRIxCgZhbnN3ZXIYAiABKAsyIS50cmlmbG93LmRpYWdub3Npcy52MS5Nb2RlbEFuc3dlchINCgVlcnJvchgDIAEoCRIPCgdwZW5kaW5nGAQgASgIEjEKDXJlcXVlc3RfdGltZXMYBSADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnByb21wdBgGIAEoCRIsCgZwZXJpb2QYByABKAsyHC50cmlmbG93LmRpYWdub3Npcy52MS5QZXJpb2Qi9wEKC01vZGVsQW5zd2VyEg0KBW1vZGVsGAEgASgJEg4KBmVudGl0eRgCIAEoCRISCgplbnRpdHlfaWRzGAMgAygJEhUKDXdoYXRfaGFwcGVuZWQYBCABKAkSEQoJbmV4dF9zdGVwGAUgASgJEikKBWZhY3RzGAYgAygLMhoudHJpZmxvdy5kaWFnbm9zaXMudjEuRmFjdBIsCgZwZXJpb2QYByABKAsyHC50cmlmbG93LmRpYWdub3Npcy52MS5QZXJpb2QSMgoJYWdyZWVtZW50GAggASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQWdyZWVtZW50IlgKEEdldFByb21wdFJlcXVlc3QSEwoLaW5jaWRlbnRfaWQYASABKAkSLwoEZGlmZhgCIAEoCzIhLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkRpZmZSZXF1ZXN0IiMKEUdldFByb21wdFJlc3BvbnNlEg4KBnByb21wdBgBIAEoCSIpChtSZXF1ZXN0U2Vjb25kT3BpbmlvblJlcXVlc3QSCgoCaWQYASABKAkiHgocUmVxdWVzdFNlY29uZE9waW5pb25SZXNwb25zZSJFChVMaXN0SWRlbnRpdGllc1JlcXVlc3QSLAoIZW5kX3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIn8KFkxpc3RJZGVudGl0aWVzUmVzcG9uc2USMgoKaWRlbnRpdGllcxgBIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLklkZW50aXR5EjEKBWxpbmtzGAIgAygLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHlMaW5rIp0BCghJZGVudGl0eRIKCgJpZBgBIAEoCRIMCgRuYW1lGAIgASgJEi8KB2FsaWFzZXMYAyADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5SZWxhdGlvbhIQCghyZXBsaWNhcxgEIAMoCRI0CgxkZXBlbmRlbmNpZXMYBSADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5SZWxhdGlvbiIqCghSZWxhdGlvbhIMCgRuYW1lGAEgASgJEhAKCGV2aWRlbmNlGAIgASgJInwKDElkZW50aXR5TGluaxIKCgJpZBgBIAEoCRI0CgRraW5kGAIgASgOMiYudHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHlMaW5rS2luZBIMCgRmcm9tGAMgASgJEgoKAnRvGAQgASgJEhAKCGV2aWRlbmNlGAUgASgJIk0KGUNyZWF0ZUlkZW50aXR5TGlua1JlcXVlc3QSMAoEbGluaxgBIAEoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLklkZW50aXR5TGluayJOChpDcmVhdGVJZGVudGl0eUxpbmtSZXNwb25zZRIwCgRsaW5rGAEgASgLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHlMaW5rIicKGURlbGV0ZUlkZW50aXR5TGlua1JlcXVlc3QSCgoCaWQYASABKAkiHAoaRGVsZXRlSWRlbnRpdHlMaW5rUmVzcG9uc2UqgwIKCEZhY3RLaW5kEhkKFUZBQ1RfS0lORF9VTlNQRUNJRklFRBAAEhMKD0ZBQ1RfS0lORF9FTlRSWRABEhUKEUZBQ1RfS0lORF9GQUlMVVJFEAISEgoORkFDVF9LSU5EX1RJTUUQAxIYChRGQUNUX0tJTkRfVU5GSU5JU0hFRBAEEhMKD0ZBQ1RfS0lORF9DT1VOVBAFEhEKDUZBQ1RfS0lORF9MT0cQBhIVChFGQUNUX0tJTkRfUkVQTElDQRAHEhQKEEZBQ1RfS0lORF9DSEFOR0UQCBIUChBGQUNUX0tJTkRfTUVUUklDEAkSFwoTRkFDVF9LSU5EX1VOQ0hBTkdFRBAKKl0KCUFncmVlbWVudBIZChVBR1JFRU1FTlRfVU5TUEVDSUZJRUQQABIZChVBR1JFRU1FTlRfU0FNRV9FTlRJVFkQARIaChZBR1JFRU1FTlRfT1RIRVJfRU5USVRZEAIqdwoQSWRlbnRpdHlMaW5rS2luZBIiCh5JREVOVElUWV9MSU5LX0tJTkRfVU5TUEVDSUZJRUQQABIcChhJREVOVElUWV9MSU5LX0tJTkRfQUxJQVMQARIhCh1JREVOVElUWV9MSU5LX0tJTkRfREVQRU5ERU5DWRACQt4BChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCCURpZmZQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * DiffRequest selects a period and a part of the system.
@@ -82,6 +82,13 @@ export type DiffResponse = Message<"triflow.diagnosis.v1.DiffResponse"> & {
    * @generated from field: triflow.diagnosis.v1.Difference difference = 1;
    */
   difference?: Difference | undefined;
+
+  /**
+   * Set only in the output of "triflow diff" with a language model.
+   *
+   * @generated from field: triflow.diagnosis.v1.SecondOpinion second_opinion = 2;
+   */
+  secondOpinion?: SecondOpinion | undefined;
 };
 
 /**
@@ -155,6 +162,13 @@ export type Difference = Message<"triflow.diagnosis.v1.Difference"> & {
    * @generated from field: string environment = 9;
    */
   environment: string;
+
+  /**
+   * The entities of the facts, in their order, followed by their direct dependencies. At most 50. Lists omit them.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.ComparedEntity entities = 10;
+   */
+  entities: ComparedEntity[];
 };
 
 /**
@@ -163,6 +177,46 @@ export type Difference = Message<"triflow.diagnosis.v1.Difference"> & {
  */
 export const DifferenceSchema: GenMessage<Difference> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diff, 2);
+
+/**
+ * ComparedEntity is a part of the identity table at the time of a comparison.
+ *
+ * @generated from message triflow.diagnosis.v1.ComparedEntity
+ */
+export type ComparedEntity = Message<"triflow.diagnosis.v1.ComparedEntity"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * The name in facts.
+   *
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * Up to 20 other names and IDs.
+   *
+   * @generated from field: repeated string aliases = 3;
+   */
+  aliases: string[];
+
+  /**
+   * The names of up to 20 entities that it depends on.
+   *
+   * @generated from field: repeated string dependencies = 4;
+   */
+  dependencies: string[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ComparedEntity.
+ * Use `create(ComparedEntitySchema)` to create a new message.
+ */
+export const ComparedEntitySchema: GenMessage<ComparedEntity> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 3);
 
 /**
  * Period is a range of event time. It excludes its start and includes its end.
@@ -186,7 +240,7 @@ export type Period = Message<"triflow.diagnosis.v1.Period"> & {
  * Use `create(PeriodSchema)` to create a new message.
  */
 export const PeriodSchema: GenMessage<Period> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 3);
+  messageDesc(file_triflow_diagnosis_v1_diff, 4);
 
 /**
  * Fact is a counted difference between a period and its baseline. Credentials in it are masked.
@@ -248,7 +302,7 @@ export type Fact = Message<"triflow.diagnosis.v1.Fact"> & {
  * Use `create(FactSchema)` to create a new message.
  */
 export const FactSchema: GenMessage<Fact> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 4);
+  messageDesc(file_triflow_diagnosis_v1_diff, 5);
 
 /**
  * Figure is a measurement of one period. Counts of spans are weighted by upstream sampling.
@@ -274,7 +328,7 @@ export type Figure = Message<"triflow.diagnosis.v1.Figure"> & {
  * Use `create(FigureSchema)` to create a new message.
  */
 export const FigureSchema: GenMessage<Figure> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 5);
+  messageDesc(file_triflow_diagnosis_v1_diff, 6);
 
 /**
  * FactSource locates the telemetry of a fact. Fields that do not apply are empty.
@@ -319,7 +373,212 @@ export type FactSource = Message<"triflow.diagnosis.v1.FactSource"> & {
  * Use `create(FactSourceSchema)` to create a new message.
  */
 export const FactSourceSchema: GenMessage<FactSource> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 6);
+  messageDesc(file_triflow_diagnosis_v1_diff, 7);
+
+/**
+ * SecondOpinion is what a language model has said about some facts. It has no effect on pages, severities, verdicts
+ * or plans.
+ *
+ * @generated from message triflow.diagnosis.v1.SecondOpinion
+ */
+export type SecondOpinion = Message<"triflow.diagnosis.v1.SecondOpinion"> & {
+  /**
+   * The model that was asked last or, before the first request, the configured one.
+   *
+   * @generated from field: string model = 1;
+   */
+  model: string;
+
+  /**
+   * The latest valid answer. It is unset if there is none.
+   *
+   * @generated from field: triflow.diagnosis.v1.ModelAnswer answer = 2;
+   */
+  answer?: ModelAnswer | undefined;
+
+  /**
+   * One sentence that says why the latest request was not sent or gave no answer. It may be empty.
+   *
+   * @generated from field: string error = 3;
+   */
+  error: string;
+
+  /**
+   * Whether a request is waiting or running.
+   *
+   * @generated from field: bool pending = 4;
+   */
+  pending: boolean;
+
+  /**
+   * The wall-clock times of the requests, oldest first. An incident has at most three.
+   *
+   * @generated from field: repeated google.protobuf.Timestamp request_times = 5;
+   */
+  requestTimes: Timestamp[];
+
+  /**
+   * The whole text of the latest request. Lists omit it.
+   *
+   * @generated from field: string prompt = 6;
+   */
+  prompt: string;
+
+  /**
+   * The period of the facts in that text.
+   *
+   * @generated from field: triflow.diagnosis.v1.Period period = 7;
+   */
+  period?: Period | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.SecondOpinion.
+ * Use `create(SecondOpinionSchema)` to create a new message.
+ */
+export const SecondOpinionSchema: GenMessage<SecondOpinion> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 8);
+
+/**
+ * ModelAnswer is untrusted. Its strings are single lines of plain text without links or mentions, and must not be
+ * rendered as markup.
+ *
+ * @generated from message triflow.diagnosis.v1.ModelAnswer
+ */
+export type ModelAnswer = Message<"triflow.diagnosis.v1.ModelAnswer"> & {
+  /**
+   * @generated from field: string model = 1;
+   */
+  model: string;
+
+  /**
+   * The name of the faulty entity. It is empty if the model has answered "unknown".
+   *
+   * @generated from field: string entity = 2;
+   */
+  entity: string;
+
+  /**
+   * The ID of that entity, followed by its aliases. It is empty if the prompt has listed no such entity, as for a
+   * dependency that only an error mentions.
+   *
+   * @generated from field: repeated string entity_ids = 3;
+   */
+  entityIds: string[];
+
+  /**
+   * @generated from field: string what_happened = 4;
+   */
+  whatHappened: string;
+
+  /**
+   * @generated from field: string next_step = 5;
+   */
+  nextStep: string;
+
+  /**
+   * The one to five facts that the answer rests on, as they were sent.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.Fact facts = 6;
+   */
+  facts: Fact[];
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Period period = 7;
+   */
+  period?: Period | undefined;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Agreement agreement = 8;
+   */
+  agreement: Agreement;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ModelAnswer.
+ * Use `create(ModelAnswerSchema)` to create a new message.
+ */
+export const ModelAnswerSchema: GenMessage<ModelAnswer> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 9);
+
+/**
+ * GetPromptRequest selects the facts of an incident or, without incident_id, of a period.
+ *
+ * @generated from message triflow.diagnosis.v1.GetPromptRequest
+ */
+export type GetPromptRequest = Message<"triflow.diagnosis.v1.GetPromptRequest"> & {
+  /**
+   * @generated from field: string incident_id = 1;
+   */
+  incidentId: string;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.DiffRequest diff = 2;
+   */
+  diff?: DiffRequest | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.GetPromptRequest.
+ * Use `create(GetPromptRequestSchema)` to create a new message.
+ */
+export const GetPromptRequestSchema: GenMessage<GetPromptRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 10);
+
+/**
+ * GetPromptResponse contains the prompt.
+ *
+ * @generated from message triflow.diagnosis.v1.GetPromptResponse
+ */
+export type GetPromptResponse = Message<"triflow.diagnosis.v1.GetPromptResponse"> & {
+  /**
+   * The only message of a request to the model, with at most 4,000 tokens. Credentials in it are masked.
+   *
+   * @generated from field: string prompt = 1;
+   */
+  prompt: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.GetPromptResponse.
+ * Use `create(GetPromptResponseSchema)` to create a new message.
+ */
+export const GetPromptResponseSchema: GenMessage<GetPromptResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 11);
+
+/**
+ * RequestSecondOpinionRequest identifies an incident.
+ *
+ * @generated from message triflow.diagnosis.v1.RequestSecondOpinionRequest
+ */
+export type RequestSecondOpinionRequest = Message<"triflow.diagnosis.v1.RequestSecondOpinionRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.RequestSecondOpinionRequest.
+ * Use `create(RequestSecondOpinionRequestSchema)` to create a new message.
+ */
+export const RequestSecondOpinionRequestSchema: GenMessage<RequestSecondOpinionRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 12);
+
+/**
+ * RequestSecondOpinionResponse is empty.
+ *
+ * @generated from message triflow.diagnosis.v1.RequestSecondOpinionResponse
+ */
+export type RequestSecondOpinionResponse = Message<"triflow.diagnosis.v1.RequestSecondOpinionResponse"> & {
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.RequestSecondOpinionResponse.
+ * Use `create(RequestSecondOpinionResponseSchema)` to create a new message.
+ */
+export const RequestSecondOpinionResponseSchema: GenMessage<RequestSecondOpinionResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 13);
 
 /**
  * ListIdentitiesRequest selects the telemetry from which the table is built.
@@ -340,7 +599,7 @@ export type ListIdentitiesRequest = Message<"triflow.diagnosis.v1.ListIdentities
  * Use `create(ListIdentitiesRequestSchema)` to create a new message.
  */
 export const ListIdentitiesRequestSchema: GenMessage<ListIdentitiesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 7);
+  messageDesc(file_triflow_diagnosis_v1_diff, 14);
 
 /**
  * ListIdentitiesResponse is the identity table.
@@ -368,7 +627,7 @@ export type ListIdentitiesResponse = Message<"triflow.diagnosis.v1.ListIdentitie
  * Use `create(ListIdentitiesResponseSchema)` to create a new message.
  */
 export const ListIdentitiesResponseSchema: GenMessage<ListIdentitiesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 8);
+  messageDesc(file_triflow_diagnosis_v1_diff, 15);
 
 /**
  * Identity describes one entity.
@@ -411,7 +670,7 @@ export type Identity = Message<"triflow.diagnosis.v1.Identity"> & {
  * Use `create(IdentitySchema)` to create a new message.
  */
 export const IdentitySchema: GenMessage<Identity> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 9);
+  messageDesc(file_triflow_diagnosis_v1_diff, 16);
 
 /**
  * Relation is an alias or a dependency of an entity.
@@ -437,7 +696,7 @@ export type Relation = Message<"triflow.diagnosis.v1.Relation"> & {
  * Use `create(RelationSchema)` to create a new message.
  */
 export const RelationSchema: GenMessage<Relation> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 10);
+  messageDesc(file_triflow_diagnosis_v1_diff, 17);
 
 /**
  * IdentityLink is a stored row of the identity table.
@@ -482,7 +741,7 @@ export type IdentityLink = Message<"triflow.diagnosis.v1.IdentityLink"> & {
  * Use `create(IdentityLinkSchema)` to create a new message.
  */
 export const IdentityLinkSchema: GenMessage<IdentityLink> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 11);
+  messageDesc(file_triflow_diagnosis_v1_diff, 18);
 
 /**
  * CreateIdentityLinkRequest contains the link.
@@ -501,7 +760,7 @@ export type CreateIdentityLinkRequest = Message<"triflow.diagnosis.v1.CreateIden
  * Use `create(CreateIdentityLinkRequestSchema)` to create a new message.
  */
 export const CreateIdentityLinkRequestSchema: GenMessage<CreateIdentityLinkRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 12);
+  messageDesc(file_triflow_diagnosis_v1_diff, 19);
 
 /**
  * CreateIdentityLinkResponse contains the stored link.
@@ -520,7 +779,7 @@ export type CreateIdentityLinkResponse = Message<"triflow.diagnosis.v1.CreateIde
  * Use `create(CreateIdentityLinkResponseSchema)` to create a new message.
  */
 export const CreateIdentityLinkResponseSchema: GenMessage<CreateIdentityLinkResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 13);
+  messageDesc(file_triflow_diagnosis_v1_diff, 20);
 
 /**
  * DeleteIdentityLinkRequest names the link.
@@ -539,7 +798,7 @@ export type DeleteIdentityLinkRequest = Message<"triflow.diagnosis.v1.DeleteIden
  * Use `create(DeleteIdentityLinkRequestSchema)` to create a new message.
  */
 export const DeleteIdentityLinkRequestSchema: GenMessage<DeleteIdentityLinkRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 14);
+  messageDesc(file_triflow_diagnosis_v1_diff, 21);
 
 /**
  * DeleteIdentityLinkResponse is empty.
@@ -554,7 +813,7 @@ export type DeleteIdentityLinkResponse = Message<"triflow.diagnosis.v1.DeleteIde
  * Use `create(DeleteIdentityLinkResponseSchema)` to create a new message.
  */
 export const DeleteIdentityLinkResponseSchema: GenMessage<DeleteIdentityLinkResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 15);
+  messageDesc(file_triflow_diagnosis_v1_diff, 22);
 
 /**
  * FactKind is the type of a fact. It determines the meaning of its figures.
@@ -645,6 +904,36 @@ export const FactKindSchema: GenEnum<FactKind> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diff, 0);
 
 /**
+ * Agreement compares the entity of an answer with the entity of the first cause, or with the one that a user has stated.
+ *
+ * @generated from enum triflow.diagnosis.v1.Agreement
+ */
+export enum Agreement {
+  /**
+   * One of the two is unknown.
+   *
+   * @generated from enum value: AGREEMENT_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: AGREEMENT_SAME_ENTITY = 1;
+   */
+  SAME_ENTITY = 1,
+
+  /**
+   * @generated from enum value: AGREEMENT_OTHER_ENTITY = 2;
+   */
+  OTHER_ENTITY = 2,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.Agreement.
+ */
+export const AgreementSchema: GenEnum<Agreement> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_diff, 1);
+
+/**
  * IdentityLinkKind is the meaning of a link.
  *
  * @generated from enum triflow.diagnosis.v1.IdentityLinkKind
@@ -674,5 +963,5 @@ export enum IdentityLinkKind {
  * Describes the enum triflow.diagnosis.v1.IdentityLinkKind.
  */
 export const IdentityLinkKindSchema: GenEnum<IdentityLinkKind> = /*@__PURE__*/
-  enumDesc(file_triflow_diagnosis_v1_diff, 1);
+  enumDesc(file_triflow_diagnosis_v1_diff, 2);
 
