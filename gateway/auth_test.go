@@ -94,7 +94,7 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 var mutatingMethods = []string{
 	"AcknowledgeIncident", "AddNote", "ApproveRemediation", "CreateBackup", "CreateIdentityLink", "CreateMute", "DeleteDocument",
 	"DeleteIdentityLink", "DeleteLogs", "DeleteTraces", "EndMute",
-	"PreviewRules", "RejectRemediation", "ReportChange",
+	"PreviewRules", "RejectRemediation", "ReportChange", "RequestSecondOpinion",
 	"ResolveIncident", "RestoreBackup", "RollbackDocument", "SetDisposition", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateRules",
 	"UpdateShadow", "UpdateStopSwitch", "UpdateVoters",
 }

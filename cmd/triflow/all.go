@@ -42,7 +42,7 @@ type serviceConfigs struct {
 // Validate reports all invalid settings.
 func (c serviceConfigs) Validate() error {
 	return errors.Join(c.Ingestion.Validate(), c.Sampling.Validate(), c.Assembly.Validate(), c.Logs.Validate(),
-		c.Anomaly.Validate(), c.Remediation.Validate(), c.Gateway.Validate())
+		c.Anomaly.Validate(), c.Diagnosis.Validate(), c.Remediation.Validate(), c.Gateway.Validate())
 }
 
 // allCmd runs all services in one process.

@@ -61,6 +61,7 @@ func storeKinds() []storeKind {
 		{pattern: "anomaly/remote", check: pebbledb.Check, contents: "the position and queue of remote write"},
 		{pattern: "diagnosis/alerts", check: pebbledb.Check, contents: "received alerts"},
 		{pattern: "diagnosis/changes", check: pebbledb.Check, contents: "reported changes"},
+		{pattern: "diagnosis/opinions", check: pebbledb.Check, contents: "second opinions"},
 		{pattern: "diagnosis/records", check: pebbledb.Check, contents: "incidents and feedback", control: true, salvage: true},
 		{pattern: "diagnosis/links", check: pebbledb.Check, contents: "identity links", control: true, salvage: true},
 		{pattern: "diagnosis/mutes", check: pebbledb.Check, contents: "mutes", control: true, salvage: true},

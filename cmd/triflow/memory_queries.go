@@ -80,6 +80,7 @@ func queryMethods() []string {
 		diagnosisv1.DiagnosisService_CheckRecovery_FullMethodName,
 		diagnosisv1.DiagnosisService_Diagnose_FullMethodName,
 		diagnosisv1.DiagnosisService_Diff_FullMethodName,
+		diagnosisv1.DiagnosisService_GetPrompt_FullMethodName,
 		diagnosisv1.DiagnosisService_ListIdentities_FullMethodName,
 		diagnosisv1.EvidenceService_ExportEvidence_FullMethodName,
 

@@ -37,7 +37,7 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 	require.Zero(t, code, stderr)
 	require.NotContains(t, stdout, "hunter2")
 
-	for _, name := range []string{"assembly-forward", "notify-external-url"} {
+	for _, name := range []string{"assembly-forward", "notify-external-url", "diagnosis-model-url"} {
 		code, _, stderr = triflow("config", "--"+name, url)
 		require.Equal(t, cli.ExitUsage, code, name)
 		require.NotContains(t, stderr, "hunter2")

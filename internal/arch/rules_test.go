@@ -87,7 +87,8 @@ var serviceImports = map[string]map[string][]string{
 		"source":     {"anomalies", "checkpoint", "collect", "store"},
 		"monitor":    {"anomalies", "checkpoint", "collect", "source", "store"},
 		"alerts":     {"facts", "source", "store"},
-		"api":        {"alerts", "anomalies", "facts", "monitor", "source", "store"},
+		"opinions":   {"store"},
+		"api":        {"alerts", "anomalies", "facts", "monitor", "opinions", "source", "store"},
 	},
 	"remediation": {
 		"api":             {"planner", "store"},

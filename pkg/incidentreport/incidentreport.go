@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/opinion"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
@@ -33,7 +34,7 @@ var source string
 var report = template.Must(template.New("report").Funcs(template.FuncMap{
 	"text": escape, "word": EnumWord, "time": FormatTime, "service": entity.ServiceName, "withoutEvidence": withoutEvidence,
 	"disposition": DispositionPhrase, "nextSteps": NextSteps, "otherErrors": OtherErrors, "messages": Messages,
-	"periods": DescribePeriods, "firstFacts": FirstFacts,
+	"periods": DescribePeriods, "firstFacts": FirstFacts, "code": codeSpan, "conclusion": opinion.Conclusion,
 	"contains": strings.Contains, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
 	"verdict": Verdict, "tieNote": TieNote, "witnesses": Witnesses, "candidates": Candidates,
 	"duration": func(from, to *timestamppb.Timestamp) time.Duration {
@@ -94,6 +95,11 @@ func withoutEvidence(evidence []*diagnosisv1.Evidence, text string) string {
 // escape returns s as one line of literal text.
 func escape(s string) string {
 	return markup.ReplaceAllString(strings.TrimSpace(invisible.ReplaceAllString(s, " ")), `\$0`)
+}
+
+// codeSpan returns s as one line of code, in which not even an address becomes a link.
+func codeSpan(s string) string {
+	return "`" + strings.ReplaceAll(invisible.ReplaceAllString(s, " "), "`", "'") + "`"
 }
 
 // DispositionPhrase returns "a false alarm" or "a duplicate of ID", or "" if d is nil.

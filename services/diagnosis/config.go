@@ -5,9 +5,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/opinion/chat"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
 // maxIncidents limits the stored incidents per tenant. The oldest are deleted first.
@@ -16,12 +19,25 @@ const maxIncidents = 1000
 // Config configures the diagnosis service.
 type Config struct {
 	KnowledgeFiles []string `name:"knowledge-files" help:"YAML files that add or replace fault types and symptoms in the knowledge base. They are read at startup." placeholder:"FILE,…"`
+
+	Model              chat.Config `embed:"" prefix:"model-"`
+	ModelDailyRequests int         `name:"model-daily-requests" default:"100" help:"Maximum number of requests to the model in any 24 hours, for each tenant."`
+
 	// RulesFile has the rules of the tenants that have stored none. Only "triflow diagnose" sets it.
 	RulesFile string `kong:"-"`
 
 	// Tests replace the defaults of these.
 	maxIncidents int
 	explain      monitor.Explainer
+}
+
+// Validate returns an error that names the invalid setting. It reads no file.
+func (c Config) Validate() error {
+	if err := c.Model.Validate(); err != nil || !c.Model.IsSet() {
+		return err
+	}
+
+	return settings.CheckRange("diagnosis.model-daily-requests", c.ModelDailyRequests, 1, store.MaxOpinions)
 }
 
 // readKnowledge reads and validates the knowledge files.

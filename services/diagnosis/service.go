@@ -27,6 +27,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
+	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -77,6 +78,7 @@ type Service struct {
 	monitor     *monitor.Monitor
 	server      api.Server
 	diagnoser   *alerts.Diagnoser
+	opinions    *opinions.Requester
 	gauges      metric.Registration
 	untrack     func() // removes the cache from the memory budget
 }
@@ -97,6 +99,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 }
 
 func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source.Collector) (*Service, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+
 	files, base, err := cfg.readKnowledge()
 	if err != nil {
 		return nil, err
@@ -107,17 +113,25 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		return nil, err
 	}
 
-	limit := cmp.Or(cfg.maxIncidents, maxIncidents)
-	db, err := store.Open(deps.Shared, deps.Dir, limit, func(tenant, id string) {
+	onChange := func(tenant, id string) {
 		if deps.OnChange != nil {
 			deps.OnChange(tenant, "incident", id)
 		}
-	})
+	}
+
+	db, err := store.Open(deps.Shared, deps.Dir, cmp.Or(cfg.maxIncidents, maxIncidents), onChange)
 	if err != nil {
 		return nil, err
 	}
 
 	db.SetDefaultRules(defaultRules)
+
+	requester, err := opinions.New(opinions.Deps{
+		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Store: db, Model: cfg.Model, DailyRequests: cfg.ModelDailyRequests, OnChange: onChange,
+	})
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
 
 	reader := facts.New(facts.Deps{
 		Now: deps.Now, Series: deps.Stores.Series, Increments: deps.Stores.Increments, Logs: deps.Stores.Logs, Store: db,
@@ -148,9 +162,13 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 
 	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Facts: reader, Store: db}
 	server := api.NewServer(api.Deps{
-		Now: deps.Now, Source: inputs, Facts: reader, Store: db, Monitor: m, Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base,
+		Now: deps.Now, Source: inputs, Facts: reader, Store: db, Monitor: m, Opinions: requester,
+		Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base,
 	})
-	return &Service{store: db, checkpoints: checkpoints, monitor: m, server: server, diagnoser: diagnoser, gauges: gauges, untrack: func() {}}, nil
+
+	return &Service{
+		store: db, checkpoints: checkpoints, monitor: m, server: server, diagnoser: diagnoser, opinions: requester, gauges: gauges, untrack: func() {},
+	}, nil
 }
 
 // APIs returns the gRPC services that Register registers.
@@ -173,6 +191,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 	var workers sync.WaitGroup
 	workers.Go(func() { s.diagnoser.Run(ctx) })
+	workers.Go(func() { s.opinions.Run(ctx) })
 	s.monitor.Run(ctx)
 	workers.Wait()
 	s.untrack()

@@ -44,6 +44,8 @@ const (
 	CohortFound  = diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_COHORT_FOUND
 	RevertUndone = diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_REVERT_UNDONE
 	Resolved     = diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_RESOLVED
+	// SecondOpinion is never the kind of a Decision. See SendOpinion.
+	SecondOpinion = diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_SECOND_OPINION
 )
 
 const info = diagnosisv1.Severity_SEVERITY_INFO
@@ -166,7 +168,7 @@ func reasonToWithhold(i *diagnosisv1.Incident, a *diagnosisv1.IncidentAlert) str
 // Send appends the messages that are due at a time to an incident, and marks the alerts that they name. If flush is true,
 // no later call is expected, so nothing waits. It returns the decision that remains.
 func Send(i *diagnosisv1.Incident, now time.Time, flush bool) Decision {
-	if last := Last(i).GetTime().AsTime(); last.After(now) {
+	if last := newLog(i).last.GetTime().AsTime(); last.After(now) {
 		now = last
 	}
 
@@ -185,7 +187,7 @@ func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, n
 	sent, cause := newLog(i), playbook.CauseOf(i)
 
 	m := &diagnosisv1.IncidentMessage{
-		Sequence: sent.last.GetSequence() + 1, Time: timestamppb.New(now), Kind: kind, Severity: i.GetSeverity(), Title: i.GetTitle(),
+		Sequence: Last(i).GetSequence() + 1, Time: timestamppb.New(now), Kind: kind, Severity: i.GetSeverity(), Title: i.GetTitle(),
 		Verdict: i.GetVerdict(), ServiceId: cause.GetServiceId(), FaultType: cause.GetFaultType(), HasCohort: hasCohort(i), UndoTime: undoTime(i),
 	}
 	if kind == Lowered {
@@ -221,7 +223,37 @@ func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, n
 
 	m.Text = event.Message{Event: e, Cluster: i.GetCluster()}.String()
 
+	// The facts of the incident will grow, and the evaluation of a replay needs those of the page.
+	if e.Type == event.Opened && m.GetSeverity() > info && !i.GetLive() {
+		m.Difference = i.GetDifference()
+	}
+
 	return m
+}
+
+// SendOpinion appends a message with the answer of a language model, unless receivers have had one with the same entity.
+// The message follows only a page, and changes neither the time nor the contents of any other message.
+func SendOpinion(i *diagnosisv1.Incident, now time.Time) {
+	sent, answer := newLog(i), i.GetSecondOpinion().GetAnswer()
+
+	isNews := sent.opinion == nil || sent.opinion.GetAnswer().GetEntity() != answer.GetEntity()
+	if answer == nil || !isNews || !IsPaging(i) || i.GetMute() != nil {
+		return
+	}
+
+	if last := Last(i).GetTime().AsTime(); last.After(now) {
+		now = last
+	}
+
+	m := &diagnosisv1.IncidentMessage{
+		Sequence: Last(i).GetSequence() + 1, Time: timestamppb.New(now), Kind: SecondOpinion, Answer: answer,
+		Severity: sent.severity, Title: sent.last.GetTitle(), Verdict: sent.last.GetVerdict(),
+		ServiceId: sent.last.GetServiceId(), FaultType: sent.last.GetFaultType(), UndoTime: sent.last.GetUndoTime(),
+	}
+	m.Text = event.Message{Event: event.ForMessage(m, event.Summarize(i)).Masked(), Cluster: i.GetCluster()}.String()
+
+	i.Messages = append(i.Messages, m)
+	trim(i)
 }
 
 func hasCohort(i *diagnosisv1.Incident) bool {

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -101,4 +103,72 @@ func TestFullLogRepeatsNoEscalation(t *testing.T) {
 	}
 
 	require.Len(t, i.GetMessages(), maxMessages)
+}
+
+func answerWith(i *diagnosisv1.Incident, entity string) {
+	i.SecondOpinion = &diagnosisv1.SecondOpinion{Answer: &diagnosisv1.ModelAnswer{Model: "small", Entity: entity, WhatHappened: "It is full."}}
+}
+
+func TestSecondOpinionFollowsAPageOncePerEntity(t *testing.T) {
+	i := newIncident()
+	i.Severity = info
+	answerWith(i, "db")
+
+	send := func() string {
+		Send(i, start, false)
+		SendOpinion(i, start)
+
+		return fmt.Sprint(len(i.GetMessages()), " ", Last(i).GetText())
+	}
+
+	require.Contains(t, send(), "1 INFO")
+
+	i.Severity = warning
+	require.Equal(t, "3 Second opinion: db is down · The language model small answers: db · It is full.", send())
+	require.Contains(t, send(), "3 Second opinion")
+
+	answerWith(i, "")
+	i.Mute = new(diagnosisv1.Mute)
+	require.Contains(t, send(), "3 Second opinion")
+
+	i.Mute = nil
+	require.Contains(t, send(), "4 Second opinion: db is down · The language model small answers: unknown")
+}
+
+func TestNoAnswerChangesOtherMessages(t *testing.T) {
+	changes := []func(i *diagnosisv1.Incident, n int){
+		func(*diagnosisv1.Incident, int) {},
+		func(i *diagnosisv1.Incident, n int) { addAlert(i, fmt.Sprint("GET /", n)) },
+		func(i *diagnosisv1.Incident, n int) { i.Severity = info + diagnosisv1.Severity(n%3) },
+		func(i *diagnosisv1.Incident, n int) { i.State = diagnosisv1.IncidentState(1 + n%2) },
+		func(i *diagnosisv1.Incident, n int) { i.Causes = []*diagnosisv1.Cause{{ServiceId: fmt.Sprint(n % 3)}} },
+	}
+
+	otherMessages := func(i *diagnosisv1.Incident) (texts []string) {
+		for _, m := range incidentreport.Messages(i) {
+			if m.GetKind() != SecondOpinion || m.IsPage {
+				texts = append(texts, fmt.Sprint(m.GetTime().GetSeconds(), m.Label(), m.GetText()))
+			}
+		}
+
+		return texts
+	}
+
+	rapid.Check(t, func(t *rapid.T) {
+		plain, advised := newIncident(), newIncident()
+
+		for n := range 15 {
+			now := start.Add(time.Duration(n) * 15 * time.Second)
+			change := changes[rapid.IntRange(0, len(changes)-1).Draw(t, "change")]
+			answerWith(advised, rapid.SampledFrom([]string{"", "db", "web"}).Draw(t, "entity"))
+
+			change(plain, n)
+			change(advised, n)
+			require.Equal(t, Send(plain, now, false), Send(advised, now, false))
+
+			SendOpinion(advised, now)
+		}
+
+		require.Equal(t, otherMessages(plain), otherMessages(advised))
+	})
 }

@@ -9,9 +9,10 @@ import (
 
 // log is what receivers know of an incident.
 type log struct {
-	// last is the latest message, and cause the latest one that has reported a cause. Both may be nil.
-	last, cause  *diagnosisv1.IncidentMessage
-	causeChanges int
+	// last is the latest message other than a second opinion, cause the latest one that has reported a cause, and opinion
+	// the latest second opinion. Each may be nil.
+	last, cause, opinion *diagnosisv1.IncidentMessage
+	causeChanges         int
 
 	// These describe the time since the incident last opened.
 	isOpen, isLowered, hasCohort bool
@@ -22,7 +23,7 @@ func newLog(i *diagnosisv1.Incident) (sent log) {
 	for _, m := range i.GetMessages() {
 		switch m.GetKind() {
 		case Opened:
-			sent = log{isOpen: true, cause: m, causeChanges: sent.causeChanges, severity: m.GetSeverity()}
+			sent = log{isOpen: true, cause: m, opinion: sent.opinion, causeChanges: sent.causeChanges, severity: m.GetSeverity()}
 		case Escalated:
 			sent.cause = m
 			sent.severity = m.GetSeverity()
@@ -34,6 +35,9 @@ func newLog(i *diagnosisv1.Incident) (sent log) {
 			sent.causeChanges++
 		case Resolved:
 			sent.isOpen = false
+		case SecondOpinion:
+			sent.opinion = m
+			continue
 		default:
 		}
 
@@ -76,5 +80,17 @@ func trim(i *diagnosisv1.Incident) {
 // IsOpen reports whether the messages of an incident say that it is open.
 func IsOpen(i *diagnosisv1.Incident) bool { return newLog(i).isOpen }
 
+// IsPaging reports whether the messages of an incident say that it is open and above the severity info.
+func IsPaging(i *diagnosisv1.Incident) bool {
+	sent := newLog(i)
+	return sent.isOpen && sent.severity > info
+}
+
 // Last returns the latest message of an incident, or nil.
-func Last(i *diagnosisv1.Incident) *diagnosisv1.IncidentMessage { return newLog(i).last }
+func Last(i *diagnosisv1.Incident) *diagnosisv1.IncidentMessage {
+	if len(i.GetMessages()) == 0 {
+		return nil
+	}
+
+	return i.GetMessages()[len(i.GetMessages())-1]
+}

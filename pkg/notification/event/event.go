@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/opinion"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/security/redact"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -26,6 +27,7 @@ const (
 	Escalated        Type = "incident.escalated"
 	Spread           Type = "incident.spread"
 	Lowered          Type = "incident.lowered"
+	SecondOpinion    Type = "incident.second_opinion"
 	Resolved         Type = "incident.resolved"
 	ApprovalRequired Type = "plan.approval_required"
 	PlanStarted      Type = "plan.started"
@@ -53,6 +55,8 @@ type Event struct {
 	NewAlerts []string `json:"newAlerts,omitempty"`
 	// Errors is as in diagnosisv1.IncidentMessage.
 	Errors []string `json:"errors,omitempty"`
+	// Opinion is set for the type SecondOpinion.
+	Opinion Opinion `json:"secondOpinion,omitzero"`
 	// Condition is set in the events about Triflow itself.
 	Condition Condition `json:"condition,omitzero"`
 }
@@ -86,6 +90,31 @@ func (e Event) Masked() Event {
 		*text = redact.Message(*text)
 	}
 	return e
+}
+
+// Opinion is the answer of a language model. Its fields are as in diagnosisv1.ModelAnswer, whose text is already masked.
+type Opinion struct {
+	Model  string `json:"model"`
+	Entity string `json:"entity,omitempty"`
+	// Agreement is "same_entity", "other_entity" or empty. Conclusion states it with the entity.
+	Agreement    string   `json:"agreement,omitempty"`
+	Conclusion   string   `json:"conclusion"`
+	WhatHappened string   `json:"whatHappened"`
+	NextStep     string   `json:"nextStep,omitempty"`
+	Facts        []string `json:"facts"`
+}
+
+func summarizeAnswer(a *diagnosisv1.ModelAnswer) Opinion {
+	out := Opinion{
+		Model: a.GetModel(), Entity: a.GetEntity(), Agreement: incidentreport.EnumWord(a.GetAgreement()), Conclusion: opinion.Conclusion(a),
+		WhatHappened: a.GetWhatHappened(), NextStep: a.GetNextStep(),
+	}
+
+	for _, f := range a.GetFacts() {
+		out.Facts = append(out.Facts, Clip(f.GetText()))
+	}
+
+	return out
 }
 
 // Condition is a problem of Triflow itself, or its heartbeat.
@@ -297,6 +326,10 @@ func Clip(s string) string {
 func ForMessage(m *diagnosisv1.IncidentMessage, in Incident) Event {
 	e := Event{Type: Type("incident." + incidentreport.EnumWord(m.GetKind())), Incident: in, NewAlerts: m.GetAlerts(), Errors: m.GetErrors()}
 	e.Incident.Title = Clip(m.GetTitle())
+
+	if m.GetAnswer() != nil && e.Type == SecondOpinion {
+		e.Opinion = summarizeAnswer(m.GetAnswer())
+	}
 
 	if e.Type != RevertUndone {
 		e.Incident.Severity = incidentreport.EnumWord(m.GetSeverity())

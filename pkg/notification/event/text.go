@@ -50,6 +50,8 @@ func (e Event) Summary() string {
 		return "Only some requests are affected: " + e.Incident.Title
 	case RevertUndone:
 		return "Revert undone: " + e.Incident.Title
+	case SecondOpinion:
+		return "Second opinion: " + e.Incident.Title
 	case Escalated, Lowered:
 		return "Now " + e.Incident.Severity + ": " + e.Incident.Title
 	case Resolved:
@@ -243,6 +245,8 @@ func (m Message) Update() string {
 		}
 	case CohortFound:
 		parts = append(parts, in.Cause.Cohort)
+	case SecondOpinion:
+		parts = append(parts, m.Opinion.Parts()...)
 	case RevertUndone:
 		parts = append(parts, in.UndoneRevert)
 	case Resolved:
@@ -264,4 +268,13 @@ func (m Message) Update() string {
 	parts = append(parts, labeled("New alerts", strings.Join(m.NewAlerts, "; ")), labeled("Error", strings.Join(m.Errors, "; ")))
 
 	return strings.Join(nonEmpty(parts...), Separator)
+}
+
+// Parts returns the parts of a line that state o, or nil if o is empty.
+func (o Opinion) Parts() []string {
+	if o.Model == "" {
+		return nil
+	}
+
+	return nonEmpty("The language model "+o.Model+" answers: "+o.Conclusion, o.WhatHappened, labeled("Its next step", o.NextStep))
 }

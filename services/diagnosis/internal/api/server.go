@@ -27,6 +27,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
+	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -47,6 +48,7 @@ type Deps struct {
 	Facts     *facts.Reader
 	Store     *store.Store
 	Monitor   *monitor.Monitor
+	Opinions  *opinions.Requester
 	Anomaly   anomalies.Client
 	Metrics   MetricClient
 	Knowledge *knowledge.Base
@@ -111,7 +113,9 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 
 	precedents := srv.Store.View(name).Precedents()
 	for _, r := range records {
-		out.Incidents = append(out.Incidents, summarize(r, precedents))
+		i := summarize(r, precedents)
+		srv.addOpinion(ctx, i)
+		out.Incidents = append(out.Incidents, report.Summary(i))
 	}
 	return out, srv.setMutes(ctx, out.GetIncidents()...)
 }
@@ -158,37 +162,19 @@ func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {
 }
 
 func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
-	record, err := srv.Store.Get(tenant.FromContext(ctx), in.GetId())
+	i, err := srv.Store.Public(tenant.FromContext(ctx), in.GetId())
 	if err != nil {
 		return nil, incidentError(in.GetId(), err)
 	}
 
-	i := report.Public(record)
-	if err := srv.addHistory(tenant.FromContext(ctx), i, record); err != nil {
-		return nil, writeError(err)
-	}
+	srv.addOpinion(ctx, i)
+
 	if err := anomalies.Refresh(ctx, srv.Anomaly, srv.Knowledge, i); err != nil {
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
 	anomalies.Link(i)
 	srv.addAlerts(tenant.FromContext(ctx), i)
 	return &diagnosisv1.GetIncidentResponse{Incident: i}, srv.setMutes(ctx, i)
-}
-
-// addHistory adds what earlier incidents show to i, the public form of record.
-func (srv *server) addHistory(name string, i *diagnosisv1.Incident, record *diagnosisv1.IncidentRecord) error {
-	for _, id := range history.Apply(i, record, srv.Store.View(name).Precedents()) {
-		earlier, err := srv.Store.Get(name, id)
-		if errors.Is(err, store.ErrNotFound) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-
-		i.History.Incidents = append(i.History.Incidents, history.Describe(earlier))
-	}
-	return nil
 }
 
 func (srv *server) GetIncidentReport(ctx context.Context, in *diagnosisv1.GetIncidentReportRequest) (*diagnosisv1.GetIncidentReportResponse, error) {

@@ -2,14 +2,23 @@ package facts
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/security/redact"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const (
+	// maxEntities limits Difference.entities, and maxRelations the aliases and the dependencies of each.
+	maxEntities  = 50
+	maxRelations = 20
 )
 
 func (in *reading) toProto(facts []*diff.Fact, limit int) *diagnosisv1.Difference {
@@ -25,8 +34,46 @@ func (in *reading) toProto(facts []*diff.Fact, limit int) *diagnosisv1.Differenc
 		out.Baseline = append(out.Baseline, periodToProto(r))
 	}
 
-	for _, f := range facts[:min(len(facts), limit)] {
+	listed := facts[:min(len(facts), limit)]
+	for _, f := range listed {
 		out.Facts = append(out.Facts, factToProto(f))
+	}
+
+	for _, e := range entitiesOf(listed) {
+		out.Entities = append(out.Entities, entityToProto(e))
+	}
+
+	return out
+}
+
+// entitiesOf returns the entities of Difference.entities.
+func entitiesOf(facts []*diff.Fact) (distinct []*identity.Entity) {
+	var named, used []*identity.Entity
+
+	for _, f := range facts {
+		for _, e := range f.Entities {
+			named = append(named, e)
+			used = append(used, slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare)...)
+		}
+	}
+
+	for _, e := range slices.Concat(named, used) {
+		if len(distinct) < maxEntities && !slices.Contains(distinct, e) {
+			distinct = append(distinct, e)
+		}
+	}
+
+	return distinct
+}
+
+func entityToProto(e *identity.Entity) *diagnosisv1.ComparedEntity {
+	aliases := slices.Sorted(maps.Keys(e.Aliases))
+	out := &diagnosisv1.ComparedEntity{Id: e.ID(), Name: e.Label, Aliases: aliases[:min(len(aliases), maxRelations)]}
+
+	for _, used := range slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare) {
+		if len(out.GetDependencies()) < maxRelations {
+			out.Dependencies = append(out.Dependencies, used.Label)
+		}
 	}
 
 	return out

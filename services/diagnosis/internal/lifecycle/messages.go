@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/notification/dispatch"
+	"github.com/triflow/triflow/pkg/opinion"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
@@ -17,6 +18,8 @@ type Policy struct {
 	// Precedents is sorted by ID.
 	Precedents []*history.Precedent
 	Mutes      []*diagnosisv1.Mute
+	// Opinion returns the second opinion on an incident, or nil. It may be nil.
+	Opinion func(id string) *diagnosisv1.SecondOpinion
 	// Now is the wall-clock time.
 	Now time.Time
 }
@@ -44,6 +47,11 @@ func (p Policy) NeedsFacts(record *diagnosisv1.IncidentRecord) bool {
 func (p Policy) Dispatch(record *diagnosisv1.IncidentRecord, at evidence.Time, flush bool) (due evidence.Time) {
 	public := p.public(record)
 	next := dispatch.Send(public, at.UTC(), flush)
+
+	if p.Opinion != nil && dispatch.IsPaging(public) {
+		opinion.Attach(public, p.Opinion(public.GetId()))
+		dispatch.SendOpinion(public, at.UTC())
+	}
 
 	i := record.GetIncident()
 	if dispatch.Last(public).GetSequence() != dispatch.Last(i).GetSequence() {

@@ -16,11 +16,17 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	i.Timeline = nil
 	i.Notes = nil
 	i.Alerts = slices.DeleteFunc(i.GetAlerts(), func(a *diagnosisv1.IncidentAlert) bool { return a.GetResolveTime() != nil })
-	removeMessageTexts(i)
+	removeMessageDetails(i)
 
 	if d := i.GetDifference(); len(d.GetFacts()) > incidentreport.MessageFacts {
 		d.OmittedFacts += int32(len(d.GetFacts()) - incidentreport.MessageFacts)
 		d.Facts = d.GetFacts()[:incidentreport.MessageFacts]
+	}
+	if d := i.GetDifference(); d != nil {
+		d.Entities = nil
+	}
+	if o := i.GetSecondOpinion(); o != nil {
+		o.Prompt = ""
 	}
 	if i.GetImpact() != nil {
 		i.Impact.Chart = nil
@@ -32,18 +38,20 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	return i
 }
 
-func removeMessageTexts(i *diagnosisv1.Incident) {
+func removeMessageDetails(i *diagnosisv1.Incident) {
 	for _, m := range i.GetMessages() {
 		m.Text = ""
+		m.Difference = nil
 	}
 }
 
 // Redact removes everything from i that may quote a span or log record.
 func Redact(i *diagnosisv1.Incident) {
-	removeMessageTexts(i)
+	removeMessageDetails(i)
 
 	for _, m := range i.GetMessages() {
 		m.Errors = nil
+		m.Answer = nil
 	}
 
 	for _, a := range i.GetAlerts() {

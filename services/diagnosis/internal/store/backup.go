@@ -11,10 +11,10 @@ import (
 )
 
 func (s *Store) backupSet() table.BackupSet {
-	return table.BackupSet{"incidents": s.incidents, "changes": s.changes, "mutes": s.mutes, "rules": s.rules, "links": s.links}
+	return table.BackupSet{"incidents": s.incidents, "changes": s.changes, "mutes": s.mutes, "rules": s.rules, "links": s.links, "opinions": s.opinions}
 }
 
-// Export returns the incidents, changes, mutes, rules and links of all tenants, without bundles and checkpoints.
+// Export returns the incidents, changes, mutes, rules, links and opinions of all tenants, without bundles and checkpoints.
 func (s *Store) Export() ([]*backupv1.Table, error) { return s.backupSet().Export() }
 
 // Restore stores the result of Export. It replaces incidents with the same ID and keeps all others.

@@ -1,4 +1,5 @@
-// Package store keeps the incidents of each tenant, their evidence bundles, mutes, rules, and reported changes and alerts.
+// Package store keeps the incidents of each tenant, their evidence bundles and second opinions, mutes, rules, and
+// reported changes and alerts.
 package store
 
 import (
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/facts/steady"
+	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -49,6 +51,10 @@ type Entry struct {
 	Severity   diagnosisv1.Severity
 	Live       bool
 	Updated    time.Time
+	// IsPaging is true if the messages of the incident say that it is open and above the severity info.
+	IsPaging bool
+	// FactsEnd is the end of the period of its facts. It is zero if there are none.
+	FactsEnd time.Time
 	// SteadyOnset is the start of the first firing alert of package steady, or 0.
 	SteadyOnset evidence.Time
 	// Example is set if the incident has feedback that names an entity with telemetry.
@@ -75,6 +81,7 @@ type Store struct {
 	mutes     *table.Table[*diagnosisv1.Mute]
 	rules     *table.Table[*diagnosisv1.RulesRecord]
 	links     *table.Table[*diagnosisv1.IdentityLink]
+	opinions  *table.Table[*diagnosisv1.SecondOpinion]
 	bundles   bundleStore
 	alerts    *table.Table[*diagnosisv1.Alert]
 	limit     int
@@ -120,6 +127,9 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 	if s.links, err = openLinks(shared, dir); err != nil {
 		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close(), s.rules.Close())
 	}
+	if s.opinions, err = openOpinions(shared, dir); err != nil {
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close(), s.rules.Close(), s.links.Close())
+	}
 	if err := s.loadViews(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -148,7 +158,11 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	e := Entry{
 		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
-		Operations: r.GetOperations(),
+		Operations: r.GetOperations(), IsPaging: dispatch.IsPaging(i),
+	}
+
+	if d := i.GetDifference(); len(d.GetFacts()) > 0 {
+		e.FactsEnd = d.GetPeriod().GetEndTime().AsTime()
 	}
 
 	for _, a := range i.GetAlerts() {
@@ -184,7 +198,7 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []faulttype.Outcome) {
 
 // Close closes the store, which must not be used afterward.
 func (s *Store) Close() error {
-	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.rules.Close(), s.links.Close(), s.bundles.close(), s.alerts.Close())
+	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.rules.Close(), s.links.Close(), s.opinions.Close(), s.bundles.close(), s.alerts.Close())
 }
 
 // Tenants returns the sorted tenants that have incidents.
@@ -257,6 +271,30 @@ func (v View) conflicts(base View) bool {
 // Get returns an incident, or ErrNotFound.
 func (s *Store) Get(tenant, id string) (*diagnosisv1.IncidentRecord, error) {
 	return s.incidents.Get(tenant, id)
+}
+
+// Public returns an incident as in report.Public, with what earlier incidents show, or ErrNotFound.
+func (s *Store) Public(tenant, id string) (*diagnosisv1.Incident, error) {
+	record, err := s.Get(tenant, id)
+	if err != nil {
+		return nil, err
+	}
+
+	i := report.Public(record)
+
+	for _, earlierID := range history.Apply(i, record, s.View(tenant).Precedents()) {
+		earlier, err := s.Get(tenant, earlierID)
+		if errors.Is(err, ErrNotFound) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		i.History.Incidents = append(i.History.Incidents, history.Describe(earlier))
+	}
+
+	return i, nil
 }
 
 // Select returns up to limit incidents for which keep is true, latest first.
@@ -335,11 +373,17 @@ func (s *Store) Edit(tenant, id string, now time.Time, edit func(*diagnosisv1.In
 
 // Policy returns the policy for the messages of a tenant.
 func (s *Store) Policy(tenant string, view View, now time.Time) (lifecycle.Policy, error) {
+	opinionOf := func(id string) *diagnosisv1.SecondOpinion {
+		o, _ := s.Opinion(tenant, id) // other messages must not depend on it
+		return o
+	}
+
 	mutes, err := s.Mutes(tenant)
-	return lifecycle.Policy{Precedents: view.Precedents(), Mutes: mutes, Now: now}, err
+
+	return lifecycle.Policy{Precedents: view.Precedents(), Mutes: mutes, Opinion: opinionOf, Now: now}, err
 }
 
-// Redact deletes the bundles and alerts of a tenant and the parts of its incidents that quote telemetry.
+// Redact deletes the bundles and alerts of a tenant and the parts of its incidents and opinions that quote telemetry.
 func (s *Store) Redact(tenant string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -368,7 +412,7 @@ func (s *Store) Redact(tenant string) error {
 			return err
 		}
 	}
-	return errors.Join(s.bundles.clear(tenant), s.alerts.Clear(tenant))
+	return errors.Join(s.bundles.clear(tenant), s.alerts.Clear(tenant), s.redactOpinions(tenant))
 }
 
 // write stores rows and updates the index. A nil record deletes its row. The caller holds s.mu.

@@ -13,6 +13,12 @@ var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;",
 	"\n", " ", "\r", " ", "\u2028", " ", "\u2029", " ",
 	"@", "@\u200b", "](", "]\u200b(", "://", ":\u200b//")
 
+// hostDot matches a dot within a word. Slack turns a bare host name into a link, unless a zero-width space follows its dots.
+var hostDot = regexp.MustCompile(`\.(\pL)`)
+
+// opinionAnchor identifies the second opinion on the page of an incident.
+const opinionAnchor = "second-opinion"
+
 // changeLink matches a line about a change that ends with a page of commits on a public code host. Telemetry supplies the
 // address, so no other host becomes a link.
 var changeLink = regexp.MustCompile(`^(Change: .* )(https://(?:github\.com|gitlab\.com|bitbucket\.org)(?:/\w[\w.-]*)+/(?:commits?|compare)/[[:xdigit:]]+(?:(?:\.{3}|%0D)[[:xdigit:]]+)?)$`)
@@ -37,6 +43,9 @@ func (m message) slack() map[string]any {
 		for _, line := range m.text().Details() {
 			text += escapeDetail(line) + "\n"
 		}
+	} else if m.Type == event.SecondOpinion {
+		text = hostDot.ReplaceAllString(slackEscaper.Replace(m.text().Update()), ".\u200b$1") + event.Separator
+		link = "<" + m.incidentURL + "#" + opinionAnchor + "|Cited facts in Triflow>"
 	} else {
 		text = slackEscaper.Replace(m.text().Update()) + event.Separator
 	}

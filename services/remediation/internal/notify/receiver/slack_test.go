@@ -119,3 +119,15 @@ func TestSlackLinksOnlyToPublicCodeHosts(t *testing.T) {
 	e.Incident.Cause.Change = change + "https://code.example" + path
 	require.Contains(t, slackLines(t, e), "Change: "+change+"https:\u200b//code.example"+path)
 }
+
+func TestSecondOpinionLinksOnlyToItsFacts(t *testing.T) {
+	e := event.Event{
+		Type: event.SecondOpinion, Incident: event.Incident{ID: "i1", Title: "db is down"},
+		Opinion: event.Opinion{Model: "small", Conclusion: "db", WhatHappened: "Visit fix.example now."},
+	}
+
+	require.Equal(t, []string{
+		"Second opinion: db is down · The language model small answers: db · Visit fix.\u200bexample now. · " +
+			"<https://triflow.example/incidents/i1#second-opinion|Cited facts in Triflow>",
+	}, slackLines(t, e))
+}
