@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
@@ -24,6 +23,8 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/opinion/chat"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
@@ -39,6 +40,7 @@ type diagnoseCmd struct {
 	diagnoseRange
 	backendFlags
 	Open      bool             `env:"-" help:"Show the result for files or a backend in the web UI, until Ctrl-C."`
+	Prompt    bool             `env:"-" help:"Print the text that a language model would be sent about each page, and send nothing."`
 	Paths     []string         `arg:"" optional:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf), JSON exports of the backends, directories of them, or one evidence bundle. Files may use gzip or zstd."`
 	Diagnosis diagnosis.Config `embed:"" prefix:"diagnosis-"`
 
@@ -84,9 +86,15 @@ func (c *diagnoseCmd) Validate(k *kong.Context) error {
 		if hasFiles && slices.Contains(remoteFlags, name) {
 			return fmt.Errorf("--%s cannot be combined with files", name)
 		}
-		if usesServer && (name == "open" || strings.HasPrefix(name, "diagnosis-")) {
+
+		configuresService := strings.HasPrefix(name, "diagnosis-") && !strings.HasPrefix(name, "diagnosis-model-")
+		if usesServer && (name == "open" || configuresService) {
 			return fmt.Errorf("--%s requires files or a backend", name)
 		}
+	}
+
+	if err := checkPromptFormat(c.Prompt, c.OutputFlags); err != nil {
+		return err
 	}
 
 	switch {
@@ -107,8 +115,17 @@ func (c *diagnoseCmd) Validate(k *kong.Context) error {
 // Run prints the result to standard output and warnings to standard error.
 func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
 	explicit := explicitFlags(k)
+	printer := incidentcmd.Printer{OutputFlags: c.OutputFlags, Model: c.Diagnosis.Model, OnlyPrompts: c.Prompt}
+
 	if len(c.Paths) == 0 && len(c.selected(explicit)) == 0 {
-		return c.diagnoseRange.Run(ctx, out)
+		printer.Tenant = c.Tenant
+
+		result, err := c.Diagnose(ctx, c.ClientFlags.Diagnosis(), c.Assembly(), printer)
+		if err != nil {
+			return err
+		}
+
+		return printer.Print(ctx, out, result)
 	}
 
 	progress := offline.NewProgress(k.Stderr)
@@ -121,17 +138,28 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 
 	cli.Warn(k.Stderr, in.Warnings...)
 	if in.Bundle != nil {
-		if err := c.analyzeBundle(out, in.Bundle); err != nil {
+		result, err := c.analyzeBundle(in.Bundle)
+		if err != nil {
 			return fmt.Errorf("%s: %w", in.BundlePath, err)
 		}
-		return nil
-	}
-	// Print after the cleanup, because a write to a closed pipe terminates the process.
-	var result, notes bytes.Buffer
 
-	printResult := func() error {
-		_, err := result.WriteTo(out)
+		return printer.Print(ctx, out, result)
+	}
+
+	// Print after the cleanup, because a write to a closed pipe terminates the process.
+	var (
+		result incidentcmd.Result
+		notes  bytes.Buffer
+	)
+
+	printResult := func() (err error) {
+		if result.Message != nil {
+			err = printer.Print(ctx, out, result)
+		}
+
+		result = incidentcmd.Result{}
 		_, _ = notes.WriteTo(k.Stderr)
+
 		return err
 	}
 
@@ -152,7 +180,7 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if err != nil {
 			return err
 		}
-		if err := c.analyzeStored(ctx, &result, &notes, client, incidents, in.UnreadSignals()); err != nil {
+		if result, err = c.analyzeStored(ctx, printer, &notes, client, incidents, in.UnreadSignals()); err != nil {
 			return err
 		}
 
@@ -168,6 +196,8 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if !c.Open {
 			return nil
 		}
+
+		printer.Model = chat.Config{} // the web UI asks it on request
 
 		signal.Ignore(syscall.SIGPIPE) // the cleanup is still to come
 		if err := printResult(); err != nil {
@@ -229,27 +259,33 @@ func (c *diagnoseCmd) faults(all []*diagnosisv1.Incident, data backend.Range) (r
 
 func (c *diagnoseCmd) hasRange() bool { return !c.Start.IsZero() || !c.End.IsZero() }
 
-func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
+func (c *diagnoseCmd) analyzeBundle(bundle []byte) (incidentcmd.Result, error) {
 	if c.Open {
-		return errors.New("--open cannot be combined with a bundle, which has no raw telemetry")
+		return incidentcmd.Result{}, errors.New("--open cannot be combined with a bundle, which has no raw telemetry")
 	}
 
 	if c.hasRange() {
 		resp, err := diagnosis.DiagnoseBundle(c.Diagnosis, bundle, c.Request())
 		if err != nil {
-			return err
+			return incidentcmd.Result{}, err
 		}
-		return c.Write(out, resp, incidentcmd.FormatDiagnosis(resp))
+
+		return incidentcmd.Result{Message: resp, Text: incidentcmd.FormatDiagnosis(resp), Subjects: []*diagnosisv1.Incident{resp.GetDiagnosis()}}, nil
 	}
 
 	incidents, err := diagnosis.AnalyzeBundle(c.Diagnosis, bundle)
 	if err != nil {
-		return err
+		return incidentcmd.Result{}, err
 	}
-	return c.writeIncidents(out, incidents, offline.Caveats{})
+
+	// A bundle has no facts, which the subjects will say.
+	result := c.describeIncidents(incidents, offline.Caveats{})
+	result.Subjects = c.matching(incidents)
+
+	return result, nil
 }
 
-func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident, unread []string) error {
+func (c *diagnoseCmd) analyzeStored(ctx context.Context, printer incidentcmd.Printer, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident, unread []string) (incidentcmd.Result, error) {
 	if len(unread) > 0 {
 		cli.Warn(stderr, unreadWarning(unread))
 	}
@@ -257,16 +293,12 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 	client := diagnosisv1connect.NewDiagnosisServiceClient(httpClient, offline.GatewayURL)
 	hasFiles := len(c.Paths) > 0
 	if hasFiles && c.hasRange() {
-		resp, err := client.Diagnose(ctx, connect.NewRequest(c.Request()))
-		if err != nil {
-			return fmt.Errorf("diagnose: %w", err)
-		}
-		return c.WriteDiagnosis(ctx, out, assemblyv1connect.NewAssemblyServiceClient(httpClient, offline.GatewayURL), resp.Msg, unread...)
+		return c.Diagnose(ctx, client, assemblyv1connect.NewAssemblyServiceClient(httpClient, offline.GatewayURL), printer, unread...)
 	}
 
 	caveats, err := offline.FindCaveats(ctx, httpClient, c.Service, incidents)
 	if err != nil {
-		return err
+		return incidentcmd.Result{}, err
 	}
 
 	// The rule for a missing signal has the name of the signal.
@@ -275,25 +307,27 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out, stderr io.Writer, 
 		cli.Warn(stderr, caveats.Warnings()...)
 	}
 	if hasFiles || c.JSON() || len(c.matching(incidents)) > 0 {
-		return c.writeIncidents(out, incidents, caveats)
+		return c.describeIncidents(incidents, caveats), nil
 	}
 
 	// A fault may be too small for an incident and still have a clear cause.
-	resp, err := client.Diagnose(ctx, connect.NewRequest(c.Request()))
+	resp, err := c.RequestDiagnosis(ctx, client, printer)
 	if err != nil {
-		return fmt.Errorf("diagnose: %w", err)
+		return incidentcmd.Result{}, err
 	}
 
 	outcome := cmp.Or(caveats.Text(), incidentcmd.FormatIncidents(nil))
-	comparison := "The range compared with the time before --start: " + incidentcmd.FormatDiagnosis(resp.Msg)
+	comparison := "The range compared with the time before --start: " + incidentcmd.FormatDiagnosis(resp)
+	text := cli.Join("\n", outcome, comparison, caveats.Gaps.Summary())
 
-	return c.Write(out, resp.Msg, cli.Join("\n", outcome, comparison, caveats.Gaps.Summary()))
+	return incidentcmd.Result{Message: resp, Text: text, Subjects: []*diagnosisv1.Incident{resp.GetDiagnosis()}}, nil
 }
 
-// writeIncidents prints a table of the matching incidents, their messages, their details and
-// the caveats.
-func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident, caveats offline.Caveats) error {
+// describeIncidents returns a table of the matching incidents, their messages, their details and the caveats. As on a
+// server, a language model is asked only about the incidents that page.
+func (c *diagnoseCmd) describeIncidents(all []*diagnosisv1.Incident, caveats offline.Caveats) incidentcmd.Result {
 	incidents := c.matching(all)
+	result := incidentcmd.Result{Message: &diagnosisv1.ListIncidentsResponse{Incidents: incidents}}
 
 	// "No incidents" would read as an all-clear, so a caveat replaces it.
 	var sections []string
@@ -307,10 +341,16 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, all []*diagnosisv1.Incident,
 
 	for _, i := range slices.SortedStableFunc(slices.Values(incidents), bySeverity) {
 		sections = append(sections, incidentcmd.FormatIncident(i))
+
+		if slices.ContainsFunc(incidentreport.Messages(i), func(m incidentreport.Message) bool { return m.IsPage }) {
+			result.Subjects = append(result.Subjects, i)
+		}
 	}
 
 	sections = append(sections, caveats.Text(), caveats.Gaps.Summary())
-	return c.Write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, cli.Join("\n", sections...))
+	result.Text = cli.Join("\n", sections...)
+
+	return result
 }
 
 // runOffline is runInMemory for a finite input. Only diagnosis is configurable, so the settings of a

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/opinion/chat"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
@@ -24,7 +24,9 @@ type serverFlags = cli.ClientFlags
 type diffCmd struct {
 	serverFlags
 	incidentcmd.DiffFlags
-	Paths []string `arg:"" optional:"" name:"path" help:"Files or directories, as for 'triflow diagnose'. Without them, the server is asked."`
+	Prompt bool        `env:"-" help:"Print the text that a language model would be sent, and send nothing."`
+	Model  chat.Config `embed:"" prefix:"diagnosis-model-"`
+	Paths  []string    `arg:"" optional:"" name:"path" help:"Files or directories, as for 'triflow diagnose'. Without them, the server is asked."`
 }
 
 // Help returns the long help text.
@@ -34,6 +36,9 @@ func (*diffCmd) Help() string {
 
 // Validate rejects the flags that would be ignored.
 func (c *diffCmd) Validate(k *kong.Context) error {
+	if err := checkPromptFormat(c.Prompt, c.OutputFlags); err != nil {
+		return err
+	}
 	if len(c.Paths) == 0 {
 		return c.serverFlags.Validate()
 	}
@@ -49,43 +54,68 @@ func (c *diffCmd) Validate(k *kong.Context) error {
 
 // Run prints the facts to standard output and warnings to standard error.
 func (c *diffCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
+	printer := incidentcmd.Printer{OutputFlags: c.OutputFlags, Model: c.Model, OnlyPrompts: c.Prompt}
+
+	var (
+		result incidentcmd.Result
+		err    error
+	)
+
 	if len(c.Paths) == 0 {
-		return c.Print(ctx, c.Diagnosis(), out)
+		printer.Tenant = c.Tenant
+		result, err = c.Compare(ctx, c.Diagnosis())
+	} else {
+		result, err = c.compareFiles(ctx, k.Stderr)
 	}
 
-	progress := offline.NewProgress(k.Stderr)
-
-	in, err := offline.Read(ctx, c.Paths, progress)
 	if err != nil {
 		return err
 	}
-	defer in.Close()
 
-	cli.Warn(k.Stderr, in.Warnings...)
-	if in.Bundle != nil {
-		return fmt.Errorf("%s is an evidence bundle, which has no raw telemetry", in.BundlePath)
+	return printer.Print(ctx, out, result)
+}
+
+// checkPromptFormat rejects --prompt with JSON output.
+func checkPromptFormat(onlyPrompts bool, output cli.OutputFlags) error {
+	if onlyPrompts && output.JSON() {
+		return errors.New("--prompt cannot be combined with -o json")
 	}
 
-	// Print after the cleanup, because a write to a closed pipe terminates the process.
-	var result bytes.Buffer
+	return nil
+}
+
+func (c *diffCmd) compareFiles(ctx context.Context, stderr io.Writer) (result incidentcmd.Result, err error) {
+	progress := offline.NewProgress(stderr)
+
+	in, err := offline.Read(ctx, c.Paths, progress)
+	if err != nil {
+		return result, err
+	}
+	defer in.Close()
+
+	cli.Warn(stderr, in.Warnings...)
+	if in.Bundle != nil {
+		return result, fmt.Errorf("%s is an evidence bundle, which has no raw telemetry", in.BundlePath)
+	}
 
 	// The input never ends, so that no time is spent on finding incidents.
 	inputEnd := make(chan struct{})
 
-	err = runOffline(ctx, settings.Defaults[allCmd]().Diagnosis, inputEnd, k.Stderr, func(ctx context.Context, client *http.Client) error {
+	err = runOffline(ctx, settings.Defaults[allCmd]().Diagnosis, inputEnd, stderr, func(ctx context.Context, client *http.Client) error {
 		warnings, err := offline.Send(ctx, client, in, progress)
 		if err != nil {
 			return err
 		}
 
-		cli.Warn(k.Stderr, warnings...)
+		cli.Warn(stderr, warnings...)
 		if err := offline.AwaitCounts(ctx, client); err != nil {
 			return err
 		}
 
-		return c.Print(ctx, diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL), &result)
-	})
-	_, writeErr := result.WriteTo(out)
+		result, err = c.Compare(ctx, diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL))
 
-	return errors.Join(err, writeErr)
+		return err
+	})
+
+	return result, err
 }

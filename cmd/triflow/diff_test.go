@@ -1,11 +1,15 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/testing/testenv"
@@ -95,6 +99,62 @@ func TestFactsOfFiles(t *testing.T) {
 
 			for _, want := range test.want {
 				require.Contains(t, stdout+stderr, want)
+			}
+		})
+	}
+}
+
+func TestSecondOpinionOnFiles(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+
+	const (
+		lastMinute = "--start=2026-01-01T00:03:00Z"
+		answer     = `{"facts":[1],"what_happened":"It is slow.","entity":"dns","next_step":"Look."}`
+	)
+
+	recording := queryRecording(t)
+
+	tests := map[string]struct {
+		args []string
+		want string
+	}{
+		"facts":        {args: []string{"diff", lastMinute}, want: `Second opinion\n +Language model: +small\n +Answer: +dns\n`},
+		"facts, JSON":  {args: []string{"diff", lastMinute, "-o", "json"}, want: `"whatHappened": +"It is slow."`},
+		"incidents":    {args: []string{"diagnose"}, want: `Second opinion on .*\n.*\n +Answer: +dns`},
+		"a time range": {args: []string{"diagnose", lastMinute}, want: `Answer: +dns`},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			prompts := make(chan string, 10)
+
+			model := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				var request struct{ Messages []struct{ Content string } }
+				assert.NoError(t, json.NewDecoder(r.Body).Decode(&request))
+
+				prompts <- request.Messages[0].Content
+
+				fmt.Fprintf(w, `{"choices":[{"message":{"content":%q}}]}`, answer)
+			}))
+			defer model.Close()
+
+			args := append(test.args, recording, "--diagnosis-model-url", model.URL, "--diagnosis-model-name", "small")
+
+			code, stdout, stderr := triflow(args...)
+			require.Zero(t, code, stderr)
+			require.Regexp(t, test.want, stdout)
+
+			sent := <-prompts
+			require.NotContains(t, sent, "opensesame")
+
+			if name == "facts" {
+				require.Contains(t, sent, "quota is used up")
+
+				_, stdout, _ = triflow(append(args, "--prompt")...)
+				require.Equal(t, sent, stdout)
+				require.Empty(t, prompts)
 			}
 		})
 	}

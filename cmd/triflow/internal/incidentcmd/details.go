@@ -18,6 +18,7 @@ func FormatIncident(i *diagnosisv1.Incident) string {
 	return cli.Join("\n",
 		cli.Section(i.GetTitle(), summary(i, first)),
 		formatDifference(i.GetDifference(), maxIncidentFacts),
+		cli.Section("Second opinion", secondOpinion(i.GetSecondOpinion())),
 		cli.Section("Earlier incidents", earlierIncidents(i.GetHistory())),
 		cli.Section("Why-chain", whyChain(first)),
 		cli.Section("Evidence", evidence(first)),

@@ -3,7 +3,6 @@ package incidentcmd
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -29,19 +28,19 @@ type DiffFlags struct {
 	Limit       int32     `env:"-" default:"25" help:"Maximum number of facts, up to 200."`
 }
 
-// Print prints the facts.
-func (c DiffFlags) Print(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient, out io.Writer) error {
+// Compare returns the facts.
+func (c DiffFlags) Compare(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient) (Result, error) {
 	resp, err := client.Diff(ctx, connect.NewRequest(&diagnosisv1.DiffRequest{
 		StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End),
 		Service: c.Service, Route: c.Route, Environment: c.Environment, Limit: c.Limit,
 	}))
 	if err != nil {
-		return fmt.Errorf("compare: %w", err)
+		return Result{}, fmt.Errorf("compare: %w", err)
 	}
 
 	d := resp.Msg.GetDifference()
 
-	return c.Write(out, resp.Msg, formatDifference(d, len(d.GetFacts())))
+	return Result{Message: resp.Msg, Text: formatDifference(d, len(d.GetFacts())), Subjects: []*diagnosisv1.Incident{{Difference: d}}}, nil
 }
 
 // formatDifference marks the notable facts with an asterisk. It returns "" if d is nil.

@@ -32,6 +32,8 @@ type Incidents struct {
 	Resolve  resolveIncidentCmd `cmd:"" help:"Resolve an incident, even if its symptoms continue."`
 	Confirm  confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
 	Correct  correctIncidentCmd `cmd:"" help:"Record the actual cause of an incident."`
+	Ask      askIncidentCmd     `cmd:"" help:"Ask the server's language model for a second opinion on an incident."`
+	Prompt   promptIncidentCmd  `cmd:"" help:"Print the text that a language model would be sent about an incident."`
 	Note     noteIncidentCmd    `cmd:"" help:"Add a note, which later incidents with the same cause show."`
 	Mark     markIncidentCmd    `cmd:"" help:"Mark an incident as a false alarm or a duplicate, or remove the mark."`
 	Export   exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
@@ -169,20 +171,25 @@ func (c confirmIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 
 type correctIncidentCmd struct {
 	updateArgs
-	Service string `help:"Name or ID of the entity at fault. Defaults to that of the first cause. One without telemetry requires --type."`
-	Type    string `help:"Fault type, such as cpu or bad_deploy. Defaults to the type diagnosed for the entity."`
+	Service       string `xor:"entity" help:"Name or ID of the entity at fault. Defaults to that of the first cause. One without telemetry requires --type."`
+	SecondOpinion bool   `xor:"entity" help:"Accept the entity that the language model has named."`
+	Type          string `help:"Fault type, such as cpu or bad_deploy. Defaults to the type diagnosed for the entity."`
 }
 
 // Validate rejects an empty correction, which the API would record as a confirmation.
 func (c correctIncidentCmd) Validate() error {
-	if c.Service == "" && c.Type == "" {
-		return errors.New("--service or --type is required")
+	if c.Service == "" && c.Type == "" && !c.SecondOpinion {
+		return errors.New("--service, --second-opinion or --type is required")
 	}
 	return nil
 }
 
 // Run records the cause and prints it.
 func (c correctIncidentCmd) Run(ctx context.Context, out io.Writer) error {
+	if c.SecondOpinion {
+		return c.acceptOpinion(ctx, out)
+	}
+
 	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: c.Service, FaultType: c.Type})
 }
 
@@ -217,21 +224,52 @@ func (c DiagnoseRange) Request() *diagnosisv1.DiagnoseRequest {
 
 // Run prints the diagnosis.
 func (c DiagnoseRange) Run(ctx context.Context, out io.Writer) error {
-	resp, err := c.Diagnosis().Diagnose(ctx, connect.NewRequest(c.Request()))
+	printer := Printer{OutputFlags: c.OutputFlags}
+
+	result, err := c.Diagnose(ctx, c.Diagnosis(), c.Assembly(), printer)
 	if err != nil {
-		return fmt.Errorf("diagnose: %w", err)
+		return err
 	}
-	return c.WriteDiagnosis(ctx, out, c.Assembly(), resp.Msg)
+
+	return printer.Print(ctx, out, result)
 }
 
-// WriteDiagnosis prints a diagnosis. The text form ends with the instrumentation gaps up to its end.
-// It omits the gaps of ignoredRules.
-func (c DiagnoseRange) WriteDiagnosis(ctx context.Context, out io.Writer, assembly assemblyv1connect.AssemblyServiceClient, resp *diagnosisv1.DiagnoseResponse, ignoredRules ...string) error {
+// Diagnose returns the diagnosis for a printer. Its text ends with the instrumentation gaps, other than those of ignoredRules.
+func (c DiagnoseRange) Diagnose(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient, assembly assemblyv1connect.AssemblyServiceClient, p Printer, ignoredRules ...string) (Result, error) {
+	resp, err := c.RequestDiagnosis(ctx, client, p)
+	if err != nil {
+		return Result{}, err
+	}
+
 	var gaps gaptext.Report
 
 	if !c.JSON() {
 		end := cmp.Or(resp.GetDiagnosis().GetEndTime(), c.Request().GetEndTime())
 		gaps = gaptext.Check(ctx, assembly, &assemblyv1.CheckInstrumentationRequest{Service: c.Service, EndTime: end})
 	}
-	return c.Write(out, resp, cli.Join("\n", FormatDiagnosis(resp), gaps.Without(ignoredRules).Summary()))
+
+	text := cli.Join("\n", FormatDiagnosis(resp), gaps.Without(ignoredRules).Summary())
+
+	return Result{Message: resp, Text: text, Subjects: []*diagnosisv1.Incident{resp.GetDiagnosis()}}, nil
+}
+
+// RequestDiagnosis returns the diagnosis, with the facts of its time range if a printer needs them.
+func (c DiagnoseRange) RequestDiagnosis(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient, p Printer) (*diagnosisv1.DiagnoseResponse, error) {
+	req := c.Request()
+
+	resp, err := client.Diagnose(ctx, connect.NewRequest(req))
+	if err != nil {
+		return nil, fmt.Errorf("diagnose: %w", err)
+	}
+
+	if i := resp.Msg.GetDiagnosis(); i != nil && p.NeedsFacts() {
+		facts, err := client.Diff(ctx, connect.NewRequest(&diagnosisv1.DiffRequest{StartTime: req.GetStartTime(), EndTime: req.GetEndTime(), Service: c.Service}))
+		if err != nil {
+			i.Warnings = append(i.Warnings, "The facts are unavailable: "+err.Error())
+		} else {
+			i.Difference = facts.Msg.GetDifference()
+		}
+	}
+
+	return resp.Msg, nil
 }
