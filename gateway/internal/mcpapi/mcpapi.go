@@ -1,4 +1,4 @@
-// Package mcpapi serves read-only tools for AI agents over the Model Context Protocol.
+// Package mcpapi serves read-only tools and a prompt for AI agents over the Model Context Protocol.
 package mcpapi
 
 import (
@@ -45,7 +45,7 @@ type API struct {
 // values of its own request, and any replica can answer it.
 func (a API) Handler(version string) http.Handler {
 	s := mcp.NewServer(&mcp.Implementation{Name: "triflow", Version: version}, &mcp.ServerOptions{
-		Instructions: instructions, Capabilities: &mcp.ServerCapabilities{Tools: &mcp.ToolCapabilities{}},
+		Instructions: instructions, Capabilities: &mcp.ServerCapabilities{Tools: &mcp.ToolCapabilities{}, Prompts: &mcp.PromptCapabilities{}},
 	})
 	addTool(s, "list_incidents", "List incidents, latest first.", a.listIncidents)
 	addTool(s, "get_incident_report", "Get the cause, impact, changes, timeline, evidence and remediation plans of an incident.", a.getIncidentReport)
@@ -59,6 +59,8 @@ func (a API) Handler(version string) http.Handler {
 	addTool(s, "search_traces", "Search a sample of traces, newest first. Example query: service=checkout status=error duration>500ms", a.searchTraces)
 	addTool(s, "get_trace", "Get the spans of a trace as a tree, with the attributes of failed spans.", a.getTrace)
 	addTool(s, "search_logs", "Search log records, newest first. Example query: service=checkout severity>=warn timeout", a.searchLogs)
+	a.addPrompt(s)
+
 	return mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return s }, &mcp.StreamableHTTPOptions{
 		Stateless: true, JSONResponse: true, PropagateRequestCancellation: true,
 		// The gateway checks the Host header. The check of the SDK would reject a proxy on the same host.
