@@ -94,6 +94,7 @@ export const messageLabels: Record<IncidentMessageKind, string> = {
   [IncidentMessageKind.SPREAD]: "Spread",
   [IncidentMessageKind.LOWERED]: "Lowered",
   [IncidentMessageKind.COHORT_FOUND]: "Cohort found",
+  [IncidentMessageKind.SECOND_OPINION]: "Second opinion",
   [IncidentMessageKind.REVERT_UNDONE]: "Revert undone",
 };
 

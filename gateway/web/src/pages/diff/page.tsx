@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
 import { FactList } from "../../components/facts";
 import { Page, Section } from "../../components/page";
+import { PromptButton } from "../../components/prompt";
 import { ErrorAlert, Loading, QueryView } from "../../components/states";
 import { Warnings } from "../../components/status";
 import { LoadMore } from "../../components/table";
@@ -110,6 +111,15 @@ function Facts({ scope, period, first }: { scope: Scope; period: Bounds; first: 
             )
           }
         </QueryView>
+        {facts.length > 0 && (
+          <div>
+            <PromptButton
+              label="Copy for an assistant"
+              queryKey="prompt"
+              load={(signal) => diagnosis.getPrompt({ diff: { ...scope, ...requestTimes(period) } }, { signal })}
+            />
+          </div>
+        )}
       </div>
     </Section>
   );
