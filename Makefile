@@ -227,6 +227,14 @@ bench-compare: build ## Compare CPU per span with another triflow binary (BASELI
 eval: build build-virtualclock ## Compare diagnosis with baselines on the recordings of the testbed (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md and the ranking's weights)
 	go -C test run ./eval -binary $(BIN)/triflow -virtual-binary $(BIN)/triflow-virtualclock $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
 
+RECORDINGS := $(wildcard test/lab/recordings/*)
+.PHONY: eval-model
+eval-model: build ## Score a language model on the first pages of recordings (DIR=dir URL=url MODEL=name KEY_FILE=file RECORDINGS=dirs)
+	@test -n "$(DIR)" || { echo "DIR is required" >&2; exit 2; }
+	$(STATIC_GO) -C test run ./eval/opinion --binary $(BIN)/triflow --dir "$(abspath $(DIR))" \
+		--model-url "$(URL)" --model-name "$(MODEL)" --model-key-file "$(abspath $(KEY_FILE))" --model-timeout 10m \
+		$(if $(wildcard $(DIR)/key.json),,$(abspath $(RECORDINGS)))
+
 # SEED without SYSTEMS selects one system.
 .PHONY: simulate
 simulate: $(if $(BINARY),,build-virtualclock) ## Score diagnosis on simulated systems (SYSTEMS=200; SEED=n shows and shrinks one; FILES=scenarios; BINARY=path)
