@@ -232,13 +232,13 @@ func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, n
 }
 
 // SendOpinion appends a message with the answer of a language model, unless receivers have had one with the same entity.
-// The message follows only a page, and changes neither the time nor the contents of any other message.
-func SendOpinion(i *diagnosisv1.Incident, now time.Time) {
+// It reports whether it did. The message follows only a page, and changes neither the time nor the contents of any other message.
+func SendOpinion(i *diagnosisv1.Incident, now time.Time) bool {
 	sent, answer := newLog(i), i.GetSecondOpinion().GetAnswer()
 
 	isNews := sent.opinion == nil || sent.opinion.GetAnswer().GetEntity() != answer.GetEntity()
 	if answer == nil || !isNews || !IsPaging(i) || i.GetMute() != nil {
-		return
+		return false
 	}
 
 	if last := Last(i).GetTime().AsTime(); last.After(now) {
@@ -254,6 +254,8 @@ func SendOpinion(i *diagnosisv1.Incident, now time.Time) {
 
 	i.Messages = append(i.Messages, m)
 	trim(i)
+
+	return true
 }
 
 func hasCohort(i *diagnosisv1.Incident) bool {

@@ -94,3 +94,6 @@ func Last(i *diagnosisv1.Incident) *diagnosisv1.IncidentMessage {
 
 	return i.GetMessages()[len(i.GetMessages())-1]
 }
+
+// LastOpinion returns the latest message of an incident with a second opinion, or nil.
+func LastOpinion(i *diagnosisv1.Incident) *diagnosisv1.IncidentMessage { return newLog(i).opinion }

@@ -18,8 +18,6 @@ type Policy struct {
 	// Precedents is sorted by ID.
 	Precedents []*history.Precedent
 	Mutes      []*diagnosisv1.Mute
-	// Opinion returns the second opinion on an incident, or nil. It may be nil.
-	Opinion func(id string) *diagnosisv1.SecondOpinion
 	// Now is the wall-clock time.
 	Now time.Time
 }
@@ -48,11 +46,6 @@ func (p Policy) Dispatch(record *diagnosisv1.IncidentRecord, at evidence.Time, f
 	public := p.public(record)
 	next := dispatch.Send(public, at.UTC(), flush)
 
-	if p.Opinion != nil && dispatch.IsPaging(public) {
-		opinion.Attach(public, p.Opinion(public.GetId()))
-		dispatch.SendOpinion(public, at.UTC())
-	}
-
 	i := record.GetIncident()
 	if dispatch.Last(public).GetSequence() != dispatch.Last(i).GetSequence() {
 		i.UpdateTime = timestamppb.New(p.Now)
@@ -67,6 +60,21 @@ func (p Policy) Dispatch(record *diagnosisv1.IncidentRecord, at evidence.Time, f
 	}
 
 	return evidence.TimeOf(next.Due)
+}
+
+// DispatchOpinion adds the message for a second opinion to a record, and reports whether one was due.
+func (p Policy) DispatchOpinion(record *diagnosisv1.IncidentRecord, o *diagnosisv1.SecondOpinion) bool {
+	public := p.public(record)
+	opinion.Attach(public, o)
+
+	if !dispatch.SendOpinion(public, fault(record).End.UTC()) {
+		return false
+	}
+
+	record.Incident.Messages = public.GetMessages()
+	record.Incident.UpdateTime = timestamppb.New(p.Now)
+
+	return true
 }
 
 // DispatchEdit adds the messages that follow from the action of a user.

@@ -214,6 +214,8 @@ func (m *Monitor) start(ctx context.Context) (task schedule.Task, ok bool) {
 		m.reportOutages(ctx)
 	}
 
+	m.dispatchOpinions(ctx)
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

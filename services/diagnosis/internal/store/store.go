@@ -373,14 +373,8 @@ func (s *Store) Edit(tenant, id string, now time.Time, edit func(*diagnosisv1.In
 
 // Policy returns the policy for the messages of a tenant.
 func (s *Store) Policy(tenant string, view View, now time.Time) (lifecycle.Policy, error) {
-	opinionOf := func(id string) *diagnosisv1.SecondOpinion {
-		o, _ := s.Opinion(tenant, id) // other messages must not depend on it
-		return o
-	}
-
 	mutes, err := s.Mutes(tenant)
-
-	return lifecycle.Policy{Precedents: view.Precedents(), Mutes: mutes, Opinion: opinionOf, Now: now}, err
+	return lifecycle.Policy{Precedents: view.Precedents(), Mutes: mutes, Now: now}, err
 }
 
 // Redact deletes the bundles and alerts of a tenant and the parts of its incidents and opinions that quote telemetry.

@@ -223,6 +223,10 @@ func (r record) unrelayed(in *diagnosisv1.Incident, isNew, wasOpen bool) (messag
 		opening := proto.CloneOf(last)
 		opening.Kind = dispatch.Opened
 
+		// The state does not include a second opinion.
+		if opinion := dispatch.LastOpinion(in); isOpen && opinion != nil {
+			return append(messages, opening, opinion)
+		}
 		if isOpen {
 			return append(messages, opening)
 		}

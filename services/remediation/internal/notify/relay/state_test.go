@@ -155,6 +155,19 @@ func TestMuteHoldsAnIncidentThatOpenedInABacklog(t *testing.T) {
 	}
 }
 
+func TestSecondOpinionThatPrecedesTheFirstSnapshotIsRelayed(t *testing.T) {
+	h := newHistory()
+	h.incident.SecondOpinion = &diagnosisv1.SecondOpinion{Answer: &diagnosisv1.ModelAnswer{Model: "fast", Entity: "db"}}
+	dispatch.Send(h.incident, h.now, false)
+	dispatch.SendOpinion(h.incident, h.now)
+
+	require.Equal(t, []event.Type{event.Opened, event.SecondOpinion}, h.after(time.Second))
+	require.Empty(t, h.Events[0].Opinion)
+	require.Equal(t, "db", h.Events[1].Opinion.Entity)
+	require.Equal(t, []string{"TriflowIncident cart warning"}, h.firing())
+	require.Empty(t, h.after(time.Second))
+}
+
 func TestMuteHoldsUpdatesOfReportedIncident(t *testing.T) {
 	h := newHistory()
 	h.after(0)
