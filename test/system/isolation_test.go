@@ -63,7 +63,8 @@ func startTenants(t *testing.T, mode string, endpoints []endpoint) *tenantDeploy
 	d := &tenantDeployment{t: t, endpoints: endpoints, start: time.Now().UTC().Add(-seededLength), opamp: "127.0.0.1:" + freePorts(t, 1)[0]}
 	args := []string{"--sampling-opamp", d.opamp, "--assembly-trace-idle-timeout=1s"}
 	receiver, _ := startNotificationSink(t)
-	args = slices.Concat(args, receiver, webhookPlaybookFlags(t))
+	model, _ := startModel(t, "") // a pending request never reaches a limit
+	args = slices.Concat(args, receiver, webhookPlaybookFlags(t), model, []string{"--diagnosis-model-tenants=default,acme,globex"})
 	if mode == "token" {
 		args = append(args, "--auth-file", writeTenantTokens(t))
 	}
@@ -307,6 +308,8 @@ func (d *tenantDeployment) orderedWrites() []endpoint {
 	var first, changes, last []endpoint
 	for _, e := range d.ofKind(probeWrite) {
 		switch e.name {
+		case "DiagnosisService/RequestSecondOpinion": // a deletion removes the facts
+			first = slices.Insert(first, 0, e)
 		case "DiagnosisService/ReportChange":
 			changes = append(changes, e)
 		case "DiagnosisService/ResolveIncident":

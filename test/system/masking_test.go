@@ -77,6 +77,7 @@ func TestIntegrationNoOutputHasCredentials(t *testing.T) {
 
 	flags, notifications := startNotificationSink(t)
 	flags = append(flags, "--notify-alertmanager", flags[1], "--notify-slack", flags[1])
+	flags = append(flags, "--diagnosis-model-url", flags[1], "--diagnosis-model-name", "sink")
 	data := tempPath(t, "data")
 	s := startAll(t, data, append(flags, "--remediation-kube-config", cluster.TriflowConfig,
 		"--remediation-kube-namespaces", "shop", "--remediation-kube-cluster", "eu/prod")...)
@@ -150,6 +151,7 @@ func TestIntegrationNoOutputHasCredentials(t *testing.T) {
 
 	s.mustRun("incidents", "resolve", plan.IncidentID, "--token-file", tokenFile(t, "operate"))
 	s.gateway.await(time.Minute, "a notification", func() bool { return strings.Contains(notifications.String(), "incident.resolved") })
+	require.Contains(t, notifications.String(), "BEGIN DATA")
 	require.NotContains(t, notifications.String(), planted)
 }
 
@@ -215,7 +217,7 @@ func checkOutputs(s *system, incident, plan string) {
 	for path, want := range map[string]string{
 		"incidents": "5ms", "incidents/" + incident: "data.SENTRY_DSN", "incidents/" + incident + "/report": "retry with",
 		"changes": "password=" + kube.Mask, "remediations": "5ms", "remediations/" + plan: "args[1]",
-		"audit": "rotate", "remediation-stop": "", "diagnosis": "",
+		"audit": "rotate", "remediation-stop": "", "diagnosis": "", "prompt?incident_id=" + incident: "5ms",
 	} {
 		check(path, readAPI(s, path), want)
 	}
