@@ -4,7 +4,7 @@
 //	(none)   → firing    a detector reports harm that continues no alert
 //	firing   → resolved  the detector reports its end, or has not reported it for RetractionTime
 //	firing   → resolved  the harm returns with other errors, and so becomes another alert
-//	resolved → firing    the harm has not paused after all, or returns with one of its errors
+//	resolved → firing    the harm has not paused after all, or returns with the same errors
 //
 // The package is pure, and its times are event times.
 package alert
@@ -164,20 +164,35 @@ func newAlert(o *Observation) *Alert {
 	return a
 }
 
-// isOtherHarm reports whether the harm of a has returned, and is not known to be the same. A resolved alert needs one of its
-// errors for that, because its incident would page under its old title. A firing one needs only the lack of other errors.
+// isOtherHarm reports whether the harm of a has returned, and is not known to be the same. A firing alert needs only one of
+// its errors for that. A resolved one needs more, because its incident would page under its old title, and callers report any
+// fault with the same general error.
 func (a *Alert) isOtherHarm(o *Observation) bool {
-	areKnown := len(a.Errors) > 0 && len(o.Errors) > 0
-	isShared := slices.ContainsFunc(o.Errors, func(hash uint32) bool { return slices.Contains(a.Errors, hash) })
-
 	switch {
-	case !o.Ongoing, isShared:
+	case !o.Ongoing:
 		return false
 	case a.IsFiring():
-		return areKnown && o.Returned.Sub(a.Range.End) > minRecovery
+		areKnown := len(a.Errors) > 0 && len(o.Errors) > 0
+		return areKnown && !slices.ContainsFunc(o.Errors, a.hasError) && o.Returned.Sub(a.Range.End) > minRecovery
 	}
 
-	return o.Returned >= a.Range.End
+	return o.Returned >= a.Range.End && !a.hasErrorsOf(o)
+}
+
+func (a *Alert) hasError(hash uint32) bool { return slices.Contains(a.Errors, hash) }
+
+// hasErrorsOf reports whether a has all prevailing errors of o or, while none prevails, all its errors. There must be one.
+func (a *Alert) hasErrorsOf(o *Observation) bool {
+	var hashes []uint32
+	for _, e := range o.Prevailing {
+		hashes = append(hashes, e.Hash)
+	}
+
+	if len(hashes) == 0 {
+		hashes = o.Errors
+	}
+
+	return len(hashes) > 0 && !slices.ContainsFunc(hashes, func(hash uint32) bool { return !a.hasError(hash) })
 }
 
 func (a *Alert) observe(o *Observation, now evidence.Time) {

@@ -11,23 +11,27 @@ import (
 const minute = evidence.Time(60_000)
 
 func TestOnlyTheSameErrorReopensAnAlert(t *testing.T) {
-	const timeout, diskFull = 1, 2
+	const status500, timeout, diskFull = 0, 1, 2
 
 	for _, tc := range []struct {
 		name         string
 		errors       []uint32
+		prevailing   []Error
 		wantReopened bool
 	}{
-		{name: "same error", errors: []uint32{timeout, diskFull}, wantReopened: true},
+		{name: "same errors", errors: []uint32{status500, timeout}, wantReopened: true},
+		{name: "a rare new error", errors: []uint32{timeout, diskFull}, prevailing: []Error{{Hash: timeout}}, wantReopened: true},
+		{name: "another error behind the same status", errors: []uint32{status500, diskFull}},
+		{name: "another error prevails", errors: []uint32{status500, timeout, diskFull}, prevailing: []Error{{Hash: diskFull}, {Hash: status500}}},
 		{name: "no known error"},
 		{name: "another error", errors: []uint32{diskFull}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			first := Observation{Range: evidence.Range{Start: minute, End: 2 * minute}, Errors: []uint32{timeout}}
+			first := Observation{Range: evidence.Range{Start: minute, End: 2 * minute}, Errors: []uint32{status500, timeout}}
 			alerts := Step(nil, []Observation{first}, 3*minute)
 			require.False(t, alerts[0].IsFiring())
 
-			returned := []Observation{{Range: evidence.Range{Start: minute, End: 5 * minute}, Ongoing: true, Returned: 4 * minute, Errors: tc.errors}}
+			returned := []Observation{{Range: evidence.Range{Start: minute, End: 5 * minute}, Ongoing: true, Returned: 4 * minute, Errors: tc.errors, Prevailing: tc.prevailing}}
 			alerts = append(alerts, Step(alerts, returned, 5*minute)...)
 
 			require.Empty(t, Step(alerts, returned, 5*minute), "a repetition")
