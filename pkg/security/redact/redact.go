@@ -37,6 +37,7 @@ var (
 		newForm(".auth(", `(\.auth\(['"][^'"]*['"], *['"])[^'"]+(['"])`),
 		// A Redis server or proxy quotes the arguments of a command that it does not know.
 		newForm("beginning", `(?i)(unknown command .(?:auth|hello|migrate|acl|config)., with args beginning with: )[^"\n]+()`),
+		newForm("akia asia", `()\bA[KS]IA[A-Z2-7]{16}\b()`), // an access key of AWS
 		newForm("hooks.slack.com", `(hooks\.slack\.com/\w+/)[\w/]+()`),
 		newForm("/bot :aa", `(/bot\d{5,}:|\b\d{8,}:AA)[\w-]{30,}()`), // Telegram
 		newForm(".office.com infura.io alchemy.com", `(\.office\.com/webhook\w*/|\.infura\.io/(?:ws/)?v3/|\.alchemy\.com/v2/)[\w@/-]+()`),
@@ -63,6 +64,8 @@ var (
 	// messageForms are stricter variants of fileForms. The token of "Basic authentication" is a word.
 	messageForms = []*form{
 		newForm("bearer basic", `(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]{2,}[A-Z\d][\w.~+/=-]*()`),
+		newForm("_secret _token _password access_key api_key", `(?i)(\b\w*(?:_secret|_token|_password|access_key|api_key) +)[a-z+/]*\d[\w+/=]{19,}()`),
+		newForm("auth", `(\bAUTH +(?:PLAIN +)?)[^\s\d]{4,}\d\S*()`), // Redis and SMTP
 	}
 
 	// Each of these matches a name, as its first group, up to the start of the value.

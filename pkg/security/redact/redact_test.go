@@ -278,3 +278,14 @@ func TestMessageMasksQuotedRedisArguments(t *testing.T) {
 	const harmless = "ERR unknown command 'JSON.GET', with args beginning with: 'cart'"
 	require.Equal(t, harmless, Message(harmless))
 }
+
+func TestCredentialAfterASpaceIsMaskedInProse(t *testing.T) {
+	for text, want := range map[string]string{
+		"aws_secret_access_key abcDEFghi/K7JKLmnoPQRstuVWXyzEXAMPLE rejected": "aws_secret_access_key xxxxx rejected",
+		"redis AUTH hunter2 failed":                       "redis AUTH xxxxx failed",
+		"unknown key AKIA" + strings.Repeat("Q", 16):      "unknown key xxxxx",
+		"refresh_token expired, and AUTH failed with 535": "refresh_token expired, and AUTH failed with 535",
+	} {
+		require.Equal(t, want, Message(text))
+	}
+}
