@@ -166,6 +166,7 @@ func (t *Table) addUnnamedStore(c call) *Entity {
 
 	e := t.add(entity.Resource{Service: name, Dependency: entity.Database})
 	e.user = c.caller
+	e.PeerID = c.peer.ID
 	e.system = systemOf(described)
 
 	return e

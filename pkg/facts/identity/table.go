@@ -28,6 +28,8 @@ type Entity struct {
 	Aliases      map[string]string
 	Dependencies map[*Entity]string
 	Replicas     map[string]bool
+	// PeerID is the ID that spans give a store without an address. Unlike an alias, it may stand for several stores.
+	PeerID string
 
 	// user is set for a store without an address.
 	user *Entity

@@ -68,6 +68,10 @@ func entitiesOf(facts []*diff.Fact) (distinct []*identity.Entity) {
 
 func entityToProto(e *identity.Entity) *diagnosisv1.ComparedEntity {
 	aliases := slices.Sorted(maps.Keys(e.Aliases))
+	if e.PeerID != "" { // the cause of an incident has this ID
+		aliases = slices.Insert(aliases, 0, e.PeerID)
+	}
+
 	out := &diagnosisv1.ComparedEntity{Id: e.ID(), Name: e.Label, Aliases: aliases[:min(len(aliases), maxRelations)]}
 
 	for _, used := range slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare) {
