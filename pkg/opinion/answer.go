@@ -33,13 +33,20 @@ var (
 )
 
 var (
-	// link matches a word with a scheme, or with a domain and a path.
-	link = regexp.MustCompile(`(?i)[^\s(]*(://|\bwww\.|\b(mailto|javascript):\S|[\pL\d]\.\pL{2,}(:\d+)?/)\S*`)
+	// link matches a word with a scheme, with the prefix www, or with a host and a path.
+	link = regexp.MustCompile(`(?i)[^\s(]*(://|www\.\S|\b(mailto|tel|javascript):\S|([\pL\d]\.\pL{2,}|(\d+\.){3}\d+)(:\d+)?[/\\]|//\S+\.\pL)\S*`)
 	// mention matches the sign before the name of a user or a group. A name such as redis@cache is none.
 	mention = regexp.MustCompile(`(^|[^\pL\d])@+`)
-	// markup disables tags, links, images and code in HTML, Markdown and Slack.
-	markup = strings.NewReplacer("<", "\u2039", ">", "\u203a", "[", "(", "]", ")", "`", "'")
+	// tag matches the start of a tag in HTML, or of a link or a mention in Slack.
+	tag = regexp.MustCompile(`<([\pL/!?#@])`)
+	// markdown disables links, images and code. Other signs remain, because they may be a part of a command.
+	markdown = strings.NewReplacer("](", "] (", "`", "'")
+	// address matches a URL, or a host with an optional port and path. Its group is the host with the port.
+	address = regexp.MustCompile(`^(?:[a-zA-Z][\w+.-]*://(?:[^/\s]*@)?)?((?:[\w.-]+|\[[\da-fA-F:]+\])(?::\d+)?)(?:/\S*)?$`)
 )
+
+// linkMask replaces a link.
+const linkMask = "(link removed)"
 
 type reply struct {
 	// Facts allows a number in quotes.
@@ -78,14 +85,33 @@ func (p *Prompt) Parse(model, text string) (*diagnosisv1.ModelAnswer, error) {
 		return answer, nil
 	}
 
-	if e := p.findEntity(name); e != nil {
-		name = e.GetName()
+	host := hostOf(name)
+
+	switch e := cmp.Or(p.findEntity(name), p.findEntity(host)); {
+	case e != nil:
+		answer.Entity = singleLine(e.GetName())
 		answer.EntityIds = append([]string{e.GetId()}, e.GetAliases()...)
+	case host != "":
+		answer.Entity = redact.Message(host)
+	case strings.Contains(PlainText(name), linkMask):
+		return nil, ErrMalformed
+	default:
+		answer.Entity = PlainText(name)
 	}
 
-	answer.Entity = truncate.Valid(PlainText(name), maxNameBytes)
+	answer.Entity = truncate.Valid(answer.GetEntity(), maxNameBytes)
 
 	return answer, nil
+}
+
+// hostOf returns the host and port of a name that is an address, as errors mention it, and otherwise "".
+func hostOf(name string) string {
+	match := address.FindStringSubmatch(name)
+	if match == nil || !strings.ContainsAny(name, ".:") {
+		return ""
+	}
+
+	return match[1]
 }
 
 // cited returns the distinct facts that have one of the numbers.
@@ -127,13 +153,14 @@ func (p *Prompt) findEntity(name string) *diagnosisv1.ComparedEntity {
 	return matches[0]
 }
 
-// PlainText returns untrusted text as one short line without credentials, links, mentions or markup.
+// PlainText returns untrusted text as one short line without credentials, links, mentions or tags.
 func PlainText(text string) string {
 	const ellipsis = "..."
 
 	text = redact.Telemetry(singleLine(truncate.Valid(text, 10*maxTextBytes)))
-	text = link.ReplaceAllString(markup.Replace(text), "(link removed)")
-	text = mention.ReplaceAllString(text, "$1")
+	text = tag.ReplaceAllString(text, "< $1")
+	text = link.ReplaceAllString(text, linkMask)
+	text = markdown.Replace(mention.ReplaceAllString(text, "$1(at)"))
 
 	if len(text) > maxTextBytes {
 		return truncate.Valid(text, maxTextBytes-len(ellipsis)) + ellipsis
@@ -142,11 +169,12 @@ func PlainText(text string) string {
 	return text
 }
 
-// Compare returns the agreement of an answer with the cause of an incident. Either may be nil.
+// Compare returns the agreement of an answer with the diagnosed cause of an incident. Either may be nil. It ignores a
+// correction, which may be the answer itself.
 func Compare(answer *diagnosisv1.ModelAnswer, i *diagnosisv1.Incident) diagnosisv1.Agreement {
-	cause := i.GetFeedback().GetServiceId()
+	var cause string
 	if len(i.GetCauses()) > 0 {
-		cause = cmp.Or(cause, i.GetCauses()[0].GetServiceId())
+		cause = i.GetCauses()[0].GetServiceId()
 	}
 
 	hasSameName := len(answer.GetEntityIds()) == 0 && strings.EqualFold(answer.GetEntity(), entity.ServiceName(cause))

@@ -125,6 +125,11 @@ func TestParse(t *testing.T) {
 		{name: "an alias", reply: reply("[1]", "cache-exporter"), want: "redis@cache [redis@cache cache-exporter 10.0.0.1] [first]"},
 		{name: "an alias of two entities", reply: reply("[1]", "10.0.0.1"), want: "10.0.0.1 [] [first]"},
 		{name: "a dependency that only an error mentions", reply: reply("[1]", "postfix"), want: "postfix [] [first]"},
+		{name: "a host", reply: reply("[1]", "www.pay.example"), want: "www.pay.example [] [first]"},
+		{name: "a URL", reply: reply("[1]", "redis://app:hunter2@[::1]:6379/0"), want: "[::1]:6379 [] [first]"},
+		{name: "the URL of a listed entity", reply: reply("[1]", "http://web/cart"), want: "web [web] [first]"},
+		{name: "a name with a slash", reply: reply("[1]", "acme/api"), want: "acme/api [] [first]"},
+		{name: "a sentence with a link", reply: reply("[1]", "see https://a.example"), wantErr: ErrMalformed},
 		{name: "unknown", reply: reply("[1]", "Unknown."), want: " [] [first]"},
 		{name: "some invented facts", reply: reply(`[0,9,"2",2,1.5]`, "web"), want: "web [web] [second]"},
 		{name: "reasoning and a code fence", reply: "<think>{hm}</think>```json\n" + reply("[1]", "web") + "\n```", want: "web [web] [first]"},
@@ -159,13 +164,15 @@ func TestParse(t *testing.T) {
 
 func TestPlainText(t *testing.T) {
 	for text, want := range map[string]string{
-		"Restart redis@cache:6379, and check GET /cart.": "Restart redis@cache:6379, and check GET /cart.",
-		"See https://a.example/fix or www.a.example":     "See (link removed) or (link removed)",
-		"Open a.example/fix now":                         "Open (link removed) now",
-		"[fix](http://a.example)":                        "(fix)((link removed)",
-		"@here and <@U1>, (@ann)":                        "here and \u2039U1\u203a, (ann)",
-		"one\n\x1b[2Jtwo\u202e `three`":                  "one (2Jtwo 'three'",
-		"Use password=hunter2":                           "Use password=xxxxx",
+		"Restart redis@cache:6379, and check GET /cart.":  "Restart redis@cache:6379, and check GET /cart.",
+		"See https://a.example/fix or www.a.example":      "See (link removed) or (link removed)",
+		"Open a.example/fix now":                          "Open (link removed) now",
+		"[fix](http://a.example)":                         "[fix] ((link removed)",
+		"10.1.2.3/x.sh _www.a.example_ //a.example tel:1": "(link removed) (link removed) (link removed) (link removed)",
+		"@here and <@U1>, <b>(@ann)":                      "(at)here and < (at)U1>, < b>((at)ann)",
+		"grep -c a[0] < in > out.txt":                     "grep -c a[0] < in > out.txt",
+		"one\n\x1b[2Jtwo\u202e `three`":                   "one [2Jtwo 'three'",
+		"Use password=hunter2":                            "Use password=xxxxx",
 	} {
 		require.Equal(t, want, PlainText(text))
 	}
@@ -180,14 +187,14 @@ func TestAnyAnswerIsPlain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := "a" + strings.Join(rapid.SliceOf(piece).Draw(t, "pieces"), "")
 
-		reply, err := json.Marshal(map[string]any{"facts": []int{1}, "what_happened": text, "entity": text, "next_step": text})
+		reply, err := json.Marshal(map[string]any{"facts": []int{1}, "what_happened": text, "entity": "web", "next_step": text})
 		require.NoError(t, err)
 
 		answer, err := p.Parse("m", string(reply))
 		require.NoError(t, err)
 
-		for _, field := range []string{answer.GetEntity(), answer.GetWhatHappened(), answer.GetNextStep()} {
-			require.NotRegexp(t, "://|[<>\\[\\]\n`\u200b]|(^|[ (])(@|www\\.)", field)
+		for _, field := range []string{answer.GetWhatHappened(), answer.GetNextStep()} {
+			require.NotRegexp(t, `://|<[a@/]|\]\(|www\.\S|(^|[ (])@|[\n\x60\x{200b}]`, field)
 		}
 	})
 }
@@ -201,7 +208,8 @@ func TestAgreement(t *testing.T) {
 
 	require.Equal(t, diagnosisv1.Agreement_AGREEMENT_SAME_ENTITY, Compare(cache, diagnosed))
 	require.Equal(t, diagnosisv1.Agreement_AGREEMENT_OTHER_ENTITY, Compare(postfix, diagnosed))
-	require.Equal(t, diagnosisv1.Agreement_AGREEMENT_SAME_ENTITY, Compare(postfix, corrected))
+	require.Equal(t, diagnosisv1.Agreement_AGREEMENT_OTHER_ENTITY, Compare(postfix, corrected))
+	require.Equal(t, diagnosisv1.Agreement_AGREEMENT_SAME_ENTITY, Compare(postfix, &diagnosisv1.Incident{Causes: []*diagnosisv1.Cause{{ServiceId: "postfix"}}}))
 	require.Zero(t, Compare(new(diagnosisv1.ModelAnswer), diagnosed))
 	require.Zero(t, Compare(cache, new(diagnosisv1.Incident)))
 }

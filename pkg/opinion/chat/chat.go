@@ -2,6 +2,7 @@
 package chat
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	openai "github.com/sashabaranov/go-openai"
@@ -164,6 +166,7 @@ func (c Config) describe(err error, key string) string {
 	var (
 		apiErr       *openai.APIError
 		statusErr    *openai.RequestError
+		responseErr  responseError
 		transportErr *url.Error
 	)
 
@@ -176,8 +179,10 @@ func (c Config) describe(err error, key string) string {
 		return describeStatus(statusErr.HTTPStatusCode, "")
 	case errors.As(err, &apiErr):
 		return describeStatus(apiErr.HTTPStatusCode, withoutKey(apiErr.Message, key))
-	case errors.Is(err, errRedirect):
-		return errRedirect.Error()
+	case errors.As(err, &responseErr):
+		return opinion.PlainText(withoutKey(string(responseErr), key))
+	case errors.Is(err, io.EOF) && errors.As(err, &transportErr), errors.Is(err, syscall.ECONNRESET):
+		return "the model's server closed the connection without an answer"
 	case errors.As(err, &transportErr):
 		return "the model's server cannot be reached: " + opinion.PlainText(withoutKey(innermost(err).Error(), key))
 	}
@@ -219,7 +224,15 @@ func innermost(err error) error {
 	return err
 }
 
-var errRedirect = errors.New("the model's server responded with a redirect; set diagnosis.model-url to its target")
+// responseError describes a response that limitedClient rejects.
+type responseError string
+
+func (e responseError) Error() string { return string(e) }
+
+const (
+	errRedirect responseError = "the model's server responded with a redirect; set diagnosis.model-url to its target"
+	errTooLarge responseError = "the response of the model's server is larger than 1 MiB"
+)
 
 // limitedClient limits the size of a response, and sends the facts nowhere but to the configured URL.
 type limitedClient struct{}
@@ -234,11 +247,23 @@ func (limitedClient) Do(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer resp.Body.Close()
 
-	resp.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.LimitReader(resp.Body, maxResponseBytes), resp.Body}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(body) > maxResponseBytes {
+		return nil, errTooLarge
+	}
+
+	// A proxy that sends its headers early reports a later failure with the status 200.
+	var failure openai.ErrorResponse
+	if resp.StatusCode == http.StatusOK && json.Unmarshal(body, &failure) == nil && failure.Error != nil {
+		return nil, responseError("the model's server responded with an error: " + failure.Error.Message)
+	}
+
+	resp.Body = io.NopCloser(bytes.NewReader(body))
 
 	return resp, nil
 }

@@ -59,7 +59,8 @@ func TestEachFailureHasOneRequestAndOneReason(t *testing.T) {
 		{name: "proxy", status: 502, body: "<html>", want: "status 502 Bad Gateway"},
 		{name: "redirect", status: 307, want: "a redirect; set diagnosis.model-url to its target"},
 		{name: "web page", status: 200, body: "<html>", want: "is not a chat completion"},
-		{name: "huge response", status: 200, body: `{"id":"` + strings.Repeat("x", maxResponseBytes) + `"}`, want: "is not a chat completion"},
+		{name: "huge response", status: 200, body: `{"id":"` + strings.Repeat("x", maxResponseBytes) + `"}`, want: "is larger than 1 MiB"},
+		{name: "late error", status: 200, body: `{"error":{"message":"quota"}}`, want: "responded with an error: quota"},
 		{name: "no choice", status: 200, body: `{}`, want: "has no answer"},
 		{name: "long reasoning", status: 200, body: `{"choices":[{"finish_reason":"length"}]}`, want: "or at the end of the model's context"},
 		{name: "refusal", status: 200, body: `{"choices":[{"message":{"refusal":"no"}}]}`, want: "refused to answer"},
@@ -93,8 +94,12 @@ func TestSlowAndUnreachableServers(t *testing.T) {
 	_, err := cfg.Send(t.Context(), "why?")
 	require.EqualError(t, err, "the model did not answer within 10ms; see the setting diagnosis.model-timeout")
 
+	cfg = serve(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+
+	_, err = cfg.Send(t.Context(), "why?")
+	require.EqualError(t, err, "the model's server closed the connection without an answer")
+
 	cfg.URL = "http://127.0.0.1:1/v1"
-	cfg.Timeout = time.Minute
 
 	_, err = cfg.Send(t.Context(), "why?")
 	require.EqualError(t, err, "the model's server cannot be reached: connection refused")

@@ -106,7 +106,7 @@ func (FactKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{0}
 }
 
-// Agreement compares the entity of an answer with the entity of the first cause, or with the one that a user has stated.
+// Agreement compares the entity of an answer with the entity of the first cause, even if a user has corrected that.
 type Agreement int32
 
 const (
@@ -952,7 +952,7 @@ func (x *SecondOpinion) GetPeriod() *Period {
 type ModelAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Model string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
-	// The name of the faulty entity. It is empty if the model has answered "unknown".
+	// The name of the faulty entity. It may be a host name, and is empty if the model has answered "unknown".
 	Entity string `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
 	// The ID of that entity, followed by its aliases. It is empty if the prompt has listed no such entity, as for a
 	// dependency that only an error mentions.

@@ -14,7 +14,7 @@ var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;",
 	"@", "@\u200b", "](", "]\u200b(", "://", ":\u200b//")
 
 // hostDot matches a dot within a word. Slack turns a bare host name into a link, unless a zero-width space follows its dots.
-var hostDot = regexp.MustCompile(`\.(\pL)`)
+var hostDot = regexp.MustCompile(`\.([\pL\d])`)
 
 // opinionAnchor identifies the second opinion on the page of an incident.
 const opinionAnchor = "second-opinion"

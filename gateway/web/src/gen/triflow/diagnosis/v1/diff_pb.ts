@@ -452,7 +452,7 @@ export type ModelAnswer = Message<"triflow.diagnosis.v1.ModelAnswer"> & {
   model: string;
 
   /**
-   * The name of the faulty entity. It is empty if the model has answered "unknown".
+   * The name of the faulty entity. It may be a host name, and is empty if the model has answered "unknown".
    *
    * @generated from field: string entity = 2;
    */
@@ -904,7 +904,7 @@ export const FactKindSchema: GenEnum<FactKind> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diff, 0);
 
 /**
- * Agreement compares the entity of an answer with the entity of the first cause, or with the one that a user has stated.
+ * Agreement compares the entity of an answer with the entity of the first cause, even if a user has corrected that.
  *
  * @generated from enum triflow.diagnosis.v1.Agreement
  */
