@@ -237,7 +237,9 @@ func SendOpinion(i *diagnosisv1.Incident, now time.Time) bool {
 	sent, answer := newLog(i), i.GetSecondOpinion().GetAnswer()
 
 	isNews := sent.opinion == nil || sent.opinion.GetAnswer().GetEntity() != answer.GetEntity()
-	if answer == nil || !isNews || !IsPaging(i) || i.GetMute() != nil {
+	concernsEarlierFault := sent.resolution != nil && !answer.GetPeriod().GetEndTime().AsTime().After(sent.resolution.GetTime().AsTime())
+
+	if answer == nil || !isNews || concernsEarlierFault || !IsPaging(i) || i.GetMute() != nil {
 		return false
 	}
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
@@ -133,6 +134,17 @@ func TestSecondOpinionFollowsAPageOncePerEntity(t *testing.T) {
 
 	i.Mute = nil
 	require.Contains(t, send(), "4 Second opinion: db is down · The language model small answers: unknown")
+
+	// The answer about the first occurrence says nothing about the second.
+	i.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
+	answerWith(i, "web")
+	require.Contains(t, send(), "5 Resolved")
+
+	i.State = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
+	require.Contains(t, send(), "6 WARNING")
+
+	i.SecondOpinion.Answer.Period = &diagnosisv1.Period{EndTime: timestamppb.New(start.Add(time.Minute))}
+	require.Contains(t, send(), "7 Second opinion")
 }
 
 func TestNoAnswerChangesOtherMessages(t *testing.T) {

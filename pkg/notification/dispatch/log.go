@@ -9,21 +9,22 @@ import (
 
 // log is what receivers know of an incident.
 type log struct {
-	// last is the latest message other than a second opinion, cause the latest one that has reported a cause, and opinion
-	// the latest second opinion. Each may be nil.
-	last, cause, opinion *diagnosisv1.IncidentMessage
-	causeChanges         int
+	// last is the latest message other than a second opinion, cause the latest one that has reported a cause, and
+	// resolution the latest of its kind. Each may be nil.
+	last, cause, resolution *diagnosisv1.IncidentMessage
+	causeChanges            int
 
 	// These describe the time since the incident last opened.
 	isOpen, isLowered, hasCohort bool
 	severity                     diagnosisv1.Severity
+	opinion                      *diagnosisv1.IncidentMessage
 }
 
 func newLog(i *diagnosisv1.Incident) (sent log) {
 	for _, m := range i.GetMessages() {
 		switch m.GetKind() {
 		case Opened:
-			sent = log{isOpen: true, cause: m, opinion: sent.opinion, causeChanges: sent.causeChanges, severity: m.GetSeverity()}
+			sent = log{isOpen: true, cause: m, resolution: sent.resolution, causeChanges: sent.causeChanges, severity: m.GetSeverity()}
 		case Escalated:
 			sent.cause = m
 			sent.severity = m.GetSeverity()
@@ -35,6 +36,7 @@ func newLog(i *diagnosisv1.Incident) (sent log) {
 			sent.causeChanges++
 		case Resolved:
 			sent.isOpen = false
+			sent.resolution = m
 		case SecondOpinion:
 			sent.opinion = m
 			continue
@@ -95,5 +97,5 @@ func Last(i *diagnosisv1.Incident) *diagnosisv1.IncidentMessage {
 	return i.GetMessages()[len(i.GetMessages())-1]
 }
 
-// LastOpinion returns the latest message of an incident with a second opinion, or nil.
+// LastOpinion returns the latest message of an incident with a second opinion since it last opened, or nil.
 func LastOpinion(i *diagnosisv1.Incident) *diagnosisv1.IncidentMessage { return newLog(i).opinion }

@@ -223,6 +223,10 @@ func (r record) unrelayed(in *diagnosisv1.Incident, isNew, wasOpen bool) (messag
 		opening := proto.CloneOf(last)
 		opening.Kind = dispatch.Opened
 
+		if len(r.Incident.Alerts) > 0 { // all of them are new to receivers
+			opening.Alerts = r.Incident.Alerts
+		}
+
 		// The state does not include a second opinion.
 		if opinion := dispatch.LastOpinion(in); isOpen && opinion != nil {
 			return append(messages, opening, opinion)
