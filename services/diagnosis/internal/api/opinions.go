@@ -50,7 +50,7 @@ func (srv *server) subjectOfPrompt(ctx context.Context, in *diagnosisv1.GetPromp
 }
 
 func (srv *server) RequestSecondOpinion(ctx context.Context, in *diagnosisv1.RequestSecondOpinionRequest) (*diagnosisv1.RequestSecondOpinionResponse, error) {
-	switch err := srv.Opinions.Request(tenant.FromContext(ctx), in.GetId()); {
+	switch err := srv.Opinions.Request(ctx, tenant.FromContext(ctx), in.GetId()); {
 	case errors.As(err, new(opinions.DisabledError)), errors.Is(err, opinion.ErrNoFacts):
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	case errors.As(err, new(opinions.LimitError)):

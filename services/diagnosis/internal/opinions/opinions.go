@@ -174,7 +174,7 @@ func (r *Requester) isDue(tenant string, e store.Entry) bool {
 
 // Request queues a request about an incident, unless one is pending. It returns a DisabledError, a LimitError,
 // opinion.ErrNoFacts or store.ErrNotFound.
-func (r *Requester) Request(tenant, id string) error {
+func (r *Requester) Request(ctx context.Context, tenant, id string) error {
 	i, err := r.deps.Store.Public(tenant, id)
 	if err != nil {
 		return err
@@ -188,10 +188,12 @@ func (r *Requester) Request(tenant, id string) error {
 	if len(i.GetDifference().GetFacts()) == 0 {
 		return opinion.ErrNoFacts
 	}
-	if err := r.checkLimits(tenant, i.GetSecondOpinion()); err != nil {
-		return err
+
+	if err = r.checkLimits(tenant, i.GetSecondOpinion()); err == nil {
+		err = r.queues[tenant].add(id)
 	}
-	if err := r.queues[tenant].add(id); err != nil {
+	if err != nil {
+		r.requests.Add(ctx, 1, attributes(tenant, "result", "limited"))
 		return err
 	}
 
@@ -229,7 +231,7 @@ func (r *Requester) checkLimits(tenant string, o *diagnosisv1.SecondOpinion) err
 	case len(o.GetRequestTimes()) >= maxRequests:
 		return LimitError(fmt.Sprintf("the incident has had its %d requests to the language model", maxRequests))
 	case r.queues[tenant].sentSince(r.deps.Now().Add(-day)) >= r.deps.DailyRequests:
-		return LimitError(fmt.Sprintf("the limit of %d requests in 24 hours is reached; see the setting diagnosis.model-daily-requests", r.deps.DailyRequests))
+		return LimitError(fmt.Sprintf("the daily limit of %d is reached; see the setting diagnosis.model-daily-requests", r.deps.DailyRequests))
 	}
 
 	return nil

@@ -142,13 +142,13 @@ func TestOnlyLivePagesOfEnabledTenantsAreSent(t *testing.T) {
 	}
 
 	h.put("globex", pagingIncident("4", time.Minute))
-	require.ErrorAs(t, h.Request("globex", "4"), new(DisabledError))
-	require.ErrorIs(t, h.Request(acme, "4"), store.ErrNotFound)
+	require.ErrorAs(t, h.Request(t.Context(), "globex", "4"), new(DisabledError))
+	require.ErrorIs(t, h.Request(t.Context(), acme, "4"), store.ErrNotFound)
 
 	h.deps.Model.URL = ""
 	h.restart()
 	h.put(acme, pagingIncident("5", time.Minute))
-	require.ErrorAs(t, h.Request(acme, "5"), new(DisabledError))
+	require.ErrorAs(t, h.Request(t.Context(), acme, "5"), new(DisabledError))
 	require.Nil(t, h.opinion("5"))
 
 	require.Zero(t, h.sent.Load())
@@ -172,13 +172,13 @@ func TestIncidentHasTwoAutomaticRequestsAndThreeInAll(t *testing.T) {
 	}
 
 	h.replyWith(func() string { return `{"facts":[7],"what_happened":"Aliens.","entity":"web"}` })
-	require.NoError(t, h.Request(acme, "1"))
-	require.NoError(t, h.Request(acme, "1"))
+	require.NoError(t, h.Request(t.Context(), acme, "1"))
+	require.NoError(t, h.Request(t.Context(), acme, "1"))
 	require.True(t, h.opinion("1").GetPending())
 	h.drain(acme)
 
-	require.EqualError(t, h.Request(acme, "1"), "the incident has had its 3 requests to the language model")
-	require.Equal(t, map[string]int64{"answered": 2, "discarded": 1, "input": 2100, "output": 90}, h.counts())
+	require.EqualError(t, h.Request(t.Context(), acme, "1"), "the incident has had its 3 requests to the language model")
+	require.Equal(t, map[string]int64{"answered": 2, "discarded": 1, "limited": 1, "input": 2100, "output": 90}, h.counts())
 
 	o := h.opinion("1")
 	require.Equal(t, "db", o.GetAnswer().GetEntity(), "the last valid answer remains")
@@ -192,8 +192,8 @@ func TestDailyLimitOutlastsARestart(t *testing.T) {
 
 	h.restart()
 	h.put(acme, pagingIncident("2", time.Minute))
-	require.Contains(t, h.opinion("2").GetError(), "The limit of 1 requests in 24 hours is reached")
-	require.ErrorAs(t, h.Request(acme, "1"), new(LimitError))
+	require.Contains(t, h.opinion("2").GetError(), "The daily limit of 1 is reached")
+	require.ErrorAs(t, h.Request(t.Context(), acme, "1"), new(LimitError))
 	require.EqualValues(t, 1, h.sent.Load())
 
 	h.now = h.now.Add(24 * time.Hour)
@@ -214,7 +214,7 @@ func TestInterruptedRequestCounts(t *testing.T) {
 		return validAnswer
 	})
 
-	require.NoError(t, h.Request(acme, "1"))
+	require.NoError(t, h.Request(t.Context(), acme, "1"))
 	h.Step(ctx, acme)
 	h.restart()
 
