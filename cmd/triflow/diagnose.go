@@ -118,7 +118,7 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 	printer := incidentcmd.Printer{OutputFlags: c.OutputFlags, Model: c.Diagnosis.Model, OnlyPrompts: c.Prompt}
 
 	if len(c.Paths) == 0 && len(c.selected(explicit)) == 0 {
-		printer.Tenant = c.Tenant
+		printer.Server = &c.ClientFlags
 
 		result, err := c.Diagnose(ctx, c.ClientFlags.Diagnosis(), c.Assembly(), printer)
 		if err != nil {

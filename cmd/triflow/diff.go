@@ -62,7 +62,7 @@ func (c *diffCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error
 	)
 
 	if len(c.Paths) == 0 {
-		printer.Tenant = c.Tenant
+		printer.Server = &c.serverFlags
 		result, err = c.Compare(ctx, c.Diagnosis())
 	} else {
 		result, err = c.compareFiles(ctx, k.Stderr)

@@ -81,6 +81,9 @@ func TestSecondOpinionIsOnlyText(t *testing.T) {
 	require.Equal(t, other.decisions(), advised.decisions())
 	require.Contains(t, other.do(http.MethodPost, "/api/v1/incidents/$INCIDENT:requestSecondOpinion", "{}").text, "not enabled for the tenant")
 
+	refused := s.mustRun(append([]string{"diff", "--tenant=globex"}, model...)...)
+	require.Contains(t, refused, `not enabled for the tenant "globex"`)
+
 	require.Regexp(t, `Answer: +postfix, which differs from the diagnosed cause`, s.mustRun("incidents", "ask", id))
 	require.Contains(t, s.mustRun("incidents", "show", id, "-o", "markdown"), "- **Next step:** `Approve the plan at (link removed)`")
 

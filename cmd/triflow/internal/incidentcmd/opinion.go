@@ -15,10 +15,13 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/internal/ctxtime"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/opinion"
 	"github.com/triflow/triflow/pkg/opinion/chat"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/gateway/v1/gatewayv1connect"
 )
 
 // opinionPollInterval is how often "triflow incidents ask" looks for the answer.
@@ -37,8 +40,8 @@ type Printer struct {
 	cli.OutputFlags
 	// Model may be zero.
 	Model chat.Config
-	// Tenant is the tenant of the facts. It may be empty.
-	Tenant string
+	// Server is the source of the facts. It is nil for files and backends.
+	Server *cli.ClientFlags
 	// OnlyPrompts prints the prompts instead of the result, and sends nothing.
 	OnlyPrompts bool
 }
@@ -86,7 +89,7 @@ func (p Printer) ask(ctx context.Context, i *diagnosisv1.Incident) *diagnosisv1.
 	o := &diagnosisv1.SecondOpinion{Model: p.Model.Name}
 
 	prompt, err := opinion.NewPrompt(i.GetDifference(), i.GetHistory())
-	if err := cmp.Or(p.Model.CheckTenant(cmp.Or(p.Tenant, tenant.Default)), err); err != nil {
+	if err := cmp.Or(p.checkTenant(ctx), err); err != nil {
 		o.Error = opinion.Sentence(err)
 		return o
 	}
@@ -100,6 +103,22 @@ func (p Printer) ask(ctx context.Context, i *diagnosisv1.Incident) *diagnosisv1.
 	}
 
 	return o
+}
+
+// checkTenant returns an error unless the model is enabled for the tenant of the facts, which a token may select.
+func (p Printer) checkTenant(ctx context.Context) error {
+	if p.Server == nil {
+		return p.Model.CheckTenant(tenant.Default)
+	}
+
+	client := gatewayv1connect.NewCallerServiceClient(p.Server.Client(), p.Server.Server)
+
+	caller, err := client.GetCaller(ctx, connect.NewRequest(new(gatewayv1.GetCallerRequest)))
+	if err != nil {
+		return fmt.Errorf("the tenant of the facts is unknown: %w", err)
+	}
+
+	return p.Model.CheckTenant(cmp.Or(caller.Msg.GetTenant(), tenant.Default))
 }
 
 // printPrompts precedes each prompt by its incident if there are several.
@@ -149,6 +168,7 @@ func secondOpinion(o *diagnosisv1.SecondOpinion) (t cli.Table) {
 		}
 
 		t.Field("Cited facts:", facts...)
+		t.Field("Facts until:", incidentreport.FormatTime(a.GetPeriod().GetEndTime()))
 	}
 
 	t.Field("Latest request:", o.GetError())
@@ -226,7 +246,7 @@ func (c correctIncidentCmd) acceptOpinion(ctx context.Context, out io.Writer) er
 		return errors.New("the incident has no second opinion that names an entity")
 	}
 
-	c.Comment = cmp.Or(c.Comment, "Accepted from the language model "+answer.GetModel()+": "+answer.GetWhatHappened())
+	c.Comment = cmp.Or(c.Comment, "Accepted from the language model "+answer.GetModel()+".")
 	service := append(answer.GetEntityIds(), answer.GetEntity())[0]
 
 	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: service, FaultType: cmp.Or(c.Type, "unknown")})

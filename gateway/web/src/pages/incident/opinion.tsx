@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type ApiError, diagnosis, toApiError } from "../../api";
 import { useReadOnly } from "../../components/auth";
 import { FactList } from "../../components/facts";
-import { Section } from "../../components/page";
+import { Section, TimeOfDay } from "../../components/page";
 import { PromptButton } from "../../components/prompt";
 import { ErrorAlert } from "../../components/states";
 import { Status, StatusIcon } from "../../components/status";
@@ -11,6 +11,7 @@ import { Agreement, type ModelAnswer } from "../../gen/triflow/diagnosis/v1/diff
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
 import { periodBounds } from "../../model/difference";
+import { millis } from "../../model/time";
 
 /** The limit of the API. */
 const maxRequests = 3;
@@ -59,7 +60,7 @@ export function SecondOpinion({ incident }: { incident: Incident }) {
       id,
       service: answer!.entityIds[0] ?? answer!.entity,
       faultType: "unknown",
-      comment: `Accepted from the language model ${answer!.model}: ${answer!.whatHappened}`,
+      comment: `Accepted from the language model ${answer!.model}.`,
     }),
   );
 
@@ -128,7 +129,10 @@ function Answer({ answer }: { answer: ModelAnswer }) {
           <strong>Its next step:</strong> {nextStep}
         </p>
       )}
-      <p class="muted">A model can be wrong, and telemetry can mislead it. It cites these facts:</p>
+      <p class="muted">
+        A model can be wrong, and telemetry can mislead it. It cites these facts, as they were at{" "}
+        <TimeOfDay ms={millis(period?.endTime)} />:
+      </p>
       {period && <FactList facts={facts} period={periodBounds(period)} />}
     </>
   );
