@@ -20,6 +20,7 @@ import { Plan } from "../remediation/plan";
 import { ExportButton } from "./export";
 import { History } from "./history";
 import { viewHref, viewLabels } from "./links";
+import { SecondOpinion } from "./opinion";
 import { Reasoning } from "./reasoning";
 import { Review } from "./review";
 import { StateButtons } from "./state";
@@ -116,6 +117,7 @@ function Content({ incident }: { incident: Incident }) {
     <>
       <Summary incident={incident} action={action}>
         {incident.history && <History history={incident.history} />}
+        <SecondOpinion incident={incident} />
         <Review incident={incident} />
       </Summary>
       <div class="folds">

@@ -12,7 +12,6 @@ import { MuteNote } from "../mutes";
 import { UnroutedNote } from "../remediation/receivers";
 import { Answers } from "./answers";
 import { viewHref, viewLabels } from "./links";
-import { SecondOpinion } from "./opinion";
 import { ReviewNotes } from "./review";
 import { UserActionNote } from "./state";
 import { useTelemetry } from "./telemetry";
@@ -57,7 +56,6 @@ export function Summary({
             </Section>
           )}
           <Answers incident={incident} />
-          {incident.id && <SecondOpinion incident={incident} />}
         </div>
         <div class="incident-memory">{children}</div>
       </div>
