@@ -263,6 +263,7 @@ func (r *Requester) ask(ctx context.Context, tenant, id string) error {
 
 	if err := r.checkLimits(tenant, o); err != nil {
 		r.requests.Add(ctx, 1, attributes(tenant, "result", "limited"))
+
 		o.Error = opinion.Sentence(err)
 
 		return r.deps.Store.PutOpinion(tenant, base, id, o)
