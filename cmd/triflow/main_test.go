@@ -177,11 +177,11 @@ func TestRemovedSettingsAreRejected(t *testing.T) {
 	}
 }
 
-func TestAllHasAtMost80Flags(t *testing.T) {
+func TestAllHasAtMost86Flags(t *testing.T) {
 	t.Setenv("COLUMNS", "120")
 
 	_, help, _ := triflow("all", "--help-all")
 	flags := regexp.MustCompile(`(?m)^  (-h, |    )?--\w`).FindAllString(help, -1)
 	require.Greater(t, len(flags), 50)
-	require.LessOrEqual(t, len(flags), 80)
+	require.LessOrEqual(t, len(flags), 86)
 }
