@@ -217,7 +217,7 @@ func checkOutputs(s *system, incident, plan string) {
 	for path, want := range map[string]string{
 		"incidents": "5ms", "incidents/" + incident: "data.SENTRY_DSN", "incidents/" + incident + "/report": "retry with",
 		"changes": "password=" + kube.Mask, "remediations": "5ms", "remediations/" + plan: "args[1]",
-		"audit": "rotate", "remediation-stop": "", "diagnosis": "", "prompt?incident_id=" + incident: "5ms",
+		"audit": "rotate", "remediation-stop": "", "diagnosis": "", "prompt?incident_id=" + incident: "BEGIN DATA",
 	} {
 		check(path, readAPI(s, path), want)
 	}
