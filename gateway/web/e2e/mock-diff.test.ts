@@ -34,7 +34,7 @@ test("lists facts as plain text, loads more, and links them to their period", as
   await expect.poll(() => facts(page)).toEqual(texts);
 
   await page.getByRole("region", { name: "Facts" }).getByRole("link", { name: "Traces" }).click();
-  expect(parameters(page)).toEqual({ q: "service=cart operation=cart.Get", ...period });
+  await expect.poll(() => parameters(page)).toEqual({ q: "service=cart operation=cart.Get", ...period });
 });
 
 test("keeps the scope in the URL, and leaves the default period to the server", async () => {
@@ -47,7 +47,7 @@ test("keeps the scope in the URL, and leaves the default period to the server", 
   const scope = { service: "cart", route: "/cart", environment: "prod" };
   await expect.poll(() => diff.mock.lastCall?.[0]).toMatchObject(scope);
   expect(diff.mock.lastCall?.[0]).not.toHaveProperty("endTime");
-  expect(parameters(page)).toEqual(scope);
+  await expect.poll(() => parameters(page)).toEqual(scope);
 });
 
 test("shows an error, and still lets the user select a period", async () => {
@@ -79,7 +79,7 @@ test.each([
   await page.getByRole("link", { name: "Diff" }).click();
   await page.getByText("No kept traces").waitFor();
   await dragSecondHalf(page.getByRole("img", { name }));
-  expect(parameters(page).from).toMatch(/^2026-01-02T09:5[56]/);
+  await expect.poll(() => parameters(page).from).toMatch(/^2026-01-02T09:5[56]/);
 });
 
 test("compares the traces of the period with the baseline", async () => {
@@ -102,10 +102,12 @@ test("compares the traces of the period with the baseline", async () => {
     .getByRole("row", { name: /host.name=db-3.*95.%.*30.%.*\+65.%/ })
     .getByRole("link")
     .click();
-  expect(parameters(page)).toEqual({
-    q: 'service=cart { span:service = "cart-db" && .host.name = text("db-3") }',
-    ...period,
-  });
+  await expect
+    .poll(() => parameters(page))
+    .toEqual({
+      q: 'service=cart { span:service = "cart-db" && .host.name = text("db-3") }',
+      ...period,
+    });
 });
 
 test("a drag opens the view for the service of the chart, and zooms with Shift", async () => {
@@ -115,19 +117,19 @@ test("a drag opens the view for the service of the chart, and zooms with Shift",
 
   await dragSecondHalf(chart);
   await page.getByText(difference.summary).waitFor();
-  expect(parameters(page)).toEqual({ service: "cart", ...secondHalf });
+  await expect.poll(() => parameters(page)).toEqual({ service: "cart", ...secondHalf });
 
   await page.goBack();
   await page.keyboard.down("Shift");
   await dragSecondHalf(chart);
-  expect(parameters(page)).toEqual(secondHalf);
+  await expect.poll(() => parameters(page)).toEqual(secondHalf);
 });
 
 test("a chart opens the view by keyboard and by touch", async () => {
   const page = await open(servicePath);
   await page.getByRole("link", { name: "Diff for Error rate of cart" }).press("Enter");
   await page.getByText(difference.summary).waitFor();
-  expect(parameters(page)).toEqual({ service: "cart", ...period });
+  await expect.poll(() => parameters(page)).toEqual({ service: "cart", ...period });
 
   await page.goto(servicePath);
   const plot = page.locator(".chart .u-over").first();
@@ -153,11 +155,11 @@ test("an incident shows three facts, expands them and leads to their period", as
   await expectAccessible(page);
 
   await page.getByRole("link", { name: "Explore this period" }).click();
-  expect(parameters(page)).toEqual(period);
+  await expect.poll(() => parameters(page)).toEqual(period);
 
   await page.goto("/incidents/i1?view=signals");
   await page.getByRole("heading", { level: 1, name: "What is different?" }).waitFor();
-  expect(parameters(page)).toEqual(period);
+  await expect.poll(() => parameters(page)).toEqual(period);
 });
 
 test("an alert shows its facts, or only a summary if it has no period", async () => {
@@ -177,7 +179,7 @@ test("an alert shows its facts, or only a summary if it has no period", async ()
   await expectAccessible(page);
 
   await page.getByRole("link", { name: "Explore this period" }).click();
-  expect(parameters(page)).toEqual({ service: "cart", route: "/cart", ...period });
+  await expect.poll(() => parameters(page)).toEqual({ service: "cart", route: "/cart", ...period });
 });
 
 test("declares and removes a link of the identity table", async () => {
