@@ -198,7 +198,7 @@ func minPage(isGross bool) (harmed float64) {
 func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bool) {
 	recent, length := &t.Recent, t.Range.Duration()
 	factor := t.confirmedSlowdown(s.Level)
-	drift := math.Hypot(recent.Drift, math.Sqrt(recent.Variance)) / recent.Requests // with the sampling error of the run
+	drift := recent.drift()
 	t.Size = t.Total.slowdown(s.Level)
 
 	isGross := factor >= baseline.GrossFactor
@@ -232,6 +232,18 @@ func (st *step) gradeSlowdown(s Subject, t *Test) (severity harm.Severity, ok bo
 		return harm.Critical, true
 	}
 	return harm.Warning, true
+}
+
+// drift returns the standard deviation by which the level of the requests ordinarily varies, with the sampling error
+// of the run. Both are large for an operation that serves cheap and expensive features under one name. They do not
+// apply if the added time comes from calls that are grossly slower, because no mix of features has that effect.
+func (t *Tally) drift() float64 {
+	hasGrossCalls := t.CallSeconds > 0 && t.AddedCallSeconds >= (baseline.GrossFactor-1)*t.CallSeconds
+	if hasGrossCalls && 2*t.AddedCallSeconds >= t.AddedSeconds {
+		return 0
+	}
+
+	return math.Hypot(t.Drift, math.Sqrt(t.Variance)) / t.Requests
 }
 
 // confirmedSlowdown returns the recent slowdown that remains without the peak. One outlier can raise the mean of a

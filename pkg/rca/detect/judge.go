@@ -49,6 +49,9 @@ type Tally struct {
 	// UsualSeconds is the time that the requests usually take. AddedSeconds is the further time in the owner,
 	// which for failures is that of the failed requests.
 	UsualSeconds, AddedSeconds float64
+	// CallSeconds is the time that the calls to the owner would have taken at their usual duration, and
+	// AddedCallSeconds their further time. Neither depends on how often the requests call the owner.
+	CallSeconds, AddedCallSeconds float64
 	// Skipped counts the harmed requests that also omit a usual call.
 	Skipped float64
 	// Abandoned counts the slow requests that have failed because their clients gave up.
@@ -65,6 +68,8 @@ func (t *Tally) add(o Tally, factor float64) {
 	t.Drift += factor * o.Drift
 	t.UsualSeconds += factor * o.UsualSeconds
 	t.AddedSeconds += factor * o.AddedSeconds
+	t.CallSeconds += factor * o.CallSeconds
+	t.AddedCallSeconds += factor * o.AddedCallSeconds
 	t.Skipped += factor * o.Skipped
 	t.Abandoned += factor * o.Abandoned
 }
@@ -326,6 +331,7 @@ func (o *observation) countSlow(s Subject, charges []*evidence.Charge) (v verdic
 	v.Drift = v.Requests * o.profile.Latency.Drift
 	v.UsualSeconds = v.Requests * o.profile.Seconds("")
 	v.AddedSeconds = o.addedSeconds(charges)
+	v.CallSeconds, v.AddedCallSeconds = o.callSeconds(charges)
 	v.history = Tally{Requests: o.profile.Usual.Timed, Harmed: slow.usual}
 
 	if o.isSlowIn(s.Owner, v.AddedSeconds) {

@@ -168,6 +168,24 @@ func (o *observation) addedSeconds(charges []*evidence.Charge) (seconds float64)
 	return seconds - o.Timed[o.Index]*o.profile.Seconds(charges[0].Owner)
 }
 
+// callSeconds returns the time that the calls of some charges would have taken at their usual duration, and their
+// further time. It omits a charge with too few usual calls.
+func (o *observation) callSeconds(charges []*evidence.Charge) (usual, added float64) {
+	for _, c := range charges {
+		callsPerRequest := o.profile.Calls(c)
+		if callsPerRequest*o.profile.Usual.Timed < minTimed {
+			continue
+		}
+
+		seconds := c.Calls[o.Index] * o.profile.Amount(harm.Slow, c) / callsPerRequest
+
+		usual += seconds
+		added += c.Seconds[o.Index] - seconds
+	}
+
+	return usual, added
+}
+
 // isSlowIn reports whether an owner is responsible for the slow requests of o. Besides the one that added the most,
 // that is any whose own time has doubled and has added a relevant part of the usual duration.
 func (o *observation) isSlowIn(owner string, addedSeconds float64) bool {

@@ -33,6 +33,8 @@ type route struct {
 	// failing is the usual share of failures.
 	failing float64
 	faults  []fault
+	// spread is the standard deviation of the logarithm of the durations. It defaults to 0.3.
+	spread float64
 	// isUnknown is true if the route has requests only during its faults, and rejects them.
 	isUnknown bool
 }
@@ -44,6 +46,8 @@ type fault struct {
 	// slower and traffic are factors. With isRamp, slower is reached at the end.
 	slower, traffic float64
 	isRamp          bool
+	// cacheDelay is added to a call to a cache, which each request of a route with a spread makes.
+	cacheDelay time.Duration
 	// isAbandoned is true if the clients leave before the response.
 	isAbandoned bool
 	// endsBeforeCalls is true if the requests of a client end before their calls, and are charged to that client.
@@ -102,6 +106,11 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 		*column = []float64{0}
 	}
 
+	cache := evidence.Charge{Owner: "cache", OwnerKind: evidence.Database, Part: evidence.PartDependency, Client: "web"}
+	for _, column := range cache.Columns() {
+		*column = []float64{0}
+	}
+
 	random := rand.New(source)
 	requests := distuv.Poisson{Lambda: r.perSecond * cmp.Or(active.traffic, 1) * step.Seconds(), Src: source}.Rand()
 
@@ -115,7 +124,7 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 
 	var durations []evidence.Bucket
 	for range int(requests) {
-		seconds := 0.2 * slower * math.Exp(0.3*random.NormFloat64())
+		seconds := 0.2 * slower * math.Exp(cmp.Or(r.spread, 0.3)*random.NormFloat64())
 		if random.Float64() < r.failing+active.failing {
 			c.Failed[0]++
 			c.FailedCalls[0]++
@@ -125,12 +134,25 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 
 		c.Calls[0]++
 		c.Seconds[0] += seconds
+
+		if r.spread > 0 {
+			wait := (4*time.Millisecond + active.cacheDelay).Seconds()
+			seconds += wait
+			cache.Calls[0]++
+			cache.Seconds[0] += wait
+		}
+
 		durations = append(durations, evidence.Bucket{Index: int32(math.Ceil(profile.Position(seconds))), Count: 1, Abandoned: active.isAbandoned})
+	}
+
+	charges := []evidence.Charge{c}
+	if r.spread > 0 {
+		charges = []evidence.Charge{cache, c}
 	}
 
 	return &evidence.Entry{
 		Entity: cmp.Or(r.client, "web"), Operation: r.name, Kind: otlp.KindServer, Times: []evidence.Time{monday.Add(end)},
-		Requests: []float64{requests}, Timed: c.Calls, Durations: [][]evidence.Bucket{durations}, Charges: []evidence.Charge{c},
+		Requests: []float64{requests}, Timed: c.Calls, Durations: [][]evidence.Bucket{durations}, Charges: charges,
 	}
 }
 
