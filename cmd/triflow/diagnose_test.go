@@ -109,7 +109,7 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	})
 	t.Run("fault from the start", func(t *testing.T) {
 		out, _ := diagnose(t, checkoutRecording(t, 300, true))
-		require.Regexp(t, `Messages that would have been sent\n.*\n.* opened +info .* has failed since it was first seen: payment is unavailable\n`, out)
+		require.Regexp(t, `Messages that would have been sent\n.*\n.* opened +info .* has failed since it was first seen: Calls from web to payment fail\n`, out)
 		require.NotContains(t, out, "(page)")
 	})
 	t.Run("only metrics", func(t *testing.T) {

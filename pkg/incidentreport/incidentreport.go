@@ -19,7 +19,7 @@ import (
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// InconclusivePrefix precedes the title of a cause whose verdict is inconclusive.
+// InconclusivePrefix precedes the title of an inconclusive incident that an older version has stored.
 const InconclusivePrefix = "Possible cause: "
 
 // NoBaselineTitle is the title of the diagnosis of a time range in which nothing can be compared with a baseline.

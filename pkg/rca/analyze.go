@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/group"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Incident is an incident with its diagnosis.
@@ -42,16 +41,6 @@ func (d *Detection) incidents() (incidents []Incident) {
 	slices.SortStableFunc(incidents, func(a, b Incident) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
 
 	return incidents
-}
-
-// observer returns the deviations and bad states in a window, without those of some entities.
-type observer = func(w symptom.Window, ignored []string) []symptom.Observation
-
-func (d *Detection) observeExcept(w symptom.Window, ignored []string) []symptom.Observation {
-	symptoms := slices.DeleteFunc(observe(d.snapshot, d.prepared, w, d.model), func(o symptom.Observation) bool {
-		return slices.Contains(ignored, cmp.Or(o.Peer, o.Entity))
-	})
-	return append(symptoms, d.states.explaining(d.snapshot, w.Fault, symptoms).observations()...)
 }
 
 // detectHarm continues detection from the checkpoint of s to its end.

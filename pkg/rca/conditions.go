@@ -9,11 +9,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fallback"
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
-	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -25,7 +22,6 @@ type conditionFinder struct {
 	snapshot *evidence.Snapshot
 	graph    incident.Graph
 	known    []incident.Known
-	model    Model
 }
 
 // find returns a run for each group of conditions that none of the other runs explains, and for their backlogs.
@@ -244,63 +240,4 @@ func combine(set []episode.Episode, now evidence.Time) (i incident.Incident) {
 	i.Episodes = episode.Symptoms(set)
 
 	return i
-}
-
-// diagnose explains the conditions of an incident by the symptoms of their entities and of the callees of those.
-func (f *conditionFinder) diagnose(i incident.Incident, others []Incident, observe observer) Diagnosis {
-	var own, ignored []string
-
-	for _, id := range i.Impact.Entities {
-		own = append(own, f.responsibleFor(id)...)
-	}
-
-	// An entity may only react to what it calls.
-	suspects := slices.Clone(own)
-
-	for _, e := range f.snapshot.Edges {
-		if !e.Async && slices.Contains(own, e.Caller) {
-			suspects = append(suspects, e.Callee)
-		}
-	}
-
-	for _, e := range f.snapshot.Entities {
-		if !slices.Contains(suspects, e.ID) {
-			ignored = append(ignored, e.ID)
-		}
-	}
-
-	// The symptoms of a later fault are no evidence.
-	w := i.Window
-
-	for _, later := range others {
-		if w.Fault.Contains(later.Window.Fault.Start) && slices.Contains(suspects, causeOf(later)) {
-			w.Fault.End = later.Window.Fault.Start
-		}
-	}
-
-	observations := observe(w, ignored)
-	if i.Episodes[0].Kind == symptom.Silence {
-		observations = withoutCatchUp(observations)
-	}
-
-	d := rank.Rank(f.snapshot, w, observations, own, f.model)
-	d.Concurrent = nil
-	d.Changes = slices.DeleteFunc(d.Changes, func(c result.Change) bool { return !c.Implicated && f.graph.Separates(own[0], c.Entity) })
-
-	return d.Unconfirmed()
-}
-
-// withoutCatchUp omits the slow calls among the symptoms of a silence, unless one is long enough to cause it. A worker that
-// resumes slows its dependencies with its backlog, in traces that began during the silence.
-func withoutCatchUp(observations []symptom.Observation) (kept []symptom.Observation) {
-	for _, o := range observations {
-		if o.Kind == symptom.CallLatency && o.During >= baseline.MinDuration.Seconds() {
-			return observations
-		}
-
-		if o.Kind == symptom.Lag || !slices.Contains(faulttype.SlowKinds, o.Kind) {
-			kept = append(kept, o)
-		}
-	}
-	return kept
 }

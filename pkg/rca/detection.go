@@ -3,11 +3,9 @@ package rca
 import (
 	"cmp"
 	"slices"
-	"sync"
 
 	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/call"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/episode"
@@ -53,10 +51,11 @@ type Detection struct {
 	faults    []*owner.Fault
 	newFinder func() *harm.Finder
 	relations *owner.Relations
-	calls     func() *call.Table
 
 	uncharged  *fallback.Finder
 	conditions conditionFinder
+	// conditionEpisodes includes the conditions that belong to another run.
+	conditionEpisodes []episode.Episode
 }
 
 // Detect returns the harm that overlaps s.Range. known is as in Analyze.
@@ -92,8 +91,7 @@ func prepare(s *evidence.Snapshot, m Model, known []incident.Known) *Detection {
 		snapshot: s, model: m, known: withBaseline(known), graph: incident.NewGraph(s), states: findStates(s, m), prepared: series.Prepare(s),
 	}
 	d.State = detectHarm(s, d.known)
-	d.calls = sync.OnceValue(func() *call.Table { return call.NewTable(s) })
-	d.conditions = conditionFinder{snapshot: s, graph: d.graph, known: d.known, model: m}
+	d.conditions = conditionFinder{snapshot: s, graph: d.graph, known: d.known}
 
 	ratios := series.ErrorRatios(d.prepared)
 	d.newFinder = func() *harm.Finder { return harm.NewFinder(s, ratios, d.graph.Times(d.known, s.Range.Start)) }
@@ -127,7 +125,7 @@ func (d *Detection) addCharged() {
 }
 
 func incidentOfFault(f *owner.Fault) incident.Incident {
-	found := incidentOf(f, symptom.Window{Fault: f.Range, Baseline: f.Shares[0].Window.Baseline}, nil)
+	found := incidentOf(f, symptom.Window{Fault: f.Range, Baseline: f.Shares[0].Window.Baseline})
 	found.Returned = f.Returned
 
 	return found
@@ -143,13 +141,14 @@ func (d *Detection) addUncharged() {
 	}, d.State)
 
 	d.uncharged = fallback.Find(fallback.Input{
-		Snapshot: s, Episodes: withoutPastEffects(s, d.State, episodes.Uncharged), Model: d.model, Known: d.known, Charged: d.undiagnosed(),
+		Snapshot: s, Episodes: withoutPastEffects(s, d.State, episodes.Uncharged), Known: d.known, Charged: d.undiagnosed(),
 	})
 
 	for n, found := range d.uncharged.Runs {
 		d.Runs = append(d.Runs, Run{Incident: found, uncharged: &n})
 	}
 
+	d.conditionEpisodes = episodes.Conditions
 	d.Runs = append(d.Runs, d.conditions.find(episodes.Conditions, d.undiagnosed())...)
 	d.Runs = append(d.Runs, d.conditions.lostTelemetry(episodes.Lost, d.undiagnosed())...)
 }

@@ -5,15 +5,15 @@
 //
 //	evidence                              the snapshot
 //	baseline, symptom                     what is normal for a series, and what a deviation is
-//	harm, series, flow, knowledge         who is harmed; what series and traces show
-//	result, call                          the answer; calls as rows, and their comparison
+//	harm, series, flow, knowledge         who is harmed; what series and traces show; the fault types
+//	cause, result                         the ranking of facts; the answer
 //	profile, meter, detect                the usual requests; requests in metrics; sequential tests
-//	owner, incident, faulttype, episode,  where; severity and impact; the fault type; the harm in metrics;
+//	owner, incident, episode,             the shares of an alert; severity and impact; the harm in metrics;
 //	silence, state                        why telemetry stopped; bad states
-//	mechanism, cohort, change, recovery   how; which requests; what changed; the end of the harm
-//	fallback, fallback/rank               incidents without a ledger, and the ranking of their causes
+//	cohort, change, recovery              which requests; what changed; the end of the harm
+//	fallback                              incidents without a ledger
 //	alert, group                          the state of each harm; which alerts form one incident
-//	rca                                   runs, their links, and the story of an incident
+//	rca                                   runs, their links, and the facts and the story of an incident
 package rca
 
 import (
@@ -22,21 +22,32 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/change"
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
-	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/silence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
+// Model holds the parameters of the analysis. The zero value is the default model.
+type Model struct {
+	// These fields are as in cause.Model.
+	Knowledge *knowledge.Base
+	Examples  []cause.Example
+	Outcomes  []cause.Outcome
+	// Facts may be nil. The ranking then has only the alerts, the bad states and the changes.
+	Facts FactSource
+}
+
+func (m Model) knowledge() *knowledge.Base { return cmp.Or(m.Knowledge, knowledge.Default()) }
+
+func (m Model) rank(in cause.Input) []cause.Candidate {
+	return cause.Rank(in, cause.Model{Knowledge: m.Knowledge, Examples: m.Examples, Outcomes: m.Outcomes})
+}
+
 type (
-	// Model holds the parameters of the analysis. The zero value is the default model.
-	Model = rank.Model
 	// Diagnosis explains the symptoms of one window.
 	Diagnosis = result.Diagnosis
 	// Cause is an entity and its fault type.
@@ -46,8 +57,7 @@ type (
 // Diagnose explains the harm in r. If there are several faults, the result is the one that affects the
 // entity whose name or ID is service, or else the most severe. The others are in its Concurrent field.
 //
-// If the request ledger shows no such fault, Diagnose ranks the symptoms in r, with the earlier data outside
-// known incidents as the baseline. Only a bad state can then confirm a cause.
+// If no detector finds such a fault, Diagnose ranks the facts of r. Only a bad state can then confirm a cause.
 func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, known ...incident.Known) Diagnosis {
 	var focus []string
 	for _, e := range s.Entities {
@@ -59,45 +69,29 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	known = withBaseline(known)
 	w := window(afterBaseline(s, r, m, known), affecting(s, known, focus))
 
-	found := prepare(s, m, known)
+	found := Detect(s, m, known...)
 	found.only = r
+	found.Runs = slices.DeleteFunc(found.Runs, func(run Run) bool {
+		return run.TelemetryLost || len(during(r, []Incident{run.undiagnosed()})) == 0
+	})
 
-	s = found.snapshot
-	all, prepared := found.states, found.prepared
-
-	observations := unharmed(s, r)
-	for _, p := range partition(s, known) {
-		observations = append(observations, p.observe(s, prepared, all.in(r), window(w.Fault, p.known), m)...)
-	}
-
-	var faults []Diagnosis
-	if found.addCharged(); len(during(r, found.undiagnosed())) > 0 {
-		found.addStates()
-		faults = byRelevance(during(r, found.incidents()), r, focus)
-	}
+	faults := byRelevance(found.incidents(), r, focus)
 
 	if len(faults) == 0 || len(focus) > 0 && !affects(faults[0], focus) {
-		m.MayBeHealthy = true
-		ranked := all.in(r).limitVerdicts(rank.Rank(s, w, observations, focus, m))
-		ranked = change.Explain(s, ranked)
-
-		for i := range ranked.Concurrent {
-			ranked.Concurrent[i] = change.Explain(s, ranked.Concurrent[i])
-		}
-
-		if len(faults) == 0 {
-			return ranked
-		}
-
-		ranked.Concurrent = nil
-		if affects(ranked, focus) {
+		if ranked := found.diagnoseWindow(w, focus); len(faults) == 0 || affects(ranked, focus) {
 			faults = slices.Insert(faults, 0, ranked)
 		}
 	}
 
+	observations := unharmed(s, r)
+	for _, p := range partition(s, known) {
+		observations = append(observations, p.observe(s, found.prepared, found.states.in(r), window(w.Fault, p.known), m)...)
+	}
+
 	d := faults[0]
 	d.Concurrent = faults[1:]
-	d.Health = rank.AssessHealth(s, w, observations, m)
+	d.Health = assessHealth(s, observations, m.knowledge())
+
 	return d
 }
 
@@ -168,8 +162,9 @@ func byRelevance(incidents []Incident, r evidence.Range, focus []string) (faults
 	})
 
 	for _, i := range incidents {
-		i.Diagnosis.Concurrent = nil
-		faults = append(faults, i.Diagnosis)
+		if len(i.Diagnosis.Causes) > 0 {
+			faults = append(faults, i.Diagnosis)
+		}
 	}
 	return faults
 }
@@ -184,15 +179,10 @@ func affects(d Diagnosis, entities []string) bool {
 	return false
 }
 
-// observe returns the deviations from the baseline.
-func observe(s *evidence.Snapshot, prepared []series.Prepared, w symptom.Window, m Model) []symptom.Observation {
-	return slices.Concat(series.Observe(s, prepared, w), silence.Observe(s, prepared, w), flow.Observe(s, w), observeCustomMetrics(s, w, m))
-}
-
 // observeCustomMetrics tests for the symptoms that the knowledge base defines by a metric name.
 func observeCustomMetrics(s *evidence.Snapshot, w symptom.Window, m Model) []symptom.Observation {
 	var observations []symptom.Observation
-	for _, definition := range cmp.Or(m.Knowledge, knowledge.Default()).Symptoms {
+	for _, definition := range m.knowledge().Symptoms {
 		if definition.Metric == nil {
 			continue
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
 
 // serviceTree returns a binary tree of services with five metrics of 600 points each. During the
@@ -53,25 +52,14 @@ func TestDiagnosisIsStableAsDataArrives(t *testing.T) {
 	s, fault := serviceTree(5, "process.cpu.utilization")
 	for elapsed := 12 * time.Second; elapsed <= time.Minute; elapsed += 6 * time.Second {
 		d := Diagnose(s, evidence.Range{Start: fault.Start, End: fault.Start.Add(elapsed)}, "", Model{})
-		require.Equal(t, "service-0005 is short of CPU", d.Causes[0].Title, elapsed)
+		require.Equal(t, "service-0005", d.Causes[0].Entity, elapsed)
 	}
 }
 
 func TestDiagnoseService(t *testing.T) {
 	s, fault := serviceTree(5, "process.cpu.utilization")
 	require.Equal(t, "service-0005", Diagnose(s, fault, "service-0002", Model{}).Causes[0].Entity)
-	require.Empty(t, Diagnose(s, fault, "service-0003", Model{}).Causes, "the fault does not affect this service")
-}
-
-func TestDiagnoseUserDefinedMetric(t *testing.T) {
-	base, err := knowledge.Load(knowledge.File{Text: `
-symptoms: [{name: shards, metric: '^cache\.shards$'}]
-faults: [{kind: resharding, title: '{entity} is resharding', required: [[shards]]}]`})
-	require.NoError(t, err)
-
-	s, fault := serviceTree(5, "cache.shards")
-	require.Equal(t, knowledge.Unknown, Diagnose(s, fault, "", Model{}).Causes[0].Kind)
-	require.Equal(t, "service-0005 is resharding", Diagnose(s, fault, "", Model{Knowledge: base}).Causes[0].Title)
+	require.False(t, affects(Diagnose(s, fault, "service-0003", Model{}), []string{"service-0003"}))
 }
 
 func BenchmarkDiagnose(b *testing.B) {

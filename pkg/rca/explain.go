@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/alert"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/change"
+	"github.com/triflow/triflow/pkg/rca/cohort"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/result"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Part is the harm of a run that belongs to an incident.
@@ -24,12 +27,8 @@ type Part struct {
 // Finding is the explanation of one incident.
 type Finding struct {
 	Incident
-	// Others has the titles of the causes that account for a further part of the harm.
-	Others []string
-
-	// lead is the run by whose signal the incident is explained. answer is set if that is the request ledger.
+	// lead is the run by whose signal the incident is explained.
 	lead   *Run
-	answer *answered
 	states []*stateGroup
 }
 
@@ -48,23 +47,37 @@ func (d *Detection) Describe(parts []Part) *Finding {
 // Explain is like Describe, but finds the cause.
 func (d *Detection) Explain(parts []Part) *Finding {
 	f := &Finding{lead: d.leadOf(parts)}
+	if f.lead.TelemetryLost {
+		return d.Describe(parts)
+	}
+
+	fault := d.faultOf(parts)
 	isDescribed := func(r *Run) bool { return r == f.lead }
 
 	switch lead := f.lead; {
 	case lead.fault != nil:
 		isDescribed = func(r *Run) bool { return r.fault != nil }
-
-		d.explainCharged(f, parts)
+		usual := baseline.Before(fault.Range, firstTime(d.snapshot), timesOfRelated(fault, d.faults))
+		f.Incident.Incident = incidentOf(fault, symptom.Window{Fault: fault.Range, Baseline: usual})
 	case lead.uncharged != nil:
 		isDescribed = func(r *Run) bool { return r.uncharged != nil }
-
-		d.explainUncharged(f, parts)
-	case lead.states != nil:
-		f.Incident = Incident{Incident: lead.Incident, Diagnosis: rank.Rank(d.snapshot, lead.Window, lead.states.own.observations(), nil, d.model)}
-	case lead.conditions != nil && !lead.TelemetryLost:
-		f.Incident = Incident{Incident: lead.Incident, Diagnosis: d.conditions.diagnose(lead.Incident, d.undiagnosed(), d.observeExcept)}
+		f.Incident.Incident = d.uncharged.Describe(d.unchargedOf(parts), f.returnTime(parts))
 	default:
-		return d.Describe(parts)
+		f.Incident.Incident = lead.Incident
+	}
+
+	f.Diagnosis = d.diagnose(f, parts, fault)
+
+	if f.lead.fault != nil && len(f.Diagnosis.Causes) > 0 {
+		f.Diagnosis = cohort.Explain(d.snapshot, fault, f.Diagnosis)
+
+		for _, id := range f.Diagnosis.Causes[0].Path {
+			f.Impact.Add(entity.Identified(id))
+		}
+	}
+
+	for i := range f.Diagnosis.Causes {
+		f.Diagnosis.Causes[i].Affected = f.Impact.Entities
 	}
 
 	f.addOthers(d, parts, isDescribed)
@@ -94,53 +107,40 @@ func (d *Detection) leadOf(parts []Part) *Run {
 	return &d.Runs[slices.MaxFunc(parts, func(a, b Part) int { return slices.Compare(priority(a), priority(b)) }).Run]
 }
 
-func (d *Detection) explainCharged(f *Finding, parts []Part) {
-	var faults, measured []*owner.Fault
-
+// faultOf returns the harm that the ledger has in some parts as one fault, or nil.
+func (d *Detection) faultOf(parts []Part) (all *owner.Fault) {
 	for _, p := range parts {
 		fault := d.Runs[p.Run].fault
 		if fault == nil {
 			continue
 		}
 
-		faults = append(faults, d.Runs[p.Run].latest)
-
 		if p.Start.Sub(fault.Range.Start) > alert.OnsetTolerance {
 			fault = owner.Since(d.snapshot, d.newFinder(), d.State, fault, p.Start)
 		}
 
-		measured = append(measured, fault)
-	}
-
-	main, others := d.explainFaults(faults, measured)
-	f.answer = main
-	f.Incident = d.describe(main)
-
-	for _, a := range others {
-		other := d.describe(a)
-		f.add(other.Incident)
-		f.Episodes = slices.Concat(f.Episodes, other.Episodes)
-
-		if other.Severity != incident.Info && causeOf(other) != "" && causeOf(other) != causeOf(f.Incident) {
-			f.Others = append(f.Others, other.Diagnosis.Causes[0].Title)
+		if all == nil {
+			all = &owner.Fault{Owner: fault.Owner, Range: fault.Range, Chronic: fault.Chronic, Adopted: fault.Adopted}
 		}
+
+		all.Add(fault.Shares...)
 	}
+
+	if all != nil && d.only.Duration() > 0 {
+		return all.During(d.only)
+	}
+
+	return all
 }
 
-func (d *Detection) explainUncharged(f *Finding, parts []Part) {
-	var runs []int
-
+func (d *Detection) unchargedOf(parts []Part) (runs []int) {
 	for _, p := range parts {
 		if n := d.Runs[p.Run].uncharged; n != nil {
 			runs = append(runs, *n)
 		}
 	}
 
-	f.Incident = d.uncharged.Diagnose(runs, f.returnTime(parts), d.observeExcept)
-
-	for _, other := range f.Diagnosis.Concurrent {
-		f.Others = append(f.Others, other.Causes[0].Title)
-	}
+	return runs
 }
 
 // addOthers adds the harm of the parts that f does not describe yet.

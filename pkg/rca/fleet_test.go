@@ -22,8 +22,8 @@ func fleetTime(second float64) evidence.Time { return 1_800_000_000_000 + eviden
 
 // defect is the misbehavior of a pod. The zero value is none.
 type defect struct {
-	// errors and wrongResults are shares of requests. A wrong result fails only the caller.
-	errors, wrongResults float64
+	// errors is a share of the requests.
+	errors float64
 	// delay is in seconds, cpu in cores and leak in MiB per second.
 	delay, cpu, leak float64
 	// from is the time at which the defect appears.
@@ -125,7 +125,7 @@ func (f *fleet) serve(trace *evidence.Trace, service string, parent int, t float
 	}
 
 	trace.Spans[index] = span
-	return span.Failed || f.random.Float64() < d.wrongResults
+	return span.Failed
 }
 
 // totals sums the requests of one window.

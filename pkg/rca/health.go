@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/result"
@@ -30,7 +29,7 @@ func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.K
 		w := window(sinceTransition(r, p.known), withBaseline(p.known))
 		observations = append(observations, p.observe(s, prepared, all.in(w.Fault), w, m)...)
 	}
-	return rank.AssessHealth(s, window(r, nil), observations, m)
+	return assessHealth(s, observations, m.knowledge())
 }
 
 // sinceTransition returns the part of r after the start of an ongoing incident or the end of another one.

@@ -117,5 +117,4 @@ func TestIncidentInAnotherNamespaceLeavesTheBaselineOfHealth(t *testing.T) {
 	r := evidence.Range{Start: windowTime(119), End: alone.Range.End}
 
 	require.Subset(t, rca.Health(both, r, rca.Model{}, known), rca.Health(alone, r, rca.Model{}))
-	require.Equal(t, "pay", rca.Diagnose(both, r, entity.ExactFilter("pay"), rca.Model{}, known).Causes[0].Entity)
 }

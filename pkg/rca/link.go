@@ -2,6 +2,7 @@ package rca
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/group"
 	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/owner"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Explainer returns the result of Detection.Explain for the parts of an incident, or nil if that is not available.
@@ -196,12 +199,6 @@ func (g *Grouping) IncidentFollows(effect, cause *group.Incident) string {
 		return ""
 	}
 
-	if a.answer != nil && b.answer != nil {
-		if reason := a.answer.follows(b.answer); reason != "" {
-			return reason
-		}
-	}
-
 	if a.lead != nil && a.lead.conditions != nil && b.lead.conditions == nil && len(b.Diagnosis.Causes) > 0 {
 		if reason := g.detection.conditionFollows(a.lead, b.Incident); reason != "" {
 			return reason
@@ -210,6 +207,14 @@ func (g *Grouping) IncidentFollows(effect, cause *group.Incident) string {
 
 	if a.hasStateOf(b) || g.haveSameCause(effect, cause) {
 		return "the diagnosis traces the harm to " + entity.ServiceName(causeOf(b.Incident))
+	}
+
+	if reason := g.detection.sharedPlace(a, b); reason != "" && beganTogether(effect, cause) {
+		return reason
+	}
+
+	if g.detection.hides(a, b) || g.detection.hides(b, a) {
+		return "the spans of the harmed requests end before they reach the owner of the other alert"
 	}
 
 	if haveSameChange(a.Incident, b.Incident) {
@@ -230,19 +235,85 @@ func (f *Finding) hasStateOf(other *Finding) bool {
 	})
 }
 
-// haveSameCause reports whether two incidents began together, and are traced to one entity.
+// haveSameCause reports whether an incident is traced to the cause of a related one, or is tied with it. They must have begun
+// together, unless the ledger charges them to different owners. Further harm of one owner is a new fault.
 func (g *Grouping) haveSameCause(effect, cause *group.Incident) bool {
 	a, b := g.Findings[effect], g.Findings[cause]
 
-	tolerance := baseline.Smoothing
-	if a.answer != nil && b.answer != nil {
-		tolerance = baseline.Propagation
+	id := causeOf(b.Incident)
+
+	// Minor harm has few facts, so its ranking is less certain.
+	isSuspect := func(c Cause) bool { return c.Entity == id && (c.Tied || a.Severity == incident.Info) }
+	isCandidate := causeOf(a.Incident) == id || slices.ContainsFunc(a.Diagnosis.Causes, isSuspect)
+
+	if id == "" || !isCandidate || causeOf(a.Incident) != id && !g.detection.areRelated(a, b) {
+		return false
 	}
 
-	first, second := effect.Range(), cause.Range()
-	isTogether := first.Overlaps(second) && first.Start.Sub(second.Start).Abs() <= tolerance
+	first, second := b.charged(), a.charged()
+	hasSpread := first != nil && second != nil && first.Owner != second.Owner && !first.IsBackgroundOf(second) && first.Reaches(second)
 
-	return isTogether && causeOf(a.Incident) != "" && causeOf(a.Incident) == causeOf(b.Incident)
+	return beganTogether(effect, cause) || hasSpread
+}
+
+// charged returns the fault of the leading run of f, or nil.
+func (f *Finding) charged() *owner.Fault {
+	if f.lead == nil {
+		return nil
+	}
+
+	return f.lead.latest
+}
+
+func (d *Detection) areRelated(a, b *Finding) bool {
+	return d.graph.Relation(a.Episodes[0].Entity, b.Episodes[0].Entity) != ""
+}
+
+// sharedPlace returns a clause if the calls of two findings fail to connect to one address, or if their only faulty replicas
+// run on one node. Otherwise it returns "".
+func (d *Detection) sharedPlace(a, b *Finding) string {
+	if len(a.Diagnosis.Causes) == 0 || len(b.Diagnosis.Causes) == 0 {
+		return ""
+	}
+
+	x, y := &a.Diagnosis.Causes[0], &b.Diagnosis.Causes[0]
+
+	address, err := netip.ParseAddrPort(symptom.AddressIn(x.ErrorText))
+	if err == nil && !address.Addr().IsLoopback() && address.String() == symptom.AddressIn(y.ErrorText) {
+		return "the calls of both fail to connect to the same address"
+	}
+
+	if len(x.Instances) == 1 && len(y.Instances) == 1 {
+		if node := hostOf(d.snapshot, x.Entity, x.Instances[0]); node != "" && node == hostOf(d.snapshot, y.Entity, y.Instances[0]) {
+			return "the faulty replicas of both run on " + node
+		}
+	}
+
+	return ""
+}
+
+// hides reports whether the owner of one finding may be charged in place of the owner of another, which lies behind it and
+// has harm at the same time.
+func (d *Detection) hides(front, behind *Finding) bool {
+	a, b := front.charged(), behind.charged()
+	if a == nil || b == nil || a.Owner == b.Owner {
+		return false
+	}
+
+	isStore := behind.Diagnosis.Facts.Entities[b.Owner].Kind == evidence.Database
+	if isStore && front.Diagnosis.Facts.HasHiddenStore(a.Owner) && a.SharesNamespace(b) && owner.BeganTogether(a, b) {
+		return true
+	}
+
+	if !a.LacksSpans(d.snapshot) || !d.graph.Reaches(a.Owner, b.Owner) {
+		return false
+	}
+
+	return a.Reaches(b) && !a.IsBackgroundOf(b) || b.Reaches(a) && !b.IsBackgroundOf(a)
+}
+
+func beganTogether(a, b *group.Incident) bool {
+	return a.Range().Overlaps(b.Range()) && a.Range().Start.Sub(b.Range().Start).Abs() <= baseline.Smoothing
 }
 
 // haveSameChange reports whether two incidents overlap and have one Kubernetes object at fault, such as a

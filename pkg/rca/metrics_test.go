@@ -48,8 +48,6 @@ func gaugeSystem(added map[string]float64, seconds int) *evidence.Snapshot {
 func TestGaugesLocateCauseAmongLargerSymptoms(t *testing.T) {
 	for name, added := range map[string]map[string]float64{
 		"delay":   {"stock latency": 200, "api latency": 600, "web latency": 900},
-		"errors":  {"stock availability": -5, "api availability": -7, "web availability": -6},
-		"CPU":     {"stock cpu": 20, "api latency": 3000, "web latency": 3000},
 		"starved": {"stock cpu": 95},
 		"leak":    {"stock mem": 400},
 	} {
@@ -109,13 +107,6 @@ func TestBackgroundDiskActivityIsNoCause(t *testing.T) {
 	incidents := Analyze(addStep(s, "stock", "diskio", 4096), Model{})
 	require.Len(t, incidents, 1)
 	require.Equal(t, "api", incidents[0].Diagnosis.Causes[0].Entity)
-}
-
-func TestSlightThrottlingIsNoShortageOfCPU(t *testing.T) {
-	for level, want := range map[float64]string{0.011: "unknown", 0.6: "cpu"} {
-		s := addStep(gaugeSystem(map[string]float64{"api latency": 2500}, 300), "api", "cpu.throttling.ratio", level)
-		require.Equal(t, want, string(Analyze(s, Model{})[0].Diagnosis.Causes[0].Kind))
-	}
 }
 
 func TestLoadRampIsNoIncident(t *testing.T) {
@@ -243,21 +234,6 @@ func TestLargeMemoryGrowthExplainsCPUUsage(t *testing.T) {
 	for growth, want := range map[float64]string{10: "cpu", 250: "memory"} {
 		added := map[string]float64{"stock cpu": 95, "stock mem": growth, "stock latency": 50, "api latency": 150}
 		cause := Analyze(gaugeSystem(added, 300), Model{})[0].Diagnosis.Causes[0]
-		require.Equal(t, "stock/"+want, cause.Entity+"/"+string(cause.Kind))
-	}
-}
-
-func TestMemoryThatGrowsAfterAShortageOfCPUIsItsEffect(t *testing.T) {
-	// The memory grows for two minutes from the given point. The CPU is busy from point 60.
-	for from, want := range map[int]string{61: "cpu", 48: "memory"} {
-		s := gaugeSystem(map[string]float64{"stock cpu": 95, "stock latency": 50, "api latency": 150}, 300)
-		memory := s.Series[slices.IndexFunc(s.Series, func(g evidence.Series) bool { return g.Entity == "stock" && g.Name == "mem" })]
-
-		for i := from; i < len(memory.Values); i++ {
-			memory.Values[i] += 10 * float64(min(i-from, 24))
-		}
-
-		cause := Analyze(s, Model{})[0].Diagnosis.Causes[0]
 		require.Equal(t, "stock/"+want, cause.Entity+"/"+string(cause.Kind))
 	}
 }

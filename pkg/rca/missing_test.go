@@ -56,8 +56,8 @@ func TestRequestsThatPileUpAreHanging(t *testing.T) {
 		return ""
 	}
 
-	assert.Equal(t, "Requests hang in web or its dependencies", title(40))
-	assert.NotContains(t, title(0), "hang")
+	assert.Equal(t, "Requests to web do not end", title(40))
+	assert.NotContains(t, title(0), "do not end")
 }
 
 func TestEntryThatIsScaledToZeroIsNoOutage(t *testing.T) {

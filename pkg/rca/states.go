@@ -23,7 +23,7 @@ const maxStateLead = 15 * time.Minute
 type states []state.Period
 
 func findStates(s *evidence.Snapshot, m Model) states {
-	return state.Find(s, cmp.Or(m.Knowledge, knowledge.Default()))
+	return state.Find(s, m.knowledge())
 }
 
 // in returns the bad states that overlap r.
@@ -46,46 +46,6 @@ func (all states) leadingTo(fault evidence.Range) (recent states) {
 		}
 	}
 	return recent
-}
-
-// explaining returns the bad states that may have caused the given symptoms: they began at about the
-// same time, in an entity that has symptoms, is called by one that has, or is its host.
-func (all states) explaining(s *evidence.Snapshot, fault evidence.Range, symptoms []symptom.Observation) states {
-	affected, related := map[string]bool{}, map[string]bool{}
-	for _, o := range symptoms {
-		if o.Strength >= 0.5 && o.Kind != symptom.Metric {
-			affected[o.Entity] = true
-			affected[o.Peer] = true
-		}
-	}
-
-	for _, e := range s.Edges {
-		related[e.Callee] = related[e.Callee] || affected[e.Caller]
-	}
-
-	for _, e := range s.Entities {
-		for _, i := range e.Instances {
-			related[i.Host] = related[i.Host] || affected[e.ID]
-		}
-	}
-	return slices.DeleteFunc(all.in(fault), func(p state.Period) bool {
-		isNotice := incident.Severity(p.Severity) == incident.Info
-		return isNotice || fault.Start.Sub(p.Range.Start) > maxStateLead || !affected[p.Entity] && !related[p.Entity]
-	})
-}
-
-// limitVerdicts returns a ranking in which only the causes with a bad state can be confirmed.
-func (all states) limitVerdicts(d Diagnosis) Diagnosis {
-	for i := range d.Concurrent {
-		d.Concurrent[i] = all.limitVerdicts(d.Concurrent[i])
-	}
-
-	for _, p := range all {
-		if len(d.Causes) > 0 && d.Causes[0].Entity == p.Entity {
-			return d
-		}
-	}
-	return d.Unconfirmed()
 }
 
 // stateGroup is a run that consists of bad states. It has no baseline.

@@ -201,7 +201,7 @@ func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesR
 		return &anomalyv1.ListAnomaliesResponse{Anomalies: f.anomalies}, f.err
 	}
 
-	series := &anomalyv1.Series{Name: "service.self_time.p90"}
+	series := &anomalyv1.Series{Name: "service.latency.p90"}
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: []*anomalyv1.Anomaly{
 		{Id: "a1", ServiceId: "cart", Series: series}, {Id: "a2", ServiceId: "other", Series: series},
 	}}, f.err

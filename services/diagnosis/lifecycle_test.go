@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -290,7 +290,7 @@ func TestRemediationKeepsTheCauseAndIsLearned(t *testing.T) {
 	require.NoError(t, err)
 	model, err := in.Model()
 	require.NoError(t, err)
-	require.Equal(t, []faulttype.Outcome{{Entity: "cart", Kind: knowledge.SlowCode, Recovered: true}}, model.Outcomes)
+	require.Equal(t, []cause.Outcome{{Entity: "cart", Kind: knowledge.SlowCode, Recovered: true}}, model.Outcomes)
 }
 
 func TestOutageOfAllTelemetryIsReportedAsLost(t *testing.T) {

@@ -139,7 +139,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	})
 	checkpoints := checkpoint.New(deps.Log, db)
 	inputs := source.New(source.Deps{
-		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Anomaly: deps.Anomaly, Knowledge: base, Files: files,
+		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Anomaly: deps.Anomaly, Facts: reader, Knowledge: base, Files: files,
 	})
 
 	explain := cfg.explain

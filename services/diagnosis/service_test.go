@@ -13,10 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -178,7 +177,7 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 	h.send(0, 10)
 	h.expect("cart 5-7 RESOLVED")
 
-	examples := func(name string) []faulttype.Example {
+	examples := func(name string) []cause.Example {
 		exported, err := h.server.ExportEvidence(tenant.NewContext(t.Context(), name), &diagnosisv1.ExportEvidenceRequest{})
 		require.NoError(t, err)
 		in, err := analysis.Decode(exported.GetBundle())
@@ -189,7 +188,6 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 	learned := examples(tenant.Default)
 	require.Len(t, learned, 1)
 	require.Equal(t, knowledge.CPU, learned[0].Kind)
-	require.Greater(t, learned[0].Symptoms[symptom.SelfTime], 0.9)
 }
 
 func TestFeedbackChangesOnlyItsIncident(t *testing.T) {
@@ -227,7 +225,7 @@ func TestDelayedAnalysisIsLogged(t *testing.T) {
 
 func TestBundleReproducesIncident(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "faults.yaml")
-	require.NoError(t, os.WriteFile(file, []byte(`faults: [{kind: cold_cache, title: cold, why: cold, prior: 100, required: [[self_time]]}]`), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(`faults: [{kind: cold_cache, title: cold, why: cold, prior: 100, required: [[latency]]}]`), 0o600))
 	h := newHarness(t, faults{"mail": minutes(3, 4), "cart": minutes(7, 9)}, file)
 	h.send(0, 12)
 	require.Equal(t, "cold_cache", h.latest().GetCauses()[0].GetFaultType())

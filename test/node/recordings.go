@@ -44,7 +44,7 @@ func recordings() []recording {
 		postmortem("capacity", "Deployment capacity/api has a faulty change of spec.replicas"), // the release also updates its client
 		postmortem("connections", "Deployment connections/api has a faulty change of spec.replicas"),
 		postmortem("cordon", "Node node-1 has a faulty change of spec.unschedulable"),
-		postmortem("provider", "payments.example.com:9900 answers calls with an error"), // the release is harmless
+		postmortem("provider", `Calls from api to payments.example.com:9900 fail: "Error: payments.example.com:9900 returned 503 Service Unavailable"`), // the release is harmless
 
 		// These two faults began within 10 s, and both have the error "context deadline exceeded".
 		{name: "concurrent", paths: []string{"testdata/concurrent"}, incidents: 2},

@@ -90,6 +90,7 @@ var methodProbes = map[string]probe{
 	"DiagnosisService/RequestSecondOpinion": {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/ListIdentities":       {request: `{"end_time":"$END"}`},
 	"DiagnosisService/CreateIdentityLink":   {kind: probeWrite, request: `{"link":{"kind":"IDENTITY_LINK_KIND_ALIAS","from":"first","to":"second"}}`},
+	"DiagnosisService/DeleteFeedback":       {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/DeleteIdentityLink":   {kind: probeWrite, request: `{"id":"7d4ce5421bfc70fa"}`}, // the alias from "old"
 	"DiagnosisService/ListMutes":            {},
 	"DiagnosisService/GetRules":             {},

@@ -51,7 +51,7 @@ func TestCustomStateOpensIncidentInLargeTenant(t *testing.T) {
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, "diagnosis: {knowledge-files: [%q]}", knowledge), 0o600))
 	require.NoError(t, os.WriteFile(knowledge, []byte(`
 symptoms:
-  - {name: stale_backup, description: a stale backup, weight: 3, severity: warning, title: 'The backup of {entity} is stale'}
+  - {name: stale_backup, description: a stale backup, severity: warning, title: 'The backup of {entity} is stale'}
 metrics:
   - {names: [backup_age_hours], class: status, states: [{symptom: stale_backup, above: 26, for: 5m}]}`), 0o600))
 

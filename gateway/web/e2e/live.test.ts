@@ -20,7 +20,7 @@ afterAll(() => browser?.close());
 
 test("bad-deploy: an approved rollback resolves the incident", () =>
   withPage(async (page) => {
-    await handleIncident(page, timeout, "Version 3.3.0 of checkout is faulty");
+    await handleIncident(page, timeout, "Requests fail in checkout since version 3.3.0");
     await expectInPlan(page, "Roll back checkout from 3.3.0 to 3.2.1");
     await expectInPlan(page, "Recovered");
     await page.getByText("Resolved", { exact: true }).first().waitFor({ timeout });
@@ -32,7 +32,7 @@ test("bad-deploy: an approved rollback resolves the incident", () =>
 
 test("slow-leaf: scaling does not help and is undone", () =>
   withPage(async (page) => {
-    await openIncident(page, timeout, "stock-db is slow");
+    await openIncident(page, timeout, "stock-db");
     await expectInPlan(page, "Scale stock-db from 1 to 4 replicas");
     await approvePlan(page, timeout);
     await expectInPlan(page, "Not recovered");

@@ -2,21 +2,32 @@ package diff
 
 import (
 	"fmt"
+
+	"github.com/triflow/triflow/pkg/facts/identity"
 )
 
 func countOf(r *row) float64 { return r.Count }
 
-// concentration returns a sentence if one address, version or replica has nearly all of the harm although others
-// do the same work, and otherwise "". harmOf returns the number of harmed spans in a row of harmed, which is a
-// subset of all.
-func (c *comparison) concentration(harmed, all []*row, harmOf func(*row) float64) string {
+// concentration says that one address, version or replica has nearly all of some harm. The zero value says nothing.
+type concentration struct {
+	// sentence begins with a space.
+	sentence string
+	// entity has the version or the replica. It is nil for an address whose replica is unknown.
+	entity           *identity.Entity
+	version, replica string
+}
+
+// concentration finds the address, version or replica that has nearly all of the harm although others do the same
+// work. harmOf returns the number of harmed spans in a row of harmed, which is a subset of all.
+func (c *comparison) concentration(harmed, all []*row, harmOf func(*row) float64) concentration {
 	columns := []struct {
 		phrase, others string
 		valueOf        func(*row) string
+		locate         func(*row) concentration
 	}{
-		{"go to", "addresses", c.addressOf},
-		{"are on version", "versions", func(r *row) string { return r.Version }},
-		{"are on replica", "replicas", func(r *row) string { return r.Replica }},
+		{"go to", "addresses", c.addressOf, c.calledReplica},
+		{"are on version", "versions", func(r *row) string { return r.Version }, sendingVersion},
+		{"are on replica", "replicas", func(r *row) string { return r.Replica }, sendingReplica},
 	}
 
 	for _, column := range columns {
@@ -51,11 +62,26 @@ func (c *comparison) concentration(harmed, all []*row, harmOf func(*row) float64
 		expected := harm * ratio(otherSpans, topSpans+otherSpans)
 
 		if top != "" && byValue[top] >= dominantShare*harm && surprise(otherHarm, expected) <= -minSurprise {
-			return fmt.Sprintf(" %.0f of them %s %s; other %s have %.0f of %.0f.", byValue[top], column.phrase, top, column.others, otherHarm, otherSpans)
+			found := column.locate(filter(harmed, func(r *row) bool { return column.valueOf(r) == top })[0])
+			found.sentence = fmt.Sprintf(" %.0f of them %s %s; other %s have %.0f of %.0f.", byValue[top], column.phrase, top, column.others, otherHarm, otherSpans)
+
+			return found
 		}
 	}
 
-	return ""
+	return concentration{}
+}
+
+func sendingVersion(r *row) concentration { return concentration{entity: r.sender, version: r.Version} }
+
+func sendingReplica(r *row) concentration { return concentration{entity: r.sender, replica: r.Replica} }
+
+func (c *comparison) calledReplica(r *row) concentration {
+	if replica := c.table.ReplicaAt(r.Peer.Address); replica != "" {
+		return concentration{entity: r.callee, replica: replica}
+	}
+
+	return concentration{}
 }
 
 // addressOf returns the address of a call, with the replica that answers there.

@@ -68,13 +68,23 @@ func (c *comparison) compareRate(s step, g *group, weight float64) bool {
 		Notable: weight >= weightCount && strength >= 1.5*minSurprise, Entities: s.entities(), Source: g.source(),
 		Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, weight: weight * saturate(strength, minSurprise),
 	}
+
+	symptom := s.symptomOf(TrafficUp)
+	symptom.Strength = fact.weight / weightCount
+
+	if s.name != "" {
+		symptom.Step = stepOf(g.largest(), Step{Calls: g.now.Count})
+	}
+
 	if share < 1 {
+		symptom.Name = TrafficDown
 		fact.Text = fmt.Sprintf("%s fall to %.0f.%s", subject, g.now.Count, c.formatUsual(g.before.Count))
 	}
 	if g.now.Count == 0 {
 		fact.Text = fmt.Sprintf("%s have stopped.%s", subject, c.formatUsual(g.before.Count))
 	}
 
+	fact.Symptoms = []Symptom{symptom}
 	c.add(fact)
 
 	return true
@@ -95,14 +105,17 @@ func (c *comparison) compareCallsPerRequest(calls []*row) {
 				continue
 			}
 
-			c.add(&Fact{
+			fact := &Fact{
 				Kind: KindCount,
 				Text: fmt.Sprintf("Each request %s makes %s %s. Before: %s.",
 					step{name: op.name}.title(), formatNumber(now), describe(g.current()), formatNumber(before)),
 				Notable: g.now.ActiveSlots() >= minNotableSlots && served.now.Count >= 2*minBaselineCount, Entities: e.entities(), Source: g.source(),
 				Figure: Figure{g.now.Count, served.now.Count}, Baseline: Figure{g.before.Count, served.before.Count},
 				harm: max(minListedHarm, (now-before)*served.now.Count*g.now.Mean()/harmfulSeconds), weight: 1,
-			})
+			}
+			fact.Symptoms = []Symptom{{Name: MoreCalls, Entity: e.sender, Harm: fact.harm, Strength: strengthOf(fact)}}
+
+			c.add(fact)
 		}
 	}
 }
@@ -143,6 +156,7 @@ func (c *comparison) compareAddresses(calls []*row) {
 			Kind: KindCount, Notable: true, Entities: top.entities(), Onset: moved.onset(), Source: moved.source(),
 			Text:   fmt.Sprintf("%.0f %s go to the new address %s. Before: %s.", moved.now.Count, describe(moved.rows), address.name, strings.Join(old, ", ")),
 			Figure: Figure{Value: moved.now.Count}, weight: weightChange,
+			Symptoms: []Symptom{{Name: NewAddress, Entity: top.sender, Strength: saturate(moved.now.Count, 1)}},
 		})
 	}
 }

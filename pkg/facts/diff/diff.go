@@ -94,6 +94,8 @@ type Fact struct {
 	Onset            int64
 	Figure, Baseline Figure
 	Source           Source
+	// Symptoms is empty for a fact that only repeats others, or that the caller has reported.
+	Symptoms []Symptom
 
 	// harm is the approximate number of requests that the fact accounts for. If it is 0, weight alone ranks
 	// the fact, from 0 to 1.

@@ -162,6 +162,13 @@ func (c *comparison) addUnchanged(heading string, working []*group, nameOf func(
 		fact.Figure.Value += g.now.Count
 		fact.Baseline.Value += g.before.Count
 
+		if r := g.rows[0]; r.callee != nil && r.callee != r.sender {
+			symptom := r.symptomOf(Working)
+			symptom.Strength = saturate(g.now.Count, minBaselineCount)
+			symptom.Text = fmt.Sprintf("%.0f calls from %s to %s have their usual errors and times.", g.now.Count, r.sender.Label, r.callee.Label)
+			fact.Symptoms = append(fact.Symptoms, symptom)
+		}
+
 		if len(names) < maxUnchanged {
 			names = append(names, fmt.Sprintf("%s (%.0f)", nameOf(g.rows[0]), g.now.Count))
 		}

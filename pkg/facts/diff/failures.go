@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 )
 
 const (
@@ -223,9 +224,17 @@ func (c *comparison) compareFailures(logs []*finding) {
 			text := w.messageIn(f.examples)
 			fact.Text += fmt.Sprintf(" In the same traces, %s reports %s.", w.rows[0].sender.Label, quote(text))
 			fact.quote += " " + text
+			fact.Symptoms[0].Quote = text
 		}
 
 		fact.Entities = c.withMentions(fact.Entities, f.rows[0].sender, fact.quote)
+		fact.Symptoms[0].Mentions = c.table.Mentions(f.rows[0].sender, fact.quote)
+
+		if !f.isOrigin() {
+			fact.Symptoms[0].Name = string(semantics.Errors)
+			fact.Symptoms[0].Harm = 0
+		}
+
 		c.add(fact)
 
 		for t := range f.examples {
@@ -303,7 +312,20 @@ func (c *comparison) failureFact(f *finding) *Fact {
 		fact.Text += f.quotation()
 	}
 
-	fact.Text += "." + c.formatBefore(fact.Baseline) + c.concentration(f.current(), spans.current(), countOf)
+	concentration := c.concentration(f.current(), spans.current(), countOf)
+	fact.Text += "." + c.formatBefore(fact.Baseline) + concentration.sentence
+
+	symptom := failureSymptom(top, f.now.Mean())
+	symptom.Harm = fact.harm
+	symptom.Strength = strengthOf(fact)
+	symptom.Status = top.Status
+	symptom.locate(f.current(), Step{Calls: spans.now.Count, Harmed: f.now.Count}, concentration)
+
+	if f.text != summary.Overflow {
+		symptom.Quote = f.text
+	}
+
+	fact.Symptoms = []Symptom{symptom}
 
 	return fact
 }

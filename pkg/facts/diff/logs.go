@@ -111,6 +111,14 @@ func (c *comparison) reportLogs(found []*finding) {
 			fact.weight *= factorOtherRoute
 		}
 
+		// An access log only repeats the responses of its sender.
+		if source.outcome != summary.OK {
+			fact.Symptoms = []Symptom{{
+				Name: ErrorLogs, Entity: source.sender, Strength: fact.weight / weightErrorLog * saturate(excess, 1),
+				Quote: f.text, Status: source.status, Mentions: fact.Entities[1:],
+			}}
+		}
+
 		c.add(fact)
 	}
 }

@@ -18,6 +18,8 @@ import (
 const (
 	// maxMetricsPerFact limits the metrics that are listed for one entity.
 	maxMetricsPerFact = 3
+	// maxSymptomsPerFact limits the metrics that a ranking considers for one entity.
+	maxSymptomsPerFact = 12
 	// minMetricWeight omits the small shifts that some of many series always have.
 	minMetricWeight = 0.06
 	// minBaselinePoints is the number of points from which a series has a usual range.
@@ -30,9 +32,14 @@ type shift struct {
 	// usual is the median of the baseline, and level the most distant value of the period.
 	usual, level float64
 	onset        int64
-	weight       float64
+	// size is the distance of level from the baseline, from 0 to 1.
+	size, weight float64
 	isNotable    bool
+	// state is the name of the bad state that begins with the shift, if any.
+	state string
 }
+
+func (s shift) isWorse() bool { return (s.level < s.usual) == (s.Meaning.Harmful == semantics.Down) }
 
 // compareMetrics reports the largest shifts of each entity.
 func (c *comparison) compareMetrics() {
@@ -139,10 +146,18 @@ func (c *comparison) compareStartTime(m *Metric, e *identity.Entity) {
 
 func metricFact(e *identity.Entity, shifts []shift) *Fact {
 	var parts []string
+	var symptoms []Symptom
 
 	isListed := map[string]bool{}
 
 	for _, s := range shifts {
+		next := metricSymptom(e, s)
+		isRepeated := func(earlier Symptom) bool { return earlier.Metric.Name == s.Name && earlier.Name == next.Name }
+
+		if len(symptoms) < maxSymptomsPerFact && !slices.ContainsFunc(symptoms, isRepeated) {
+			symptoms = append(symptoms, next)
+		}
+
 		if !isListed[s.Name] && len(parts) < maxMetricsPerFact {
 			isListed[s.Name] = true
 			parts = append(parts, s.describe(e))
@@ -154,7 +169,7 @@ func metricFact(e *identity.Entity, shifts []shift) *Fact {
 	return &Fact{
 		Kind: KindMetric, Text: "Metrics of " + e.Label + ": " + strings.Join(parts, "; ") + ".", Notable: top.isNotable,
 		Entities: []*identity.Entity{e}, Onset: top.onset, Source: Source{Service: top.Service, Metric: top.Name},
-		Figure: Figure{Value: top.level}, Baseline: Figure{Value: top.usual}, weight: top.weight,
+		Figure: Figure{Value: top.level}, Baseline: Figure{Value: top.usual}, weight: top.weight, Symptoms: symptoms,
 	}
 }
 
@@ -211,7 +226,7 @@ func (c *comparison) findShift(m *Metric, e *identity.Entity, before []float64) 
 
 	s = shift{Metric: m, usual: before[len(before)/2]}
 
-	var size, outside, latest float64
+	var outside, latest float64
 
 	for i, value := range during {
 		latest = distance(m, before, value)
@@ -222,8 +237,8 @@ func (c *comparison) findShift(m *Metric, e *identity.Entity, before []float64) 
 		outside++
 		s.onset = cmp.Or(s.onset, m.Times[first+i])
 
-		if latest >= size {
-			size = latest
+		if latest >= s.size {
+			s.size = latest
 			s.level = value
 		}
 	}
@@ -232,19 +247,19 @@ func (c *comparison) findShift(m *Metric, e *identity.Entity, before []float64) 
 		return s, false
 	}
 
-	if isBadState(m, s.level) && !isBadState(m, s.usual) {
+	if state := badState(m, s.level); state != "" && badState(m, s.usual) == "" {
+		s.state = state
 		s.weight = weightBadState
 		s.isNotable = true
 
 		return s, true
 	}
 
-	s.weight = weightMetric * size * relevanceOf(m, e) * saturate(float64(len(before)), 1)
+	s.weight = weightMetric * s.size * relevanceOf(m, e) * saturate(float64(len(before)), 1)
 
 	// Without spans, only metrics show harm to requests.
-	isWorse := (s.level < s.usual) == (m.Meaning.Harmful == semantics.Down)
 	isClear := outside >= 2 && len(before) >= minBaselineCount || m.IsCount && s.level >= minNotableCount
-	s.isNotable = !e.IsTraced && measuresRequests(m) && isWorse && isClear
+	s.isNotable = !e.IsTraced && measuresRequests(m) && s.isWorse() && isClear
 
 	return s, s.isNotable || s.weight >= minMetricWeight
 }
@@ -258,7 +273,7 @@ func distance(m *Metric, before []float64, value float64) float64 {
 	switch {
 	case value >= low && value <= high, math.Abs(value-before[len(before)/2]) < m.Meaning.MinChange:
 		return 0
-	case isBadState(m, value) && !isBadState(m, before[len(before)/2]):
+	case badState(m, value) != "" && badState(m, before[len(before)/2]) == "":
 		return 1
 	case high == 0 && m.IsRate:
 		return saturate(math.Abs(value), 0.1)
@@ -277,8 +292,8 @@ func distance(m *Metric, before []float64, value float64) float64 {
 	return 0
 }
 
-// isBadState reports whether the table of metrics calls a value bad, regardless of other series and of time.
-func isBadState(m *Metric, value float64) bool {
+// badState returns the state that the table of metrics gives a value, regardless of other series and of time, or "".
+func badState(m *Metric, value float64) string {
 	for _, s := range m.Meaning.States {
 		isDerived := len(s.Operands()) > 0 || s.Age || s.IncreaseOver > 0 || s.ZeroWithin > 0 || s.FullWithin > 0
 		if isDerived || s.UnlessIdle || s.During != "" || s.Above == nil && s.Below == nil {
@@ -286,11 +301,11 @@ func isBadState(m *Metric, value float64) bool {
 		}
 
 		if (s.Above == nil || value > *s.Above) && (s.Below == nil || value < *s.Below) {
-			return true
+			return s.Symptom
 		}
 	}
 
-	return false
+	return ""
 }
 
 func measuresRequests(m *Metric) bool {

@@ -94,10 +94,15 @@ func (c *comparison) compareReplicas() {
 func (c *comparison) addEvent(a *activity, kind Kind, window int64, weight float64, text string) {
 	onset := window - eventtime.Step.Milliseconds()
 
-	c.add(&Fact{
+	fact := &Fact{
 		Kind: kind, Text: text + ", " + c.when(onset) + ".", Notable: c.Period.Contains(window), Onset: onset,
 		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, weight: weight * c.recency(onset),
-	})
+	}
+	if kind == KindReplica {
+		fact.Symptoms = []Symptom{{Name: Restart, Entity: a.entity, Strength: c.recency(onset)}}
+	}
+
+	c.add(fact)
 }
 
 // recency falls from 1 for a time in the period to 0.5 at the start of ChangeLookback.
@@ -234,6 +239,17 @@ func (c *comparison) compareSilence(a *activity, name string) {
 		fact.Text += " The pause has ended."
 	}
 
+	// A replica sends no spans if nothing calls it, but its metrics would continue.
+	symptom := Symptom{Name: Silence, Entity: a.entity, Strength: factorMinor * fact.weight}
+	if fact.weight == weightSilence {
+		symptom.Strength = 1
+	}
+	if hasActivePeer && !isReplaced {
+		symptom.Confined = a.entity
+		symptom.Replica = name
+	}
+
+	fact.Symptoms = []Symptom{symptom}
 	c.add(fact)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/id"
@@ -29,8 +30,8 @@ func (e *NoMatchError) Error() string {
 // Scope selects a part of the system. The zero value selects all of it.
 //
 // A scope includes the calls to its entities, and what its entities or requests depend on. If these have spans, it also
-// includes the entities without spans that nothing is known to use, such as a database with only an exporter. Without routes, it
-// includes the producers whose messages have stopped arriving.
+// includes the entities without spans that nothing is known to use, such as a database with only an exporter, and the databases
+// that a service without database spans may use. Without routes, it includes the producers whose messages have stopped arriving.
 type Scope struct {
 	// Services has names or IDs of entities.
 	Services []string
@@ -98,6 +99,11 @@ func (c *comparison) applyScope(rows []*row) ([]*row, error) {
 	}
 
 	c.includeUnconnected()
+
+	for store := range c.hiddenStores() {
+		c.inScope[store] = true
+		roots[store] = true
+	}
 
 	// Only its callers can show that an entity is slow or unreachable if it sends no spans.
 	return filter(rows, func(r *row) bool {
@@ -186,6 +192,41 @@ func (c *comparison) includeUnconnected() {
 			c.inScope[e] = true
 		}
 	}
+}
+
+// hiddenStores returns the databases that a traced service in scope may use without spans, because it is not seen to use
+// any. These are the databases of the other services in its namespace.
+func (c *comparison) hiddenStores() map[*identity.Entity]bool {
+	type place struct{ namespace, environment string }
+
+	storesOf := func(e *identity.Entity) (stores []*identity.Entity) {
+		for used := range e.Dependencies {
+			if used.Kind == entity.Database {
+				stores = append(stores, used)
+			}
+		}
+		return stores
+	}
+
+	lacksStore := map[place]bool{}
+
+	for e := range c.inScope {
+		if e.IsTraced && len(storesOf(e)) == 0 {
+			lacksStore[place{e.Namespace, e.Environment}] = true
+		}
+	}
+
+	hidden := map[*identity.Entity]bool{}
+
+	for _, e := range c.table.Entities() {
+		for _, store := range storesOf(e) {
+			if lacksStore[place{e.Namespace, e.Environment}] && !c.inScope[store] {
+				hidden[store] = true
+			}
+		}
+	}
+
+	return hidden
 }
 
 // applyRoute includes the entities that the route reaches, and removes the spans of other operations.

@@ -27,9 +27,13 @@ var (
 	spacedParameter = regexp.MustCompile(`% (\(\w+\) )?s\b`)
 )
 
+func (s step) isStatement() bool {
+	return s.detail != "" && s.detail[0] != '/' && s.detail != summary.Overflow
+}
+
 // title returns the span name with the statement or path, without repeating either.
 func (s step) title() string {
-	if isStatement := s.detail != "" && s.detail[0] != '/' && s.detail != summary.Overflow; isStatement {
+	if s.isStatement() {
 		statement := spacedParameter.ReplaceAllString(s.detail, "?")
 		if len(statement) > maxNameBytes {
 			return truncate.Prefix(statement, maxNameBytes) + "..."

@@ -188,9 +188,22 @@ func (c *comparison) timeFact(s slowdown, subject string) *Fact {
 		text += fmt.Sprintf(" The slowest %.0f take about %s.", slow, formatSeconds(s.now.Quantile(1-slow/s.now.Count/2)))
 	}
 
-	return &Fact{
-		Kind: KindTime, Text: text + c.concentration(s.current(), c.spansOf(s.rows).current(), slowCount),
+	concentration := c.concentration(s.current(), c.spansOf(s.rows).current(), slowCount)
+
+	fact := &Fact{
+		Kind: KindTime, Text: text + concentration.sentence,
 		Notable: s.isNotable(), Entities: top.entities(), Onset: s.onset(), Source: s.source(),
 		Figure: Figure{s.now.Mean(), s.now.Count}, Baseline: Figure{s.before.Mean(), s.before.Count}, harm: s.harm, weight: 1,
 	}
+
+	symptom := timeSymptom(top)
+	symptom.Harm = s.harm
+	symptom.Strength = strengthOf(fact)
+
+	figures := Step{Calls: s.now.Count, Harmed: s.slow, Seconds: s.now.Mean(), UsualSeconds: s.before.Mean()}
+	symptom.locate(filter(s.current(), func(r *row) bool { return 2*slowCount(r) >= r.Count }), figures, concentration)
+
+	fact.Symptoms = []Symptom{symptom}
+
+	return fact
 }

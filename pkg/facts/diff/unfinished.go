@@ -25,8 +25,15 @@ func (c *comparison) compareStalls() {
 			text += " Before: " + formatSeconds(spans.before.Mean()) + "."
 		}
 
+		concentration := c.concentration(g.current(), append(g.current(), spans.current()...), countOf)
+
+		symptom := timeSymptom(g.largest())
+		symptom.Harm = g.now.Count
+		symptom.Strength = saturate(g.now.Count, 1)
+		symptom.locate(g.current(), Step{Calls: g.now.Count, Harmed: g.now.Count, Seconds: g.now.Mean(), UsualSeconds: spans.before.Mean()}, concentration)
+
 		c.add(&Fact{
-			Kind: KindUnfinished, Text: text + c.concentration(g.current(), append(g.current(), spans.current()...), countOf),
+			Kind: KindUnfinished, Text: text + concentration.sentence, Symptoms: []Symptom{symptom},
 			Notable: c.hasBaseline(), Entities: g.rows[0].entities(), Onset: g.onset() - summary.StallTime.Milliseconds(), Source: g.source(),
 			Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
 		})
@@ -51,7 +58,8 @@ func (c *comparison) compareUnfinished() {
 
 		c.add(&Fact{
 			Kind: KindUnfinished, Text: text, Notable: g.now.Count >= minNotableCount, Entities: entities, Onset: g.onset(), Source: stopped.source(),
-			Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
+			Symptoms: []Symptom{{Name: Unfinished, Entity: sender, Harm: g.now.Count, Strength: saturate(g.now.Count, 1)}},
+			Figure:   Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
 		})
 	}
 }
@@ -77,7 +85,8 @@ func (c *comparison) compareMessages() {
 		consumer := c.table.Sender(consumed.largest().Callee.Service, "")
 		fact := &Fact{
 			Kind: KindUnfinished, Notable: excess >= minNotableCount, Entities: edge{s.sender, consumer}.entities(),
-			Onset: waiting.onset(), Source: waiting.source(), harm: excess, weight: 1,
+			Symptoms: []Symptom{{Name: Lag, Entity: consumer, Harm: excess, Strength: saturate(excess, 1)}},
+			Onset:    waiting.onset(), Source: waiting.source(), harm: excess, weight: 1,
 			Figure: Figure{waiting.now.Count, all.now.Count}, Baseline: Figure{waiting.before.Count, all.before.Count},
 		}
 		fact.Text = fmt.Sprintf("%.0f of %.0f %s are not handled by %s within %v.%s",

@@ -38,6 +38,9 @@ type Entity struct {
 	mergedInto *Entity
 }
 
+// IsUnnamed reports whether e is a store whose address nothing shows.
+func (e *Entity) IsUnnamed() bool { return e.user != nil }
+
 // Sender is a resource that has sent a signal.
 type Sender struct {
 	entity.Resource

@@ -38,11 +38,6 @@ func ErrorEffect() Effect {
 	return Effect{Factor: ErrorFactor, Increase: ErrorIncrease, Duration: MinDuration}
 }
 
-// LatencyEffect returns the smallest relevant deviation of a mean duration in seconds.
-func LatencyEffect() Effect {
-	return Effect{Factor: LatencyFactor, Increase: LatencyIncrease, Duration: MinDuration}
-}
-
 // Threshold returns the significance that justifies an incident if n tracks are scanned. It grows with
 // n (Bonferroni), so that the rate of false incidents does not.
 func Threshold(n int) float64 {

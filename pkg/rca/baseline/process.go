@@ -2,7 +2,6 @@ package baseline
 
 import (
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
@@ -23,33 +22,6 @@ func (s *Senders) IsStillRunning(entity string, since evidence.Time, r evidence.
 	return slices.ContainsFunc(s.runtimes[entity], func(metric *evidence.Series) bool {
 		return metric.Times[0] <= since && len(r.Select(metric.Times)) > 0
 	})
-}
-
-// MissedExport returns the interval of the metrics of an entity that sends nothing in silent, although an export of one
-// of its instances falls into due. Otherwise it returns 0. A process that only waits for a call continues its exports.
-func (s *Senders) MissedExport(entity string, silent, due evidence.Range) time.Duration {
-	const minExports = 3
-
-	if silent.Duration() <= 0 || s.Sends(entity, silent) {
-		return 0
-	}
-
-	instances := s.Instances(entity)
-	if len(instances) == 0 {
-		instances = []string{""}
-	}
-
-	for _, instance := range instances {
-		exports := evidence.Range{End: silent.Start}.Select(s.Windows(Sender{Entity: entity, Instance: instance}, evidence.Metrics))
-		if len(exports) < minExports {
-			continue
-		}
-
-		if interval := Interval(exports); due.Contains(slices.Max(exports).Add(interval)) {
-			return interval
-		}
-	}
-	return 0
 }
 
 // Outage returns the gap in which the process of an entity was not running, if that began with r. Its spans and

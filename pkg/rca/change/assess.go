@@ -11,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/faulttype"
 )
 
 // support is the evidence that connects a changed field with a fault. A greater value is stronger.
@@ -69,7 +68,7 @@ func (a *analysis) assessEdits(reach map[string]bool) (all []assessment) {
 			continue
 		}
 
-		isOld := a.onset.Sub(e.At()) > faulttype.ChangeLookback
+		isOld := a.onset.Sub(e.At()) > Lookback
 		isRoutine := e.Operation == kube.Created || e.Operation == kube.Restarted
 
 		for _, next := range a.assess(e) {

@@ -19,6 +19,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
+// Lookback is the age up to which a change is assessed by its timing and reported.
+const Lookback = 30 * time.Minute
+
 // maxProblemLead is how long before a fault a problem may begin and still explain it.
 const maxProblemLead = 15 * time.Minute
 

@@ -54,9 +54,11 @@ func (a *analysis) relationOf(e *evidence.Edit) relation {
 
 var loopbackAddress = regexp.MustCompile(`(^|@)(localhost|127\.0\.0\.1|\[?::1\]?)(:\d+)?$`)
 
-// isSidecarOf reports whether the cause is a loopback address that an entity calls, and so a part of its pods.
+// isSidecarOf reports whether an entity calls the cause at a loopback address, which belongs to a part of its pods.
 func (a *analysis) isSidecarOf(id string) bool {
-	return id == a.client() && loopbackAddress.MatchString(entity.ServiceName(a.cause.Entity))
+	isLoopback := func(called address) bool { return loopbackAddress.MatchString(called.host) }
+
+	return id == a.client() && (loopbackAddress.MatchString(entity.ServiceName(a.cause.Entity)) || slices.ContainsFunc(a.addresses, isLoopback))
 }
 
 // client returns the entity through which the cause harms requests, or "".

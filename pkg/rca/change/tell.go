@@ -220,7 +220,7 @@ func (a *analysis) tellEdit(c *result.Cause, suspects []assessment) {
 
 	// The edit alone would not say where the harm is.
 	if isClient := first.relation == competing || first.relation == migrating; isClient && e.Operation == kube.Created {
-		c.Title = fmt.Sprintf("%s since %s was created", a.cause.Title, e.Object)
+		c.Title = fmt.Sprintf("%s since %s was created", result.WithoutQuote(a.cause.Title), e.Object)
 	}
 
 	if candidates := candidatesOf(suspects); len(candidates) > 1 {

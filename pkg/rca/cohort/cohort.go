@@ -66,6 +66,10 @@ func tellCohort(c *result.Cause, p *partition, h harm.Harm) {
 		Harmed: p.cohort.harmed, Requests: p.cohort.requests, OtherHarmed: p.rest.harmed, OtherRequests: p.rest.requests,
 	}
 
+	if slices.Contains(semconv.K8sClusterName.Keys(), p.key) && len(p.values()) == 1 {
+		c.Cluster = p.label()
+	}
+
 	step := result.Step{
 		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s.", p.condition()), Entity: p.entity,
 		Evidence: symptom.Observation{Kind: cohortSymptom, Entity: p.entity, Strength: 1, Statement: c.Cohort.Statement},

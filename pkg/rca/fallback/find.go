@@ -1,7 +1,6 @@
 // Package fallback finds the incidents of the entities without charges, such as those of systems without traces.
 //
-// It forms runs from the alerts of request metrics and the episodes of other series that begin together, and ranks the
-// causes of the runs of one incident. The ranking confirms no cause.
+// It forms runs from the alerts of request metrics and the episodes of other series that begin together.
 // All functions are deterministic and safe for concurrent use.
 package fallback
 
@@ -12,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -23,7 +21,6 @@ type Input struct {
 	Snapshot *evidence.Snapshot
 	// Episodes is episode.Found.Uncharged.
 	Episodes []episode.Episode
-	Model    rank.Model
 	Known    []incident.Known
 	// Charged has the runs in the request ledger.
 	Charged []Diagnosed
@@ -175,89 +172,17 @@ func (f *Finder) withoutPauses(all episodes) episodes {
 	})
 }
 
-// Diagnose ranks the causes of some runs, of which there is at least one. It ignores their harm before since. observe
-// returns the deviations and bad states in a window, without those of some entities.
-func (f *Finder) Diagnose(runs []int, since evidence.Time, observe func(w symptom.Window, ignored []string) []symptom.Observation) Diagnosed {
-	var own, others []*group
-
-	for n, g := range f.groups {
-		if slices.Contains(runs, n) {
-			own = append(own, g)
-		} else if !g.isChronic() {
-			others = append(others, g)
-		}
+// Describe returns the incident of some runs, of which there is at least one. It ignores their harm before since.
+func (f *Finder) Describe(runs []int, since evidence.Time) incident.Incident {
+	var own []*group
+	for _, n := range runs {
+		own = append(own, f.groups[n])
 	}
 
 	g := f.union(own)
 	g.fault.Start = max(g.fault.Start, since)
 
-	w := f.window(g)
-	if g.isChronic() {
-		return f.incident(g, result.Diagnosis{Window: w, Verdict: result.Inconclusive})
-	}
-
-	// An earlier fault hides this one, unless its time is the baseline.
-	earlier := latestReaching(f.related(others, g), g.fault.Start)
-	if earlier != nil && earlier.lastsInto(g) && !f.cannotSpread(earlier, g) {
-		w.Baseline = []evidence.Range{{Start: earlier.fault.Start, End: g.fault.Start}}
-	}
-
-	affected, ignored := g.episodes.entities(), slices.Concat(f.usualEntities(g), f.entitiesOfOtherFaults(g, others))
-	for _, e := range f.Snapshot.Entities {
-		if f.separates(affected, e.ID) {
-			ignored = append(ignored, e.ID)
-		}
-	}
-
-	return f.incident(g, rank.Rank(f.Snapshot, w, observe(w, ignored), f.focus(g), f.Model))
-}
-
-// focus returns the entity of the significant episodes of g if they all have the same one. A cause
-// that does not affect that entity does not explain the incident.
-func (f *Finder) focus(g *group) []string {
-	significant := g.episodes.filter(f.isSignificant)
-	if len(significant) == 0 || len(significant.at(location(significant[0]))) < len(significant) {
-		return nil
-	}
-
-	if e := significant[0]; e.Kind == symptom.PoolWait {
-		return []string{e.Entity} // the pool belongs to the caller
-	}
-	return []string{location(significant[0])}
-}
-
-// entitiesOfOtherFaults returns the entities that have alerts only in groups that cannot have caused g.
-func (f *Finder) entitiesOfOtherFaults(g *group, all []*group) (entities []string) {
-	for _, other := range all {
-		beganLater := other.fault.Start.Sub(g.fault.Start) > g.tolerance()
-		isUnrelated := f.cannotSpread(other, g) || f.isIndependent(g.episodes, other.episodes)
-
-		if !beganLater && !isUnrelated {
-			continue
-		}
-
-		for _, e := range other.episodes.filter(isAlert) {
-			if !g.affects(e) {
-				entities = append(entities, location(e))
-			}
-		}
-	}
-
-	return entities
-}
-
-// usualEntities returns the entities that deviate during g only as they did on earlier days.
-func (f *Finder) usualEntities(g *group) (entities []string) {
-	for _, e := range f.usual {
-		if e.Range.Overlaps(g.fault) && !slices.ContainsFunc(g.episodes.at(location(e)), f.isSignificant) {
-			entities = append(entities, location(e))
-		}
-	}
-	return entities
-}
-
-func (f *Finder) incident(g *group, d result.Diagnosis) Diagnosed {
-	return Diagnosed{f.assess(g, f.window(g)), d.Unconfirmed()}
+	return f.assess(g, f.window(g))
 }
 
 // window returns the time of g with its baseline. That of a fault during a scheduled job is the earlier part of

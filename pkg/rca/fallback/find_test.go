@@ -439,15 +439,16 @@ func TestSimultaneousFaultsInMetrics(t *testing.T) {
 			s.gauge("search", "latency_ms", 5, constant(30).with(test.searchLatency, test.onset, ongoing))
 			s.gauge("search", "error_ratio", 5, constant(0).with(0.4, test.onset, ongoing))
 
-			// Without traces, faults that begin together are one incident with several causes.
+			// Without traces, faults that begin together are one incident with several candidates.
 			incidents := s.analyze()
 			require.Len(t, incidents, 1)
 
-			for _, other := range incidents[0].Diagnosis.Concurrent {
-				incidents = append(incidents, rca.Incident{Diagnosis: other})
+			var candidates []string
+			for _, c := range incidents[0].Diagnosis.Causes {
+				candidates = append(candidates, c.Entity)
 			}
 
-			checkCauses(t, incidents, test.want...)
+			require.Subset(t, candidates, test.want)
 		})
 	}
 }

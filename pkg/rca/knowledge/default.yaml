@@ -2,82 +2,62 @@
 
 symptoms:
   # Symptoms that the callers of a faulty entity also have. Symptoms of calls belong to the callee.
-  - {name: latency, description: increased latency, weight: 1, induced_by: [dependency, load, stall]}
-  - {name: call_latency, description: slow incoming calls, weight: 1, induced_by: [dependency, load, stall]}
-  - {name: errors, description: failed requests, weight: 1, induced_by: [dependency, load]}
-  - {name: call_errors, description: failed incoming calls, weight: 1, induced_by: [dependency, load]}
-  - {name: error_logs, description: new error logs, weight: 1, induced_by: [dependency, load]}
-  - {name: pool_wait, description: waits for connections, weight: 1, induced_by: [dependency, load]}
-  - {name: lag, description: delayed messages, weight: 1, induced_by: [dependency, load]}
-  - {name: retries, description: repeated calls, weight: 1, induced_by: [dependency, load]}
-  - {name: metric, description: an unusual metric, weight: 1, induced_by: [dependency, load]}
-  - {name: traffic_up, description: increased traffic, weight: 1, induced_by: [dependency, load]}
-  - {name: traffic_down, description: decreased traffic, weight: 1, induced_by: [dependency, load, stall]}
+  - {name: latency, description: increased latency}
+  - {name: call_latency, description: slow incoming calls}
+  - {name: errors, description: failed requests}
+  - {name: call_errors, description: failed incoming calls}
+  - {name: error_logs, description: new error logs}
+  - {name: pool_wait, description: waits for connections}
+  - {name: lag, description: delayed messages}
+  - {name: retries, description: repeated calls}
+  - {name: metric, description: an unusual metric}
+  - {name: traffic_up, description: increased traffic}
+  - {name: traffic_down, description: decreased traffic}
 
   # Symptoms that locate a fault.
-  - {name: self_time, description: increased self time, weight: 1, induced_by: [load]}
-  - {name: transit, description: network or queueing delay, weight: 1, induced_by: [load, stall]}
-  - {name: critical_path, description: added time on the critical path, weight: 1, induced_by: [load, stall]}
-  - {name: own_errors, description: errors without a failed call, weight: 1, induced_by: [load]}
-  - {name: error_origin, description: errors that originate in the entity, weight: 1, induced_by: [load]}
-  - {name: unanswered, description: unanswered calls, weight: 1, induced_by: [load]}
-  - {name: silence, description: missing telemetry, weight: 1}
-  - {name: cpu, description: high CPU usage, weight: 1, induced_by: [load]}
-  - {name: memory, description: high memory usage, weight: 1, induced_by: [load]}
-  - {name: disk, description: high disk usage, weight: 1, induced_by: [load]}
-  - {name: network, description: packet loss or delay, weight: 1, induced_by: [load]}
-  - {name: code_path, description: a changed span or log sequence, weight: 1, induced_by: [load]}
-  - {name: lost_context, description: broken traces, weight: 1}
+  - {name: self_time, description: increased self time}
+  - {name: transit, description: network or queueing delay}
+  - {name: critical_path, description: added time on the critical path}
+  - {name: own_errors, description: errors without a failed call}
+  - {name: error_origin, description: errors that originate in the entity}
+  - {name: unanswered, description: unanswered calls}
+  - {name: silence, description: missing telemetry}
+  - {name: cpu, description: high CPU usage}
+  - {name: memory, description: high memory usage}
+  - {name: disk, description: high disk usage}
+  - {name: network, description: packet loss or delay}
+  - {name: code_path, description: a changed span or log sequence}
+  - {name: lost_context, description: broken traces}
 
   # Symptoms that are derived from other symptoms and from changes.
-  - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
-  - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
-  - {name: held_locks, description: locks that block queries, weight: 1, title: 'Queries to {entity} wait for locks'}
+  - {name: held_locks, description: locks that block queries, title: 'Queries to {entity} wait for locks'}
   - name: failed_calls
     description: calls that are answered with an error
     title: '{entity} answers calls with an error'
     next_steps: [logs: 'Look up the error in the logs or on the status page of {entity}, and compare the failed calls with what it expects.']
-  - name: timed_out_calls
-    description: calls that get no answer
-    title: '{entity} does not answer in time'
-  - name: short_timeout
-    description: calls that time out at their usual speed
-    title: The timeout of {entity} is too short for {peer}
-    next_steps: [traces: 'Raise the timeout with which {entity} calls {peer} above the usual durations of those calls.']
-  - name: blocked_calls
-    description: calls that fail for one client only
-    title: '{entity} cannot use {peer}, although other clients can'
-    next_steps: [logs: 'Check the address, credentials and network policy with which {entity} calls {peer}.']
-  - name: failed_statement
-    description: a statement that its database refuses
-    title: A statement of {entity} fails in {peer}
-    next_steps: [logs: 'Compare the statement with the schema, the constraints and the permissions of {peer}, and look for a recent migration.']
-  - name: denied_access
-    description: errors about a refused login or permission
-    title: '{entity} fails because it is denied access'
-    next_steps: [logs: 'Check the password and the permissions of the account that the error names.']
-  - name: wrong_results
-    description: responses after which the caller fails
-    title: Callers fail on the responses of {entity}
-  - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
-  - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
+  - {name: unfinished, description: requests that do not end}
+  - {name: in_progress, description: many requests or statements in progress}
+  - {name: more_calls, description: more calls for each request}
+  - {name: new_address, description: calls to a new address}
   - {name: some_instances, description: symptoms confined to some instances}
-  - {name: one_node, description: symptoms of several services on one node, weight: 1}
-  - {name: new_version, description: symptoms that came with a new version, weight: 1}
-  - {name: new_config, description: symptoms that came with a configuration change, weight: 1}
+  - {name: one_node, description: symptoms of several services on one node}
+  - {name: new_version, description: symptoms that came with a new version}
+  - {name: new_config, description: symptoms that came with a configuration change}
 
   # Symptoms in errors, logs and events.
   - name: out_of_memory
     description: out-of-memory errors
-    weight: 1
     text: '(?i)out ?of ?memory|oom.?kill|cannot allocate memory'
   - name: disk_full
     description: errors about a full disk
-    weight: 1
     text: '(?i)no space left|\bENOSPC\b|disk (is )?full\b'
   - name: pool_timeout
     description: connection pool errors
     text: '(?i)(conn(ection)?|thread|pgx)?pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)|connection is not available, request timed out|QueuePool limit'
+  - name: timed_out_calls
+    description: calls that get no answer
+    title: '{entity} does not answer in time'
+    text: '(?i)time(d )?out|deadline ?exceeded'
   - name: lock_errors
     description: lock timeouts or deadlocks
     title: Queries to {entity} wait for locks
@@ -116,62 +96,55 @@ symptoms:
     text: '(?i)^HTTP 40[13]$|^gRPC status (7|16|permission_?denied|unauthenticated)$'
 
   # Bad states. The table of metrics defines their conditions, and text those of Kubernetes events.
-  - {name: crash_loop, description: repeated crashes, weight: 3, severity: warning, text: '^BackOff Back-off restarting failed container', for: 3m}
+  - {name: crash_loop, description: repeated crashes, severity: warning, text: '^BackOff Back-off restarting failed container', for: 3m}
   - name: oom_kills
     description: repeated terminations for lack of memory
-    weight: 3
     severity: warning
     title: '{entity} is repeatedly killed for lack of memory'
     next_steps: [signals: 'Compare the memory limit of {entity} with its usage before each termination.']
   - name: oom_kill
     description: a termination for lack of memory
-    weight: 1.5
     severity: info
     title: '{entity} was killed for lack of memory'
     next_steps: [signals: 'Compare the memory limit of {entity} with its usage before the termination.']
-  - {name: memory_near_limit, description: memory usage that approaches its limit, weight: 1, severity: info, title: '{entity} is about to reach its memory limit'}
-  - {name: failed_job, description: a failed run without a later success, weight: 3, severity: warning, for: 15m}
+  - {name: memory_near_limit, description: memory usage that approaches its limit, severity: info, title: '{entity} is about to reach its memory limit'}
+  - {name: failed_job, description: a failed run without a later success, severity: warning, for: 15m}
   - name: missed_job
     description: a scheduled run that did not start
-    weight: 3
     severity: warning
     title: CronJob {entity} missed its schedule
     next_steps: [logs: 'Check whether an earlier Job of {entity} is still running, and whether its starting deadline has passed.']
-  - {name: replication_lag, description: replication that has fallen behind, weight: 1.5, severity: warning, induced_by: [load]}
-  - {name: broken_replication, description: replication that is not running, weight: 3, severity: warning, title: 'Replication of {entity} is not running'}
+  - {name: replication_lag, description: replication that has fallen behind, severity: warning}
+  - {name: broken_replication, description: replication that is not running, severity: warning, title: 'Replication of {entity} is not running'}
   - name: image_pull
     description: failed image pulls
-    weight: 3
     severity: warning
     text: '^(Failed|BackOff|InspectFailed) .*((?i)pull(ing)? image|ErrImagePull|ImagePullBackOff|InvalidImageName)'
     for: 3m
-  - {name: unschedulable, description: pods that cannot be scheduled, weight: 3, severity: warning, text: '^FailedScheduling ', for: 10m}
+  - {name: unschedulable, description: pods that cannot be scheduled, severity: warning, text: '^FailedScheduling ', for: 10m}
   - name: pending_pods
     description: pods that do not start
-    weight: 1
     severity: info
     title: Pods of {entity} do not start
     text: '^(FailedMount|FailedAttachVolume|FailedCreatePodSandBox|FailedCreate) '
     for: 10m
-  - {name: failed_probes, description: failed health probes, weight: 3, severity: warning, text: '^Unhealthy (Readiness|Liveness) probe', for: 6m, every: 2m}
-  - {name: missing_replicas, description: fewer available replicas than desired, weight: 3, severity: warning}
-  - {name: unroutable, description: a Service or an Ingress that sends it no traffic, weight: 3, severity: warning}
-  - {name: node_not_ready, description: the condition NotReady, weight: 3, severity: warning}
-  - {name: full_disk, description: a full disk, weight: 3, severity: warning, title: 'A disk of {entity} is full'}
-  - {name: filling_disk, description: a disk that fills up, weight: 1, severity: info, title: 'A disk of {entity} is about to be full'}
-  - {name: failed_checks, description: failed uptime checks, weight: 3, severity: warning, induced_by: [dependency, load]}
-  - {name: failed_scrapes, description: failed scrapes, weight: 1, severity: info, title: 'Scrapes of {entity} fail'}
-  - {name: expired_certificate, description: an expired certificate, weight: 3, severity: warning}
-  - {name: unreachable, description: failed connections from its exporter, weight: 1.5, severity: warning}
+  - {name: failed_probes, description: failed health probes, severity: warning, text: '^Unhealthy (Readiness|Liveness) probe', for: 6m, every: 2m}
+  - {name: missing_replicas, description: fewer available replicas than desired, severity: warning}
+  - {name: unroutable, description: a Service or an Ingress that sends it no traffic, severity: warning}
+  - {name: node_not_ready, description: the condition NotReady, severity: warning}
+  - {name: full_disk, description: a full disk, severity: warning, title: 'A disk of {entity} is full'}
+  - {name: filling_disk, description: a disk that fills up, severity: info, title: 'A disk of {entity} is about to be full'}
+  - {name: failed_checks, description: failed uptime checks, severity: warning}
+  - {name: failed_scrapes, description: failed scrapes, severity: info, title: 'Scrapes of {entity} fail'}
+  - {name: expired_certificate, description: an expired certificate, severity: warning}
+  - {name: unreachable, description: failed connections from its exporter, severity: warning}
   - name: memory_alarm
     description: a memory alarm
-    weight: 3
     severity: warning
     title: '{entity} blocks publishers because of a memory alarm'
     next_steps: [signals: 'Drain or purge the longest queues of {entity}, or raise its memory watermark.']
   - name: disk_alarm
     description: a disk alarm
-    weight: 3
     severity: warning
     title: '{entity} blocks publishers because of a disk alarm'
     next_steps: [signals: 'Drain or purge the longest queues of {entity}, or enlarge its disk.']
@@ -195,7 +168,7 @@ faults:
     prior: 2
     required: [[unreachable, unroutable, unanswered, silence]]
     expected: {call_errors: 0.9, traffic_down: 0.9, error_origin: 0.8, call_latency: 0.5, critical_path: 0.5, transit: 0.3}
-    contradicting: [traffic_up]
+    contradicting: [own_errors, failed_calls, call_latency] # it answers
     why: '{entity} has stopped or is unreachable.'
     next_steps:
       - logs: Check whether the processes of {entity} are running, and read their last logs and exit status.
@@ -204,7 +177,7 @@ faults:
   - kind: errors
     title: '{entity} returns errors'
     entities: [service]
-    required: [[short_timeout, blocked_calls, failed_statement, denied_access, wrong_results, error_origin, own_errors, errors, error_logs]]
+    required: [[own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: '{entity} fails requests, and no fault of a dependency explains this.'
     next_steps:
@@ -216,6 +189,7 @@ faults:
     required: [[self_time]]
     expected: &slow
       self_time: 0.9
+      unfinished: 0.3
       latency: 0.9
       call_latency: 0.9
       critical_path: 0.9
@@ -236,9 +210,8 @@ faults:
 
   - kind: cpu
     title: '{entity} is short of CPU'
-    required: [[cpu, stalls]]
-    expected: {<<: *slow, cpu: 0.95, self_time: 0.8, transit: 0.5, memory: 0.15, pool_wait: 0.4, stalls: 0.4}
-    induces: stall
+    required: [[cpu], [self_time, transit, latency, call_latency, lag, unfinished]]
+    expected: {<<: *slow, cpu: 0.95, self_time: 0.8, transit: 0.5, memory: 0.15, pool_wait: 0.4}
     why: Requests to {entity} wait for CPU time.
     next_steps:
       - signals: Take a CPU profile of {entity}, and check for throttling and competing processes.
@@ -247,8 +220,7 @@ faults:
   - kind: memory
     title: '{entity} is under memory pressure'
     required: [[oom_kills, memory_alarm, memory, out_of_memory, oom_kill, memory_near_limit]]
-    expected: {<<: *slow, memory: 0.95, self_time: 0.7, cpu: 0.6, stalls: 0.4, pool_wait: 0.3, transit: 0.4, silence: 0.3, disk: 0.3}
-    induces: stall
+    expected: {<<: *slow, memory: 0.95, self_time: 0.7, cpu: 0.6, pool_wait: 0.3, transit: 0.4, silence: 0.3, disk: 0.3}
     why: The memory usage of {entity} grew, which causes garbage collection pauses, paging or termination.
     next_steps:
       - signals: Take a heap profile of {entity} and look for a leak or an unbounded cache.
@@ -280,7 +252,6 @@ faults:
     title: Calls to {entity} are delayed in a queue or the network
     required: [[transit, network]]
     expected: {<<: *slow, transit: 0.95, network: 0.6, latency: 0.4, self_time: 0.15}
-    induces: stall
     why: The additional time passes before {entity} starts a request or after it responds.
     next_steps:
       - signals: Check the accept queue and the worker limit of {entity}.
@@ -289,7 +260,7 @@ faults:
   - kind: slow_dependency
     title: '{entity} responds slowly'
     entities: [database, queue, external]
-    required: [[lock_errors, held_locks, held_connections, timed_out_calls, call_latency, latency, critical_path]]
+    required: [[lock_errors, held_locks, in_progress, timed_out_calls, call_latency, latency, critical_path]]
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:
@@ -316,9 +287,8 @@ faults:
 
   - kind: overload
     title: '{entity} is overloaded'
-    required: [[traffic_up], [latency, call_latency, transit, errors, call_errors]]
-    expected: {<<: *slow, traffic_up: 0.95, self_time: 0.7, cpu: 0.7, stalls: 0.3, transit: 0.5, memory: 0.4, pool_wait: 0.4}
-    induces: stall
+    required: [[traffic_up], [latency, call_latency, self_time, transit, pool_wait, errors, call_errors]]
+    expected: {<<: *slow, traffic_up: 0.95, self_time: 0.7, cpu: 0.7, transit: 0.5, memory: 0.4, pool_wait: 0.4}
     why: '{entity} receives more requests than it can process.'
     next_steps:
       - Add replicas of {entity} or limit the request rate.
@@ -327,9 +297,8 @@ faults:
   - kind: retry_storm
     title: '{entity} overloads {peer} with retries'
     entities: [service]
-    required: [[retries], [amplification]]
-    expected: {<<: *slow, retries: 0.95, amplification: 0.95, self_time: 0.4, critical_path: 0.4, cpu: 0.4, memory: 0.2}
-    induces: load
+    required: [[more_calls, retries], [errors, own_errors]]
+    expected: {<<: *slow, more_calls: 0.95, errors: 0.8, self_time: 0.4, critical_path: 0.4, cpu: 0.4, memory: 0.2}
     why: The retries of {entity} multiply the load on {peer}, so that more calls time out.
     next_steps:
       - traces: Limit the retries of {entity}, and add exponential backoff with jitter.
@@ -338,8 +307,8 @@ faults:
   - kind: changed_code_path
     title: Requests take a different code path in {entity}
     entities: [service]
-    required: [[code_path]]
-    expected: {code_path: 0.95, error_logs: 0.3}
+    required: [[code_path, more_calls]]
+    expected: {code_path: 0.95, self_time: 0.4, error_logs: 0.3}
     contradicting: [lost_context, cpu]
     why: '{entity} skips or adds steps compared with its usual requests.'
     next_steps:
@@ -351,7 +320,6 @@ faults:
     entities: [service]
     required: [[lost_context]]
     expected: {lost_context: 0.95, code_path: 0.6, self_time: 0.3}
-    induces: load
     why: The calls of {entity} have no trace context, so its callees start new traces.
     next_steps:
       - traces: Check the propagators of {entity} and any proxy that could remove the traceparent header.
@@ -459,7 +427,7 @@ faults:
     title: The uptime check of {entity} fails
     required: [[failed_checks, failed_scrapes]]
     contradicting: [crash_loop, oom_kills, image_pull, unschedulable, pending_pods, failed_probes, missing_replicas, node_not_ready,
-      full_disk, filling_disk, expired_certificate, unreachable, error_origin, own_errors, unanswered]
+      full_disk, filling_disk, expired_certificate, unreachable, error_origin, own_errors, unanswered, silence]
     why: '{entity} does not answer its check successfully.'
     next_steps:
       - Request the checked address from another network, to distinguish a fault of {entity} from one of the checker.

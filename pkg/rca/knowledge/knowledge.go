@@ -49,19 +49,6 @@ const (
 	NodeNotReady          Kind = "node_not_ready"
 )
 
-// Effect is a way in which a fault causes symptoms in another entity.
-type Effect string
-
-// The effects.
-const (
-	// EffectDependency is the effect of every fault on direct and indirect callers.
-	EffectDependency Effect = "dependency"
-	// EffectLoad is the effect of additional calls on callees.
-	EffectLoad Effect = "load"
-	// EffectStall is the effect of a process that reads responses late, so that its callees appear slow.
-	EffectStall Effect = "stall"
-)
-
 // Base is a knowledge base. It is not modified after loading and is safe for concurrent use.
 type Base struct {
 	Symptoms []*Symptom `yaml:"symptoms"`
@@ -77,11 +64,9 @@ type Symptom struct {
 	Name symptom.Kind `yaml:"name"`
 	// Description is a noun phrase, such as "high CPU usage".
 	Description string `yaml:"description"`
-	// Weight scales the evidence that the entity with the symptom is the cause. A symptom with a
-	// weight of 0 only helps to determine the fault type.
-	Weight float64 `yaml:"weight"`
-	// InducedBy lists the effects of faults in other entities that explain the symptom.
-	InducedBy []Effect `yaml:"induced_by"`
+	// Weight and InducedBy are ignored. Files for earlier versions have them.
+	Weight    float64  `yaml:"weight"`
+	InducedBy []string `yaml:"induced_by"`
 	// Metric, if set, defines the symptom as a deviation of a metric with a matching name.
 	Metric *regexp.Regexp `yaml:"metric"`
 	// Text, if set, defines the symptom as a matching error, log record or event that is new or more
@@ -119,8 +104,8 @@ type Fault struct {
 	Expected map[symptom.Kind]float64 `yaml:"expected"`
 	// Contradicting lists the symptoms that rule out the type.
 	Contradicting []symptom.Kind `yaml:"contradicting"`
-	// Induces is the effect on callees, if any.
-	Induces Effect `yaml:"induces"`
+	// Induces is ignored. Files for earlier versions have it.
+	Induces string `yaml:"induces"`
 	// Why is the answer with which the type ends a 5-Why chain.
 	Why       string `yaml:"why"`
 	NextSteps []Step `yaml:"next_steps"`

@@ -77,12 +77,10 @@ func TestLoadReportsFileAndLine(t *testing.T) {
 		valid + "  next_steps: [profile: Take one.]":              "line 5: next_steps: must be a text, or map one of [service traces",
 		valid + "  prior: .nan":                                   "line 5: prior: must be between 0 and 100",
 		valid + "  entities: [pod]":                               "line 5: entities: must be one of",
-		valid + "  induces: heat":                                 "line 5: induces: must be load or stall",
 		valid + "  contradicting: [cpu]":                          "line 5: contradicting: cpu is also required",
 		"symptoms:\n- name: a":                                    `line 2: name: the new symptom "a" requires metric, text or severity`,
 		"symptoms:\n- name: a\n  text: (":                         "line 3: text: error parsing regexp",
 		"symptoms:\n- name: a\n  text: {}":                        "line 3: text: must be a string",
-		"symptoms:\n- name: a\n  weight: -1":                      "line 3: weight: must be between 0 and 5",
 	} {
 		_, err := Load(File{"my.yaml", text})
 		require.ErrorContains(t, err, "my.yaml: "+want)

@@ -14,11 +14,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// Limits that keep one definition from overriding all evidence.
-const (
-	maxWeight = 5
-	maxPrior  = 100
-)
+// maxPrior keeps one definition from overriding all evidence.
+const maxPrior = 100
 
 var namePattern = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 
@@ -26,21 +23,14 @@ func validateSymptom(node *yaml.Node, s *Symptom) error {
 	switch {
 	case !namePattern.MatchString(string(s.Name)):
 		return strictyaml.Errorf(node, "name", "must match %s, got %q", namePattern, s.Name)
-	case !(s.Weight >= 0 && s.Weight <= maxWeight):
-		return strictyaml.Errorf(node, "weight", "must be between 0 and %d, got %v", maxWeight, s.Weight)
 	case s.Metric == nil && s.Text == nil && s.Severity == "" && Default().Symptom(s.Name) == nil:
 		return strictyaml.Errorf(node, "name", "the new symptom %q requires metric, text or severity", s.Name)
 	case s.Metric != nil && s.Severity != "":
 		return strictyaml.Errorf(node, "severity", "cannot be combined with metric; add a state to the metric under metrics")
-	case s.Severity != "" && s.Weight == 0:
-		return strictyaml.Errorf(node, "weight", "must be above 0 if severity is set")
 	case s.For < 0:
 		return strictyaml.Errorf(node, "for", "must not be negative, got %v", s.For)
 	}
-	return cmp.Or(
-		strictyaml.CheckAllowed(node, "induced_by", s.InducedBy, EffectDependency, EffectLoad, EffectStall),
-		strictyaml.CheckOptional(node, "severity", s.Severity, "info", "warning", "critical"),
-	)
+	return strictyaml.CheckOptional(node, "severity", s.Severity, "info", "warning", "critical")
 }
 
 func validateFault(node *yaml.Node, f *Fault) error {
@@ -54,8 +44,6 @@ func validateFault(node *yaml.Node, f *Fault) error {
 		return strictyaml.Errorf(node, "prior", "must be between 0 and %d, got %v", maxPrior, f.Prior)
 	case emptyGroup || len(f.Required) == 0 && f.Kind != Unknown:
 		return strictyaml.Errorf(node, "required", "must have at least one group, each with at least one symptom")
-	case f.Induces != "" && f.Induces != EffectLoad && f.Induces != EffectStall:
-		return strictyaml.Errorf(node, "induces", "must be %s or %s, got %q", EffectLoad, EffectStall, f.Induces)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(f.Expected)) {

@@ -20,12 +20,7 @@ const (
 )
 
 // commonCause stands for a host, a network or a broker that harms several owners at once.
-type commonCause struct {
-	reason string
-	// owner and stalled are as in Fault.
-	owner   string
-	stalled int
-}
+type commonCause struct{ reason string }
 
 // findCommonCauses assigns a common cause to some of the faults, which began together.
 func (r *Relations) findCommonCauses(together []*Fault) {
@@ -36,13 +31,13 @@ func (r *Relations) findCommonCauses(together []*Fault) {
 		}
 
 		if stalled := countStalled(related); stalled > 0 {
-			r.assign(related, commonCause{reason: fmt.Sprintf("%d related services slowed down together", stalled), stalled: stalled})
+			r.assign(related, commonCause{reason: fmt.Sprintf("%d related services slowed down together", stalled)})
 			continue
 		}
 
 		slow := r.selectWithoutCause(related, func(slowdown *Fault) bool { return ownerOnlyAddsTime(slowdown.Owner, related) })
 		if n := countOwners(slow); n >= minShared && !hasMajority(slow) {
-			r.assign(slow, commonCause{reason: fmt.Sprintf("%d related services slowed down together", n), owner: stalledClient(slow)})
+			r.assign(slow, commonCause{reason: fmt.Sprintf("%d related services slowed down together", n)})
 		}
 	}
 
@@ -167,23 +162,6 @@ func grossDelay(h harm.Harm, c *evidence.Charge) float64 {
 		return 0
 	}
 	return during - before
-}
-
-// stalledClient returns the owner of one of several faults if all others are in the calls that it makes, or
-// "". A process that is not scheduled reads all its responses late.
-func stalledClient(slow []*Fault) string {
-	for _, client := range slow {
-		delayed := 0
-		for _, f := range slow {
-			if f.isInCallsFrom(client.Owner) {
-				delayed++
-			}
-		}
-		if delayed == len(slow)-1 {
-			return client.Owner
-		}
-	}
-	return ""
 }
 
 func (f *Fault) isStoppedConsumer() bool {

@@ -34,17 +34,12 @@ type Share struct {
 
 // Fault is the harm that arises in one place during one period.
 type Fault struct {
-	// Owner is empty if several owners rose together and none of them explains the others.
 	Owner string
 	// Shares is not empty, and sorted by descending severity. In an ongoing fault, the kinds of harm that
 	// have ended come last. It includes the shares of other owners that follow from the fault.
 	Shares  []Share
 	Range   evidence.Range
 	Ongoing bool
-	// FaultyDependency is an owner that Owner depends on and that had a fault when this one began, if any.
-	FaultyDependency string
-	// Stalled is the number of services whose own work became much slower together, or 0.
-	Stalled int
 	// Returned is as in incident.Incident.
 	Returned evidence.Time
 	// Chronic and Adopted are as in detect.Alert.
@@ -200,6 +195,26 @@ func (s Share) LargestCharge() *evidence.Charge {
 	return slices.MaxFunc(s.Charges, func(a, b *evidence.Charge) int { return cmp.Compare(s.Excess(a), s.Excess(b)) })
 }
 
+// LacksSpans reports whether the traces of the worst harm of f end at its owner without showing what it did: the requests
+// hang, they wait in vain for a service, or a proxy passes on an error.
+func (f *Fault) LacksSpans(s *evidence.Snapshot) bool {
+	worst := f.Shares[0]
+	if worst.Kind == harm.Missing {
+		return worst.Hanging
+	}
+
+	c := worst.LargestCharge()
+	waits := worst.Kind == harm.Slow || worst.Entry.Sum(c.FailedSeconds, worst.Window.Fault) >= worst.Harmed*harm.NoticeableDelay.Seconds()/2
+
+	// A request to a proxy has the route of its backend, so it has none without the span of that backend.
+	hasRoute := func(e evidence.Entry) bool {
+		return e.Entity == c.Owner && spanclass.IsRouteOf(worst.Entry.Operation, e.Operation) && e.Forwards()
+	}
+	isOfProxy := c.Owner == worst.Entry.Entity && spanclass.LacksRoute(worst.Entry.Operation) && slices.ContainsFunc(s.Entries, hasRoute)
+
+	return isOpaque(c) && waits || isOfProxy
+}
+
 // isEdited reports whether the code or the configuration of an entity was changed in r.
 func isEdited(s *evidence.Snapshot, id string, r evidence.Range) bool {
 	for _, c := range s.Changes {
@@ -334,7 +349,7 @@ func (f *Fault) Reaches(later *Fault) bool {
 
 // During returns the part of f whose shares overlap r, or f if there is none.
 func (f *Fault) During(r evidence.Range) *Fault {
-	part := &Fault{Owner: f.Owner, FaultyDependency: f.FaultyDependency, Stalled: f.Stalled, Chronic: f.Chronic}
+	part := &Fault{Owner: f.Owner, Chronic: f.Chronic}
 	for _, s := range f.Shares {
 		if !s.Window.Fault.Overlaps(r) {
 			continue

@@ -111,67 +111,6 @@ func (r *Relations) isSideEffect(minor, major *Fault) bool {
 	return isMinor && !outlasts
 }
 
-// Origins returns one new fault for each place in which the faults of one incident begin, with the shares of its effects.
-// parts has the harm that belongs to the incident, for each of the faults.
-func (r *Relations) Origins(faults, parts []*Fault) (origins []*Fault) {
-	byOwner, byCause := map[string]*Fault{}, map[*commonCause]*Fault{}
-
-	for n, part := range parts {
-		common := r.common[faults[n]]
-
-		origin := cmp.Or(byCause[common], byOwner[part.Owner])
-		if origin == nil {
-			origin = &Fault{Owner: part.Owner, Range: part.Range, Chronic: part.Chronic, Adopted: part.Adopted}
-			origins = append(origins, origin)
-		}
-
-		if common != nil {
-			origin.Owner = common.owner
-			origin.Stalled = common.stalled
-			byCause[common] = origin
-		}
-
-		byOwner[part.Owner] = origin
-		origin.Add(part.Shares...)
-	}
-
-	for n := 0; n < len(origins); {
-		effect := origins[n]
-
-		if cause := slices.IndexFunc(origins, func(f *Fault) bool { return r.calls.explains(f, effect) }); cause >= 0 {
-			origins[cause].Add(effect.Shares...)
-		} else if !slices.ContainsFunc(origins, func(f *Fault) bool { return r.isSideEffect(effect, f) }) {
-			n++
-			continue
-		}
-
-		origins = slices.Delete(origins, n, n+1)
-	}
-
-	for _, origin := range origins {
-		origin.FaultyDependency = r.faultyDependency(origin)
-	}
-
-	slices.SortStableFunc(origins, byStart)
-
-	return origins
-}
-
-// faultyDependency returns Fault.FaultyDependency.
-func (r *Relations) faultyDependency(f *Fault) (id string) {
-	for _, other := range r.faults {
-		// A fault that begins as the other ends overlaps it by a window.
-		beganDuring := other.Range.Contains(f.Range.Start) && other.Range.End.Sub(f.Range.Start) > baseline.Resolution
-		isOwn := slices.Contains(f.Owners(), other.Owner)
-
-		if beganDuring && !isOwn && !other.IsBackgroundOf(f) && r.calls.dependsOn(f.Owner, other.Owner) {
-			id = other.Owner
-		}
-	}
-
-	return id
-}
-
 func byStart(a, b *Fault) int { return cmp.Compare(a.Range.Start, b.Range.Start) }
 
 // BeganTogether reports whether two faults began within the time in which one would cause the other.

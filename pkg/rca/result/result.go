@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -47,10 +48,8 @@ type Diagnosis struct {
 	Changes []Change
 	// Health has the state of every entity, sorted by ID.
 	Health []Health
-	// Symptoms has, for each entity with a symptom, the strength of each measured one.
-	Symptoms map[string]map[symptom.Kind]float64
-	// Candidates has every entity that was considered as the cause, for fitting the weights of a ranking.
-	Candidates []Candidate `json:"-"`
+	// Facts is the input of the ranking, which the evaluation repeats without each feature.
+	Facts cause.Input `json:"-"`
 	// Concurrent has a diagnosis for each further, independent fault in the window. Their own
 	// Concurrent is empty.
 	Concurrent []Diagnosis
@@ -85,18 +84,6 @@ func (d Diagnosis) Reassessed() Diagnosis {
 	return d
 }
 
-// Candidate is an entity with the evidence that it is the cause.
-type Candidate struct {
-	Entity   string
-	Features Features
-}
-
-// Feature is a kind of evidence in a ranking of candidates.
-type Feature string
-
-// Features has the value of each feature for one candidate. Missing values are 0.
-type Features map[Feature]float64
-
 // Cause is an entity and its fault type.
 type Cause struct {
 	Entity string
@@ -115,11 +102,11 @@ type Cause struct {
 	Problem kube.Reason `json:",omitempty"`
 	// Candidates has the fields that the evidence does not distinguish, if there are several. Field is then empty.
 	Candidates []ObjectField `json:",omitempty"`
-	// Confidence orders the causes and determines the verdict, from 0 to 1. For a cause in the ledger, it is not calibrated.
+	// Confidence orders the causes and determines the verdict, from 0 to 1. It is not calibrated.
 	Confidence float64
 	// Tied is true for the leading causes if the evidence does not distinguish them.
 	Tied bool
-	// Title is a headline such as "payment is down". Explanation adds the main evidence.
+	// Title states the harm, as in "Calls from web to payment fail". Explanation gives the fault type and the main evidence.
 	Title, Explanation string
 	// Evidence has a few observations of distinct kinds, the defining ones first.
 	Evidence []symptom.Observation
@@ -161,13 +148,13 @@ type ObjectField struct {
 
 // Hotspot is the statement, route, job or internal span that has most of the harm, or the source of added load.
 type Hotspot struct {
-	// Kind is a value of call.Kind, or SourceHotspot.
+	// Kind is a value of diff.Step.Kind, or SourceHotspot.
 	Kind, Name string
-	// Description has the name and the figures in one sentence.
+	// Description names it in one sentence.
 	Description string
-	// Before and During are the mean durations of a sampled call. Each is 0 if there was no such call.
+	// Before and During are the mean self times of a slow call, or 0.
 	Before, During time.Duration
-	// Calls counts the sampled calls during the fault, and Harmed a part of them.
+	// Calls counts the calls in the period of the facts, and Harmed a part of them.
 	Calls, Harmed int
 }
 

@@ -2,12 +2,10 @@ package series
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -41,33 +39,6 @@ func Observe(snapshot *evidence.Snapshot, prepared []Prepared, window symptom.Wi
 		}
 	}
 	return withoutBackgroundCalls(observations)
-}
-
-// LastMemoryUsage returns the growth of the memory of an entity whose series ended with a fault, at twice any
-// earlier value. A process that has run out of memory sends nothing more, so Observe has no points to test.
-func LastMemoryUsage(prepared []Prepared, id string, fault evidence.Range) []symptom.Observation {
-	for i := range prepared {
-		p := &prepared[i]
-		if p.Entity != id || p.Kind != symptom.Memory || p.Unit != "By" || p.Harmful != semantics.Up {
-			continue
-		}
-
-		lead, end := p.Bounds(evidence.Range{Start: fault.Start.Add(-baseline.WarmUp), End: fault.Start.Add(baseline.Resolution)})
-		if lead == 0 || lead == end || end < len(p.Times) {
-			continue
-		}
-
-		usual, last := slices.Max(p.Values[:lead]), p.Values[end-1]
-		if last >= max(2*usual, usual+p.Effect.Increase) {
-			return []symptom.Observation{{
-				Kind: symptom.Memory, Entity: id, Strength: 1, Score: last / usual, Onset: p.Times[lead], Series: &p.Series,
-				Before: usual, During: last, Unit: p.Unit, Guessed: p.Guessed(),
-				Statement: fmt.Sprintf("Memory usage of %s (%s) rose from %s to %s before its reports ended.",
-					entity.ServiceName(id), p.Name, formatBytes(usual), formatBytes(last)),
-			}}
-		}
-	}
-	return nil
 }
 
 // withoutBackgroundCalls removes slow calls to unnamed peers if the requests of the caller are not

@@ -18,11 +18,8 @@ var (
 	serverErrorText  = wordmatch.MustCompile(`(?i)^500\b|(HTTP|status(code)?|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
 	deniedText       = wordmatch.MustCompile(`(?i)(access|command) denied|authentication failed|permission denied for|not permitted to log in|no pg_hba.conf entry|account is locked|login failed for|InvalidAccessKey|SignatureDoesNotMatch|\b(NOAUTH|WRONGPASS)\b`)
 	schemaText       = wordmatch.MustCompile(`(?i)unknown (column|table|(top level )?operator)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
-	resolverText     = wordmatch.MustCompile(`(?i)EAI_AGAIN|temporary failure in name resolution|server misbehaving|lookup \S+ on \S+: .*(timeout|refused)`)
 	resolverAddress  = regexp.MustCompile(` on (\S+:53)\b`)
 	addressText      = regexp.MustCompile(`(\b\d{1,3}(\.\d{1,3}){3}|\[[0-9a-fA-F:]+\]):\d{2,5}\b`)
-	decodingText     = wordmatch.MustCompile(`(?i)unmarshal|deseriali[sz]|JSON ?(Decode|Parse|Mapping)|not valid JSON|in JSON at|end of JSON|looking for beginning of|InvalidProtocolBuffer`)
-	httpStatusText   = wordmatch.MustCompile(`(?i)(^HTTP|status( code)?:?) 5\d\d$`)
 	lockText         = regexp.MustCompile(`(?i)\block`)
 	statusText       = regexp.MustCompile(`(?i)^(HTTP \d+|gRPC status \w+|no response|(internal|server|unknown|error|[: ])+|.*\[object Object\]|\d+)$`)
 )
@@ -80,9 +77,6 @@ func IsServerError(text string) bool {
 	return serverErrorText.MatchString(text) && !IsUnprocessed(text)
 }
 
-// HasHTTPStatus reports whether an error ends with the 5xx status of a response.
-func HasHTTPStatus(text string) bool { return httpStatusText.MatchString(text) }
-
 // IsUndelivered reports whether an error shows that a client had no connection on which to send its call.
 func IsUndelivered(text string) bool {
 	return undeliveredText.MatchString(text) || IsFailedConnection(text)
@@ -93,12 +87,6 @@ func IsDenied(text string) bool { return deniedText.MatchString(text) }
 
 // IsSchemaError reports whether an error says that a statement does not fit the schema of its database.
 func IsSchemaError(text string) bool { return schemaText.MatchString(text) }
-
-// IsResolverFailure reports whether a DNS lookup got no answer, as opposed to the answer that a name does not exist.
-func IsResolverFailure(text string) bool { return resolverText.MatchString(text) }
-
-// IsDecodingError reports whether an error says that data does not have its expected format.
-func IsDecodingError(text string) bool { return decodingText.MatchString(text) }
 
 // IsLockError reports whether an error mentions a lock.
 func IsLockError(text string) bool { return lockText.MatchString(text) }

@@ -2,21 +2,20 @@
 package rca
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
-	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
-	"github.com/triflow/triflow/test/eval/rca/fit"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 	"github.com/triflow/triflow/test/harness/replay"
 )
@@ -24,7 +23,7 @@ import (
 // maxSnapshot is the longest case that is also analyzed in one piece.
 const maxSnapshot = 72 * time.Hour
 
-// Methods that are told the time of the fault. The ablation adds one per result.Feature.
+// Methods that are told the time of the fault. The ablation adds one for each of cause.Features.
 const (
 	onDemand   = "on demand"
 	nSigma     = "n-sigma"
@@ -41,23 +40,20 @@ type caseResult struct {
 	grade.Result
 	pages    grade.Pages
 	duration time.Duration
-	// evidence has no Snapshot in a variant.
-	evidence fit.Case
 	// told holds the outcomes of the methods that are told the time.
 	told map[string][]grade.Outcome
 }
 
 // Run returns the report for the recordings of the testbed and, unless dataDir is empty, the
-// cases in dataDir/rca. With enough data sets, it also returns the weights of the ranking that fit
-// them, and otherwise nil.
-func Run(ctx context.Context, dataDir string, runner replay.Runner) (markdown string, fitted rank.Weights, err error) {
+// cases in dataDir/rca.
+func Run(ctx context.Context, dataDir string, runner replay.Runner) (markdown string, err error) {
 	var found []dataset.Set
 	var edges string
 	if dataDir != "" {
 		found = dataset.Find(filepath.Join(dataDir, "rca"))
 		edges, err = grangerReport(filepath.Join(dataDir, "rca", "synthetic-var"))
 		if err != nil {
-			return "", nil, err
+			return "", err
 		}
 	}
 
@@ -68,17 +64,13 @@ func Run(ctx context.Context, dataDir string, runner replay.Runner) (markdown st
 		fmt.Fprintf(os.Stderr, "  %s: %d cases\n", set.Name, len(set.Cases))
 		results, err := runSet(ctx, runner, set)
 		if err != nil {
-			return "", nil, fmt.Errorf("%s: %w", set.Name, err)
+			return "", fmt.Errorf("%s: %w", set.Name, err)
 		}
 
 		sets = append(sets, setResult{set, results})
 	}
 
-	validation, fitted, err := validate(sets)
-	if err != nil {
-		return "", nil, err
-	}
-	return "## Root cause analysis\n" + validation + report(sets) + edges, fitted, nil
+	return "## Root cause analysis\n" + report(sets) + edges, nil
 }
 
 func runSet(ctx context.Context, runner replay.Runner, set dataset.Set) ([]caseResult, error) {
@@ -113,7 +105,6 @@ func (r *caseResult) run(server *replay.Server, set dataset.Set, c dataset.Case)
 		return nil
 	}
 
-	r.evidence = fit.Case{Set: set.Name, Name: c.Name, Truth: data.Truth}
 	return r.diagnose(server, data.Truth)
 }
 
@@ -124,11 +115,15 @@ func (r *caseResult) diagnose(server *replay.Server, truth grade.Truth) error {
 		return err
 	}
 
-	r.evidence.Snapshot = snapshot
 	r.told = make(map[string][]grade.Outcome)
 	for _, f := range truth.Faults {
 		during := evidence.Range{Start: evidence.TimeOf(f.Start), End: evidence.TimeOf(f.End)}
-		answers := ablate(fit.WithoutLedger(snapshot), during)
+
+		answers, err := ablate(snapshot, during)
+		if err != nil {
+			return err
+		}
+
 		answers[nSigma] = largestIncrease(snapshot, during, meanAndDeviation)
 		answers[robust] = largestIncrease(snapshot, during, medianAndIQR)
 		if answers[onDemand], err = client.Diagnose(server, f.Start, f.End); err != nil {
@@ -142,25 +137,37 @@ func (r *caseResult) diagnose(server *replay.Server, truth grade.Truth) error {
 	return nil
 }
 
-// ablate returns the causes by omitted feature, and those of allMethods.
-func ablate(s *evidence.Snapshot, fault evidence.Range) map[string][]grade.Cause {
-	d := rca.Diagnose(s, fault, "", rca.Model{})
-	answers := map[string][]grade.Cause{allMethods: fit.Causes(d)}
-	for _, feature := range features() {
-		answers[string(feature)] = answers[allMethods]
-		if slices.ContainsFunc(d.Candidates, func(c result.Candidate) bool { return c.Features[feature] != 0 }) {
-			weights := rank.DefaultWeights()
-			delete(weights, feature)
-			answers[string(feature)] = fit.Causes(rca.Diagnose(s, fault, "", rca.Model{Weights: weights}))
+// ablate returns the causes by omitted feature, and the causes of allMethods. It repeats the ranking of the facts that the
+// server has compared for the incident that overlaps the fault most.
+func ablate(s *evidence.Snapshot, fault evidence.Range) (map[string][]grade.Cause, error) {
+	var parameters struct{ Facts []*rca.Comparison }
+	if err := json.Unmarshal(s.Parameters, &parameters); err != nil {
+		return nil, fmt.Errorf("parameters of the bundle: %w", err)
+	}
+
+	source := func(q rca.Query) (nearest *rca.Comparison) {
+		distance := func(c *rca.Comparison) time.Duration { return c.Query.Period.Start.Sub(q.Period.Start).Abs() }
+
+		for _, c := range parameters.Facts {
+			if c.Query.Period.Overlaps(q.Period) && (nearest == nil || distance(c) < distance(nearest)) {
+				nearest = c
+			}
+		}
+		return nearest
+	}
+
+	facts := rca.Diagnose(s, fault, "", rca.Model{Facts: source}).Facts
+	answers := map[string][]grade.Cause{}
+
+	for _, omitted := range append(cause.Features(), allMethods) {
+		answers[omitted] = nil
+
+		for _, c := range cause.Rank(facts, cause.Model{Disabled: omitted}) {
+			answers[omitted] = append(answers[omitted], grade.Cause{
+				Service: entity.ServiceName(c.Entity), Kind: string(cmp.Or(c.Trigger, c.Mechanism).Kind), Confidence: c.Probability,
+			})
 		}
 	}
-	return answers
-}
 
-// features returns the sorted features without the calibration.
-func features() []result.Feature {
-	weights := rank.DefaultWeights()
-	delete(weights, rank.Unlisted)
-	delete(weights, rank.Scale)
-	return slices.Sorted(maps.Keys(weights))
+	return answers, nil
 }

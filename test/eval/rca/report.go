@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/fallback/rank"
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 
@@ -136,26 +136,24 @@ func calibrationTable(sets []setResult) string {
 }
 
 func ablationTable(sets []setResult) string {
-	header := []any{"Omitted feature", "Weight", "Brier", "All sets"}
+	header := []any{"Omitted feature", "Brier", "All sets"}
 	for _, s := range sets {
 		header = append(header, s.Name)
 	}
 
-	t := newTable("Ablation", "Faults with the right entity and type in the fallback ranking, computed without charges and with the fault time given.", header...)
-	add := func(label any, weight float64, method string) {
-		all := toldTotals(method, sets...)
-		cells := []any{label, weight, fmt.Sprintf("%.3f", all.Brier()), all.Exact}
+	t := newTable("Ablation", "Faults whose first candidate is the right entity, with the fault time given.", header...)
+
+	for _, omitted := range append([]string{allMethods}, cause.Features()...) {
+		all := toldTotals(omitted, sets...)
+
+		cells := []any{strings.Replace(omitted, allMethods, "none", 1), fmt.Sprintf("%.3f", all.Brier()), all.First}
 		for _, s := range sets {
-			cells = append(cells, toldTotals(method, s).Exact)
+			cells = append(cells, toldTotals(omitted, s).First)
 		}
+
 		t.row(cells...)
 	}
-	add("none", math.NaN(), allMethods)
 
-	weights := rank.DefaultWeights()
-	for _, feature := range features() {
-		add(feature, weights[feature], string(feature))
-	}
 	return t.String()
 }
 

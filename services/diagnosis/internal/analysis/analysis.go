@@ -12,8 +12,8 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
@@ -28,10 +28,12 @@ var ErrUnknownService = errors.New("no telemetry in or before the time range")
 
 // Input holds everything on which the result of an analysis depends.
 type Input struct {
-	Snapshot  *evidence.Snapshot  `json:"-"`
-	Knowledge []knowledge.File    `json:"knowledge,omitempty"`
-	Examples  []faulttype.Example `json:"examples,omitempty"`
-	Outcomes  []faulttype.Outcome `json:"outcomes,omitempty"`
+	Snapshot  *evidence.Snapshot `json:"-"`
+	Knowledge []knowledge.File   `json:"knowledge,omitempty"`
+	Examples  []cause.Example    `json:"examples,omitempty"`
+	Outcomes  []cause.Outcome    `json:"outcomes,omitempty"`
+	// Facts may be nil, as it is in an older bundle.
+	Facts *Facts `json:"facts,omitempty"`
 	// Known has the stored incidents that began before Snapshot.Range or were resolved manually.
 	Known []incident.Known `json:"known,omitempty"`
 	// Rules grades the result of Report. A bundle does not have them.
@@ -76,7 +78,13 @@ func Decode(bundle []byte) (in Input, err error) {
 // Model returns the model of in. It fails if a knowledge file is invalid.
 func (in Input) Model() (rca.Model, error) {
 	base, err := knowledge.Load(in.Knowledge...)
-	return rca.Model{Knowledge: base, Examples: in.Examples, Outcomes: in.Outcomes}, err
+
+	m := rca.Model{Knowledge: base, Examples: in.Examples, Outcomes: in.Outcomes}
+	if in.Facts != nil {
+		m.Facts = in.Facts.get
+	}
+
+	return m, err
 }
 
 // Report returns the incidents of in, latest first, or only its subject if that is among them.
@@ -139,12 +147,12 @@ func hasKnownState(health []result.Health) bool {
 // affects reports whether service is the first cause of d, is affected by that cause, or is unhealthy.
 // d must have a cause.
 func affects(d rca.Diagnosis, service string) bool {
-	cause := d.Causes[0]
-	if entity.MatchService(service, cause.Entity) {
+	first := d.Causes[0]
+	if entity.MatchService(service, first.Entity) {
 		return true
 	}
 
-	for _, id := range cause.Affected {
+	for _, id := range first.Affected {
 		if entity.MatchService(service, id) {
 			return true
 		}

@@ -87,14 +87,22 @@ func (srv *server) CreateIdentityLink(ctx context.Context, in *diagnosisv1.Creat
 		return nil, err
 	}
 
-	switch err := srv.Store.AddLink(tenant.FromContext(ctx), link); {
-	case errors.Is(err, store.ErrTooManyLinks):
-		return nil, status.Error(codes.ResourceExhausted, err.Error())
-	case err != nil:
-		return nil, writeError(err)
+	if err := srv.addLink(ctx, link); err != nil {
+		return nil, err
 	}
 
 	return &diagnosisv1.CreateIdentityLinkResponse{Link: link}, nil
+}
+
+func (srv *server) addLink(ctx context.Context, link *diagnosisv1.IdentityLink) error {
+	switch err := srv.Store.AddLink(tenant.FromContext(ctx), link); {
+	case errors.Is(err, store.ErrTooManyLinks):
+		return status.Error(codes.ResourceExhausted, err.Error())
+	case err != nil:
+		return writeError(err)
+	}
+
+	return nil
 }
 
 func validateLink(link *diagnosisv1.IdentityLink) error {

@@ -29,6 +29,11 @@ func (srv *server) ExportEvidence(ctx context.Context, in *diagnosisv1.ExportEvi
 
 	out := new(diagnosisv1.ExportEvidenceResponse)
 	return out, srv.Source.AdHoc(ctx, r, "", func(input analysis.Input) (err error) {
+		// The bundle must have the facts that its incidents are ranked by.
+		if _, err := input.Report(); err != nil {
+			return err
+		}
+
 		out.Bundle, err = input.Masked().Encode()
 		return err
 	})

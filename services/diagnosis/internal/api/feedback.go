@@ -1,18 +1,25 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
 var errNoTelemetry = errors.New("had no telemetry at the time of the incident; give the fault type to record it nevertheless")
@@ -22,6 +29,8 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 	if err != nil {
 		return nil, err
 	}
+
+	var added, replaced *diagnosisv1.IdentityLink
 
 	err = srv.edit(ctx, in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
 		service, err := resolveEntity(r, strings.TrimSpace(in.GetService()))
@@ -50,10 +59,24 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 			f.Steps = stepsFor(i, f, srv.Knowledge)
 		}
 
+		if f.Facts, err = tiedFacts(i, f, in.GetFactKeys()); err != nil {
+			return err
+		}
+		if f.Dependency, err = dependencyOf(r, f, strings.TrimSpace(in.GetDependent())); err != nil {
+			return err
+		}
+
+		added = f.GetDependency()
+		replaced = i.GetFeedback().GetDependency()
+
 		report.SetFeedback(i, f)
 		return nil
 	})
 	if err != nil {
+		return nil, err
+	}
+
+	if err := srv.replaceLink(ctx, replaced, added); err != nil {
 		return nil, err
 	}
 
@@ -64,10 +87,112 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 	return &diagnosisv1.SubmitFeedbackResponse{Incident: out.GetIncident()}, nil
 }
 
+func (srv *server) DeleteFeedback(ctx context.Context, in *diagnosisv1.DeleteFeedbackRequest) (*diagnosisv1.DeleteFeedbackResponse, error) {
+	var link *diagnosisv1.IdentityLink
+
+	err := srv.edit(ctx, in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
+		i := r.GetIncident()
+		if i.GetFeedback() == nil {
+			return errUnchanged
+		}
+
+		link = i.GetFeedback().GetDependency()
+		report.RemoveFeedback(i, auth.Actor(ctx))
+
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	if err := srv.replaceLink(ctx, link, nil); err != nil {
+		return nil, err
+	}
+
+	out, err := srv.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: in.GetId()})
+	if err != nil {
+		return nil, err
+	}
+
+	return &diagnosisv1.DeleteFeedbackResponse{Incident: out.GetIncident()}, nil
+}
+
+// tiedFacts returns the facts of an incident that have some keys. Without keys, a correction has the first notable fact.
+func tiedFacts(i *diagnosisv1.Incident, f *diagnosisv1.Feedback, keys []string) (tied []*diagnosisv1.Fact, err error) {
+	facts := i.GetDifference().GetFacts()
+
+	if len(keys) == 0 && !f.GetConfirmed() {
+		if at := slices.IndexFunc(facts, func(fact *diagnosisv1.Fact) bool { return fact.GetNotable() && fact.GetKey() != "" }); at >= 0 {
+			keys = []string{facts[at].GetKey()}
+		}
+	}
+
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
+		at := slices.IndexFunc(facts, func(fact *diagnosisv1.Fact) bool { return key != "" && fact.GetKey() == key })
+		if at < 0 {
+			return nil, rpc.InvalidArgument("fact_keys", fmt.Sprintf("%.32q is not the key of a fact of this incident", key))
+		}
+
+		tied = append(tied, &diagnosisv1.Fact{Kind: facts[at].GetKind(), Key: key, Text: facts[at].GetText()})
+	}
+
+	return tied, nil
+}
+
+// dependencyOf returns the link from a service to the cause in some feedback, or nil if dependent is empty.
+func dependencyOf(r *diagnosisv1.IncidentRecord, f *diagnosisv1.Feedback, dependent string) (*diagnosisv1.IdentityLink, error) {
+	if dependent == "" {
+		return nil, nil
+	}
+
+	id, err := resolveEntity(r, dependent)
+
+	switch {
+	case errors.Is(err, errNoTelemetry):
+		return nil, rpc.InvalidArgument("dependent", fmt.Sprintf("%q had no telemetry at the time of the incident", dependent))
+	case err != nil:
+		return nil, rpc.InvalidArgument("dependent", err.Error())
+	case id == f.GetServiceId():
+		return nil, rpc.InvalidArgument("dependent", "must differ from service")
+	}
+
+	link := &diagnosisv1.IdentityLink{
+		Kind: diagnosisv1.IdentityLinkKind_IDENTITY_LINK_KIND_DEPENDENCY, From: id, To: f.GetServiceId(),
+		Evidence: "Declared by " + cmp.Or(f.GetActor(), "a user") + " in incident " + r.GetIncident().GetId() + ".",
+	}
+	link.Id = store.LinkID(link)
+
+	return link, nil
+}
+
+// replaceLink removes one identity link and adds another. Either may be nil. It keeps a link that was declared again elsewhere.
+func (srv *server) replaceLink(ctx context.Context, old, added *diagnosisv1.IdentityLink) error {
+	name := tenant.FromContext(ctx)
+
+	stored, err := srv.Store.Links(name)
+	if err != nil {
+		return status.Error(codes.Internal, err.Error())
+	}
+
+	if slices.ContainsFunc(stored, func(l *diagnosisv1.IdentityLink) bool { return proto.Equal(l, old) }) {
+		if err := srv.Store.DeleteLink(name, old.GetId()); err != nil && !errors.Is(err, store.ErrNotFound) {
+			return writeError(err)
+		}
+	}
+
+	isDeclared := slices.ContainsFunc(stored, func(l *diagnosisv1.IdentityLink) bool { return l.GetId() == added.GetId() && !proto.Equal(l, old) })
+	if added == nil || isDeclared {
+		return nil
+	}
+
+	return srv.addLink(ctx, proto.CloneOf(added))
+}
+
 // validateFeedback returns the fault type that a request names, or "" if it names none.
 func (srv *server) validateFeedback(in *diagnosisv1.SubmitFeedbackRequest) (knowledge.Kind, error) {
 	var violations rpc.Violations
 	violations.Check("service", checkLength(in.GetService()))
+	violations.Check("dependent", checkLength(in.GetDependent()))
 	violations.Check("comment", checkLength(in.GetComment()))
 
 	kind := knowledge.Kind(in.GetFaultType())

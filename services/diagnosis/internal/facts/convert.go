@@ -119,6 +119,10 @@ func factToProto(f *diff.Fact) *diagnosisv1.Fact {
 		out.OnsetTime = timestamp(f.Onset)
 	}
 
+	if len(f.Symptoms) > 0 && f.Kind != diff.KindUnchanged {
+		out.Key = f.Symptoms[0].Key()
+	}
+
 	for _, e := range f.Entities {
 		out.EntityIds = append(out.EntityIds, e.ID())
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -135,29 +136,47 @@ func (r *Reader) run(ctx context.Context, read func(context.Context, *reading) e
 }
 
 func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Difference, error) {
-	stored, err := in.readExtent(ctx)
+	facts, table, err := in.compare(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+
+	if req.mayWiden && len(in.Scope.Routes) > 0 {
+		facts, err = diff.AppendOtherRoutes(facts, in.Input, table)
+	}
+
+	return in.toProto(facts, cmp.Or(req.Limit, DefaultLimit)), err
+}
+
+// compare returns all facts of a request, and the table of their entities.
+func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *identity.Table, error) {
+	stored, err := in.readExtent(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	if err := in.setPeriod(req, stored); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	in.Scope = req.Scope
 
 	if err := in.chooseBaseline(ctx, stored); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := in.readSignals(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := in.checkCoverage(stored); err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+
+	if !req.until.IsZero() {
+		in.Rows = slices.DeleteFunc(in.Rows, func(r *summary.Row) bool { return endsAfter(r, req.until) })
 	}
 
 	table, err := in.identify()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if req.Remember {
 		in.warnOf("Stored identities", in.remember(table.Learned))
@@ -167,7 +186,7 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 
 	for noMatch := new(diff.NoMatchError); errors.As(err, &noMatch); {
 		if !req.mayWiden {
-			return nil, status.Error(codes.NotFound, err.Error())
+			return nil, nil, status.Error(codes.NotFound, err.Error())
 		}
 
 		in.warn(fmt.Sprintf("The facts cover more of the system, because the %v.", err))
@@ -175,11 +194,13 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 		facts, err = diff.Compare(&in.Input, table)
 	}
 
-	if req.mayWiden && len(in.Scope.Routes) > 0 && err == nil {
-		facts, err = diff.AppendOtherRoutes(facts, in.Input, table)
-	}
+	return facts, table, err
+}
 
-	return in.toProto(facts, cmp.Or(req.Limit, DefaultLimit)), err
+// endsAfter reports whether a row counts stalled spans that were still open at some time, and so had not been sent.
+func endsAfter(r *summary.Row, t time.Time) bool {
+	rest := time.Duration(r.Mean()*float64(time.Second)) - summary.StallTime
+	return r.Measure == summary.Stalled && time.UnixMilli(r.Last).Add(rest).After(t)
 }
 
 // readSignals reads the rows of both periods beside the other signals.

@@ -45,10 +45,6 @@ func (st *step) describe(g *group.Incident) *diagnosisv1.IncidentRecord {
 		report.Warn(record.GetIncident(), "The cause is not known yet, because "+err.Error()+".")
 	}
 
-	for _, title := range found.Others {
-		report.Warn(record.GetIncident(), "A part of the harm has another explanation: "+title)
-	}
-
 	return record
 }
 

@@ -43,14 +43,15 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 		}
 	}
 
+	// Feedback may name any of these.
 	for _, e := range s.Entities {
-		strengths := map[string]float64{}
-		for kind, strength := range f.Diagnosis.Symptoms[e.ID] {
-			strengths[string(kind)] = strength
-		}
-
-		record.Symptoms[e.ID] = &diagnosisv1.IncidentRecord_Symptoms{Strengths: strengths}
+		record.Symptoms[e.ID] = &diagnosisv1.IncidentRecord_Symptoms{}
 	}
+
+	for id := range f.Diagnosis.Facts.Entities {
+		record.Symptoms[id] = &diagnosisv1.IncidentRecord_Symptoms{}
+	}
+
 	return record
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -14,9 +15,11 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -101,6 +104,7 @@ type findings struct {
 // analyze advances detection, replays the range unless it is live, and updates the incidents at its end.
 func (t *taskRun) analyze(ctx context.Context) (schedule.Outcome, error) {
 	t.state.forgetWindows(t.task.Range)
+	t.state.comparisons.forget(t.task.Written)
 
 	if err := t.resume(ctx); err != nil {
 		return schedule.Outcome{}, err
@@ -158,6 +162,8 @@ func (t *taskRun) find(ctx context.Context) (f findings, err error) {
 	if t.task.Range.Duration() > schedule.MinChunk && f.points > densePoints {
 		return f, errDense
 	}
+
+	f.Facts = analysis.NewFacts(t.factSource(ctx))
 
 	if f.model, err = f.Model(); err != nil {
 		return f, err
@@ -307,6 +313,7 @@ func (m *Monitor) prepare(name string, view store.View) *tenantState {
 	if state.redactions != view.Redactions {
 		m.deps.Source.Forget(name)
 		clear(state.windows)
+		state.comparisons.forget(evidence.Range{End: math.MaxInt64})
 
 		state.redactions, state.health = view.Redactions, HealthReport{Services: state.health.Services}
 		state.assessed = time.Time{}
@@ -361,7 +368,7 @@ func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incid
 		i = before
 	}
 
-	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", redact.Message(i.GetTitle()),
+	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", loggedTitle(i),
 		"confidence", fmt.Sprintf("%.2f", report.FirstCause(i).GetConfidence()))
 
 	reopened := !report.IsOpen(before) && report.IsOpen(after)
@@ -373,7 +380,7 @@ func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incid
 	case after == nil:
 		log.Info("incident withdrawn")
 	case !report.SameCause(before, after):
-		log.Info("incident cause changed", "previous", redact.Message(before.GetTitle()))
+		log.Info("incident cause changed", "previous", loggedTitle(before))
 	case before.GetAcknowledgement() == nil && after.GetAcknowledgement() != nil:
 		log.Info("incident acknowledged", "actor", after.GetAcknowledgement().GetActor())
 	}
@@ -387,4 +394,9 @@ func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incid
 			log.Info("incident resolved", "end", i.GetEndTime().AsTime())
 		}
 	}
+}
+
+// loggedTitle omits the error in a title, because the logs of Triflow are shared by all tenants and outlive a deletion.
+func loggedTitle(i *diagnosisv1.Incident) string {
+	return redact.Message(result.WithoutQuote(i.GetTitle()))
 }

@@ -18,6 +18,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -29,6 +30,7 @@ const factsTimeout = 10 * time.Second
 
 // FactReader is implemented by facts.Reader.
 type FactReader interface {
+	source.Comparer
 	Rows(ctx context.Context, period summary.Range) ([]*summary.Row, error)
 	ForIncident(ctx context.Context, stored, next *diagnosisv1.Incident, routes []string, until time.Time) *diagnosisv1.Difference
 }

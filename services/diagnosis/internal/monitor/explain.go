@@ -51,7 +51,7 @@ func (t *taskRun) explainer(ctx context.Context, d *rca.Detection) func([]rca.Pa
 }
 
 // explain waits for a diagnosis until a deadline. A diagnosis cannot be canceled, so the goroutine of a slow one outlives
-// the call. It only computes, and its tenant starts no other until it has ended.
+// the call. It changes no incident, and its tenant starts no other until it has ended.
 func (t *taskRun) explain(ctx context.Context, d *rca.Detection, parts []rca.Part, deadline time.Time) (*rca.Finding, error) {
 	isExplaining := &t.state.isExplaining
 	if time.Until(deadline) <= 0 || !isExplaining.CompareAndSwap(false, true) {

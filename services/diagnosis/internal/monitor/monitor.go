@@ -122,7 +122,8 @@ type tenantState struct {
 	// suspects has those of the last snapshot, and those that the watch has found since.
 	suspects rca.Suspects
 	// windows caches the input of package steady, by the end of each window.
-	windows map[int64]*steady.Window
+	windows     map[int64]*steady.Window
+	comparisons comparisons
 	// isExplaining is true while a diagnosis runs.
 	isExplaining atomic.Bool
 	// hasFailedToExplain is true if the last one has panicked.

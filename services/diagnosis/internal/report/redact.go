@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -49,7 +50,14 @@ func removeMessageDetails(i *diagnosisv1.Incident) {
 func Redact(i *diagnosisv1.Incident) {
 	removeMessageDetails(i)
 
+	i.Title = result.WithoutQuote(i.GetTitle())
+
+	for _, f := range i.GetFeedback().GetFacts() {
+		f.Text = "The text of this fact was deleted with the telemetry."
+	}
+
 	for _, m := range i.GetMessages() {
+		m.Title = result.WithoutQuote(m.GetTitle())
 		m.Errors = nil
 		m.Answer = nil
 	}
@@ -68,6 +76,7 @@ func Redact(i *diagnosisv1.Incident) {
 
 	for _, c := range i.GetCauses() {
 		value := c.GetCohort().GetValue()
+		c.Title = result.WithoutQuote(c.GetTitle())
 		c.Explanation = c.GetTitle()
 		c.ErrorText = ""
 		c.WhyChain = nil

@@ -16,7 +16,6 @@ import (
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -86,10 +85,7 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 		out.Causes = append(out.Causes, v.cause(c))
 	}
 	if len(d.Causes) > 0 {
-		out.Title = d.Causes[0].Title
-		if d.Verdict == result.Inconclusive {
-			out.Title = incidentreport.InconclusivePrefix + out.GetTitle()
-		}
+		out.Title = out.GetCauses()[0].GetTitle()
 		setServices(out, d.Causes[0].Affected)
 		setLocation(out, s)
 	}
@@ -210,7 +206,7 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 	out := &diagnosisv1.Cause{
 		Service: entity.ServiceName(service), ServiceId: service, Instances: c.Instances, Version: c.Version, Node: c.Node,
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
-		Title: c.Title, Explanation: text(c.Explanation), ErrorText: errorText(c.ErrorText),
+		Title: result.ForDisplay(c.Title, errorText), Explanation: text(c.Explanation), ErrorText: errorText(c.ErrorText),
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, HarmShare: text(c.HarmShare), NoCohortReason: text(c.NoCohortReason),
 		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem), Cohort: cohort(c.Cohort),
 		OtherSuspectId: c.OtherSuspect, Cluster: c.Cluster, Frame: text(c.Frame), Hotspot: hotspot(c.Hotspot), MissingWitness: c.MissingWitness,

@@ -123,14 +123,32 @@ func SetFeedback(i *diagnosisv1.Incident, f *diagnosisv1.Feedback) {
 	setEvents(i, reviewed, &diagnosisv1.TimelineEvent{Time: f.GetCreateTime(), Kind: reviewed, Description: description})
 }
 
+// RemoveFeedback reverses SetFeedback.
+func RemoveFeedback(i *diagnosisv1.Incident, actor string) {
+	i.Feedback = nil
+	i.Title = cmp.Or(FirstCause(i).GetTitle(), unexplainedPrefix+strings.Join(i.GetServices(), ", "))
+
+	setEvents(i, reviewed, &diagnosisv1.TimelineEvent{Time: i.GetUpdateTime(), Kind: reviewed, Description: "Feedback removed by " + actor})
+}
+
 // RecordRevisions copies the revisions in the timeline of previous to i, and adds one if their first
 // causes differ.
 func RecordRevisions(i, previous *diagnosisv1.Incident) {
 	events := eventsOf(previous, revised)
 	if !SameCause(i, previous) {
-		events = append(events, event(Fault(i).End, revised, fmt.Sprintf("The diagnosis changed from %q to %q", previous.GetTitle(), i.GetTitle())))
+		events = append(events, event(Fault(i).End, revised, fmt.Sprintf("The cause changed from %s to %s", nameCause(previous), nameCause(i))))
 	}
 	setEvents(i, revised, events[max(0, len(events)-maxEventsPerKind):]...)
+}
+
+// nameCause returns a phrase such as "cart (down)".
+func nameCause(i *diagnosisv1.Incident) string {
+	c := FirstCause(i)
+	if c == nil {
+		return "none"
+	}
+
+	return fmt.Sprintf("%s (%s)", c.GetService(), words(c.GetFaultType()))
 }
 
 // setEvents replaces the events of one kind and sorts the timeline.

@@ -49,12 +49,18 @@ type Collector interface {
 	Forget(tenant string)
 }
 
+// Comparer is implemented by facts.Reader.
+type Comparer interface {
+	Compare(ctx context.Context, q rca.Query, until time.Time) (*rca.Comparison, error)
+}
+
 // Deps holds the dependencies of a Source.
 type Deps struct {
 	Collector   Collector
 	Store       *store.Store
 	Checkpoints *checkpoint.Store
 	Anomaly     anomalies.Client
+	Facts       Comparer
 	// Knowledge is the result of loading Files.
 	Knowledge *knowledge.Base
 	Files     []knowledge.File
@@ -133,6 +139,10 @@ func (s *Source) withInput(ctx context.Context, req collect.Request, use func(an
 	}
 
 	r.Snapshot = r.Whole
+	r.Facts = analysis.NewFacts(func(q rca.Query) *rca.Comparison {
+		found, _ := s.deps.Facts.Compare(ctx, q, time.Time{}) // a diagnosis without them has the charges
+		return found
+	})
 
 	return use(r.Input)
 }

@@ -26,15 +26,20 @@ func (s *Store) Links(tenant string) ([]*diagnosisv1.IdentityLink, error) {
 	return links, err
 }
 
-// AddLink sets the ID of a link and stores it. It replaces an equal dependency, or an alias from the same name.
-// It returns ErrTooManyLinks or ErrTooManyTenants.
-func (s *Store) AddLink(tenant string, link *diagnosisv1.IdentityLink) error {
+// LinkID returns the ID under which a link is stored.
+func LinkID(link *diagnosisv1.IdentityLink) string {
 	key := []string{link.GetFrom()}
 	if link.GetKind() == diagnosisv1.IdentityLinkKind_IDENTITY_LINK_KIND_DEPENDENCY {
 		key = append(key, link.GetTo())
 	}
 
-	link.Id = fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", key)))
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", key)))
+}
+
+// AddLink sets the ID of a link and stores it. It replaces an equal dependency, or an alias from the same name.
+// It returns ErrTooManyLinks or ErrTooManyTenants.
+func (s *Store) AddLink(tenant string, link *diagnosisv1.IdentityLink) error {
+	link.Id = LinkID(link)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

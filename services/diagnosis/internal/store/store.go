@@ -13,11 +13,10 @@ import (
 
 	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
+	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/faulttype"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -57,10 +56,10 @@ type Entry struct {
 	FactsEnd time.Time
 	// SteadyOnset is the start of the first firing alert of package steady, or 0.
 	SteadyOnset evidence.Time
-	// Example is set if the incident has feedback that names an entity with telemetry.
-	Example *faulttype.Example
+	// Example is set if the incident has feedback that names an entity with telemetry, or that ties facts to its cause.
+	Example *cause.Example
 	// Outcomes has one element per remediated cause. Feedback replaces them.
-	Outcomes  []faulttype.Outcome
+	Outcomes  []cause.Outcome
 	Precedent *history.Precedent
 }
 
@@ -172,11 +171,13 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	}
 
 	switch f := i.GetFeedback(); {
-	case i.GetDisposition() != nil, f.GetWithoutTelemetry():
+	case i.GetDisposition() != nil, f.GetWithoutTelemetry() && len(f.GetFacts()) == 0:
 	case f != nil:
-		e.Example = &faulttype.Example{Entity: f.GetServiceId(), Kind: knowledge.Kind(f.GetFaultType()), Symptoms: map[symptom.Kind]float64{}}
-		for kind, strength := range r.GetSymptoms()[f.GetServiceId()].GetStrengths() {
-			e.Example.Symptoms[symptom.Kind(kind)] = strength
+		e.Example = &cause.Example{Entity: f.GetServiceId(), Kind: knowledge.Kind(f.GetFaultType())}
+
+		for _, fact := range f.GetFacts() {
+			e.Example.Keys = append(e.Example.Keys, fact.GetKey())
+			e.Example.IncidentID = i.GetId()
 		}
 	default:
 		e.Outcomes = outcomes(r)
@@ -185,11 +186,11 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 }
 
 // outcomes returns the last outcome for each cause, so that several attempts count once.
-func outcomes(r *diagnosisv1.IncidentRecord) (all []faulttype.Outcome) {
+func outcomes(r *diagnosisv1.IncidentRecord) (all []cause.Outcome) {
 	for _, remediation := range r.GetRemediations() {
 		if o := remediation.GetOutcome(); o != nil {
-			next := faulttype.Outcome{Entity: o.GetServiceId(), Kind: knowledge.Kind(o.GetFaultType()), Recovered: o.GetRecovered()}
-			all = slices.DeleteFunc(all, func(old faulttype.Outcome) bool { return old.Entity == next.Entity && old.Kind == next.Kind })
+			next := cause.Outcome{Entity: o.GetServiceId(), Kind: knowledge.Kind(o.GetFaultType()), Recovered: o.GetRecovered()}
+			all = slices.DeleteFunc(all, func(old cause.Outcome) bool { return old.Entity == next.Entity && old.Kind == next.Kind })
 			all = append(all, next)
 		}
 	}

@@ -22,8 +22,7 @@ type Perturbation struct {
 	Original func(entityID string) string
 }
 
-// All returns the perturbations that have no parameter, exact ones first. See also
-// BaselineFromAnotherDay.
+// All returns the perturbations that the evaluation applies, exact ones first.
 func All() []Perturbation {
 	return []Perturbation{
 		{Name: "renamed entities", Exact: true, Apply: rename, Original: originalID},

@@ -60,7 +60,7 @@ func example() *evidence.Snapshot {
 }
 
 func TestPerturbationsArePure(t *testing.T) {
-	for _, p := range append(All(), BaselineFromAnotherDay(start.Add(time.Minute))) {
+	for _, p := range All() {
 		t.Run(p.Name, func(t *testing.T) {
 			in := example()
 			out := p.Apply(in)

@@ -32,6 +32,7 @@ const (
 	DiagnosisService_CreateIdentityLink_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/CreateIdentityLink"
 	DiagnosisService_DeleteIdentityLink_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/DeleteIdentityLink"
 	DiagnosisService_SubmitFeedback_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
+	DiagnosisService_DeleteFeedback_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/DeleteFeedback"
 	DiagnosisService_AcknowledgeIncident_FullMethodName  = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
 	DiagnosisService_ResolveIncident_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
 	DiagnosisService_AddNote_FullMethodName              = "/triflow.diagnosis.v1.DiagnosisService/AddNote"
@@ -89,6 +90,9 @@ type DiagnosisServiceClient interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(ctx context.Context, in *SubmitFeedbackRequest, opts ...grpc.CallOption) (*SubmitFeedbackResponse, error)
+	// DeleteFeedback removes the feedback on an incident, and the dependency that it has recorded. Later
+	// diagnoses no longer learn from it. It is idempotent. Errors: NOT_FOUND.
+	DeleteFeedback(ctx context.Context, in *DeleteFeedbackRequest, opts ...grpc.CallOption) (*DeleteFeedbackResponse, error)
 	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
 	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
 	AcknowledgeIncident(ctx context.Context, in *AcknowledgeIncidentRequest, opts ...grpc.CallOption) (*AcknowledgeIncidentResponse, error)
@@ -255,6 +259,16 @@ func (c *diagnosisServiceClient) SubmitFeedback(ctx context.Context, in *SubmitF
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SubmitFeedbackResponse)
 	err := c.cc.Invoke(ctx, DiagnosisService_SubmitFeedback_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) DeleteFeedback(ctx context.Context, in *DeleteFeedbackRequest, opts ...grpc.CallOption) (*DeleteFeedbackResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteFeedbackResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_DeleteFeedback_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -478,6 +492,9 @@ type DiagnosisServiceServer interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error)
+	// DeleteFeedback removes the feedback on an incident, and the dependency that it has recorded. Later
+	// diagnoses no longer learn from it. It is idempotent. Errors: NOT_FOUND.
+	DeleteFeedback(context.Context, *DeleteFeedbackRequest) (*DeleteFeedbackResponse, error)
 	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
 	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
 	AcknowledgeIncident(context.Context, *AcknowledgeIncidentRequest) (*AcknowledgeIncidentResponse, error)
@@ -572,6 +589,9 @@ func (UnimplementedDiagnosisServiceServer) DeleteIdentityLink(context.Context, *
 }
 func (UnimplementedDiagnosisServiceServer) SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SubmitFeedback not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) DeleteFeedback(context.Context, *DeleteFeedbackRequest) (*DeleteFeedbackResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteFeedback not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) AcknowledgeIncident(context.Context, *AcknowledgeIncidentRequest) (*AcknowledgeIncidentResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AcknowledgeIncident not implemented")
@@ -842,6 +862,24 @@ func _DiagnosisService_SubmitFeedback_Handler(srv interface{}, ctx context.Conte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DiagnosisServiceServer).SubmitFeedback(ctx, req.(*SubmitFeedbackRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_DeleteFeedback_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteFeedbackRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).DeleteFeedback(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_DeleteFeedback_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).DeleteFeedback(ctx, req.(*DeleteFeedbackRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1220,6 +1258,10 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SubmitFeedback",
 			Handler:    _DiagnosisService_SubmitFeedback_Handler,
+		},
+		{
+			MethodName: "DeleteFeedback",
+			Handler:    _DiagnosisService_DeleteFeedback_Handler,
 		},
 		{
 			MethodName: "AcknowledgeIncident",

@@ -622,8 +622,11 @@ type Fact struct {
 	Figure         *Figure                `protobuf:"bytes,6,opt,name=figure,proto3" json:"figure,omitempty"`
 	BaselineFigure *Figure                `protobuf:"bytes,7,opt,name=baseline_figure,json=baselineFigure,proto3" json:"baseline_figure,omitempty"`
 	Source         *FactSource            `protobuf:"bytes,8,opt,name=source,proto3" json:"source,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The same for this fact in other periods. A correction refers to a fact by it. It is empty for a fact that
+	// only repeats others, and for a reported change.
+	Key           string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fact) Reset() {
@@ -710,6 +713,13 @@ func (x *Fact) GetSource() *FactSource {
 		return x.Source
 	}
 	return nil
+}
+
+func (x *Fact) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 // Figure is a measurement of one period. Counts of spans are weighted by upstream sampling.
@@ -1759,7 +1769,7 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x06Period\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\xf9\x02\n" +
+	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\x8b\x03\n" +
 	"\x04Fact\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.triflow.diagnosis.v1.FactKindR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -1770,7 +1780,8 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"onset_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tonsetTime\x124\n" +
 	"\x06figure\x18\x06 \x01(\v2\x1c.triflow.diagnosis.v1.FigureR\x06figure\x12E\n" +
 	"\x0fbaseline_figure\x18\a \x01(\v2\x1c.triflow.diagnosis.v1.FigureR\x0ebaselineFigure\x128\n" +
-	"\x06source\x18\b \x01(\v2 .triflow.diagnosis.v1.FactSourceR\x06source\"4\n" +
+	"\x06source\x18\b \x01(\v2 .triflow.diagnosis.v1.FactSourceR\x06source\x12\x10\n" +
+	"\x03key\x18\t \x01(\tR\x03key\"4\n" +
 	"\x06Figure\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x01R\x05value\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x01R\x05total\"\x9e\x01\n" +

@@ -66,6 +66,9 @@ const (
 	// DiagnosisServiceSubmitFeedbackProcedure is the fully-qualified name of the DiagnosisService's
 	// SubmitFeedback RPC.
 	DiagnosisServiceSubmitFeedbackProcedure = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
+	// DiagnosisServiceDeleteFeedbackProcedure is the fully-qualified name of the DiagnosisService's
+	// DeleteFeedback RPC.
+	DiagnosisServiceDeleteFeedbackProcedure = "/triflow.diagnosis.v1.DiagnosisService/DeleteFeedback"
 	// DiagnosisServiceAcknowledgeIncidentProcedure is the fully-qualified name of the
 	// DiagnosisService's AcknowledgeIncident RPC.
 	DiagnosisServiceAcknowledgeIncidentProcedure = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
@@ -154,6 +157,9 @@ type DiagnosisServiceClient interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
+	// DeleteFeedback removes the feedback on an incident, and the dependency that it has recorded. Later
+	// diagnoses no longer learn from it. It is idempotent. Errors: NOT_FOUND.
+	DeleteFeedback(context.Context, *connect.Request[v1.DeleteFeedbackRequest]) (*connect.Response[v1.DeleteFeedbackResponse], error)
 	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
 	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
 	AcknowledgeIncident(context.Context, *connect.Request[v1.AcknowledgeIncidentRequest]) (*connect.Response[v1.AcknowledgeIncidentResponse], error)
@@ -285,6 +291,12 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("SubmitFeedback")),
 			connect.WithClientOptions(opts...),
 		),
+		deleteFeedback: connect.NewClient[v1.DeleteFeedbackRequest, v1.DeleteFeedbackResponse](
+			httpClient,
+			baseURL+DiagnosisServiceDeleteFeedbackProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("DeleteFeedback")),
+			connect.WithClientOptions(opts...),
+		),
 		acknowledgeIncident: connect.NewClient[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse](
 			httpClient,
 			baseURL+DiagnosisServiceAcknowledgeIncidentProcedure,
@@ -409,6 +421,7 @@ type diagnosisServiceClient struct {
 	createIdentityLink   *connect.Client[v1.CreateIdentityLinkRequest, v1.CreateIdentityLinkResponse]
 	deleteIdentityLink   *connect.Client[v1.DeleteIdentityLinkRequest, v1.DeleteIdentityLinkResponse]
 	submitFeedback       *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
+	deleteFeedback       *connect.Client[v1.DeleteFeedbackRequest, v1.DeleteFeedbackResponse]
 	acknowledgeIncident  *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
 	resolveIncident      *connect.Client[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse]
 	addNote              *connect.Client[v1.AddNoteRequest, v1.AddNoteResponse]
@@ -482,6 +495,11 @@ func (c *diagnosisServiceClient) DeleteIdentityLink(ctx context.Context, req *co
 // SubmitFeedback calls triflow.diagnosis.v1.DiagnosisService.SubmitFeedback.
 func (c *diagnosisServiceClient) SubmitFeedback(ctx context.Context, req *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error) {
 	return c.submitFeedback.CallUnary(ctx, req)
+}
+
+// DeleteFeedback calls triflow.diagnosis.v1.DiagnosisService.DeleteFeedback.
+func (c *diagnosisServiceClient) DeleteFeedback(ctx context.Context, req *connect.Request[v1.DeleteFeedbackRequest]) (*connect.Response[v1.DeleteFeedbackResponse], error) {
+	return c.deleteFeedback.CallUnary(ctx, req)
 }
 
 // AcknowledgeIncident calls triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident.
@@ -607,6 +625,9 @@ type DiagnosisServiceHandler interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
+	// DeleteFeedback removes the feedback on an incident, and the dependency that it has recorded. Later
+	// diagnoses no longer learn from it. It is idempotent. Errors: NOT_FOUND.
+	DeleteFeedback(context.Context, *connect.Request[v1.DeleteFeedbackRequest]) (*connect.Response[v1.DeleteFeedbackResponse], error)
 	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
 	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
 	AcknowledgeIncident(context.Context, *connect.Request[v1.AcknowledgeIncidentRequest]) (*connect.Response[v1.AcknowledgeIncidentResponse], error)
@@ -732,6 +753,12 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		DiagnosisServiceSubmitFeedbackProcedure,
 		svc.SubmitFeedback,
 		connect.WithSchema(diagnosisServiceMethods.ByName("SubmitFeedback")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceDeleteFeedbackHandler := connect.NewUnaryHandler(
+		DiagnosisServiceDeleteFeedbackProcedure,
+		svc.DeleteFeedback,
+		connect.WithSchema(diagnosisServiceMethods.ByName("DeleteFeedback")),
 		connect.WithHandlerOptions(opts...),
 	)
 	diagnosisServiceAcknowledgeIncidentHandler := connect.NewUnaryHandler(
@@ -866,6 +893,8 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceDeleteIdentityLinkHandler.ServeHTTP(w, r)
 		case DiagnosisServiceSubmitFeedbackProcedure:
 			diagnosisServiceSubmitFeedbackHandler.ServeHTTP(w, r)
+		case DiagnosisServiceDeleteFeedbackProcedure:
+			diagnosisServiceDeleteFeedbackHandler.ServeHTTP(w, r)
 		case DiagnosisServiceAcknowledgeIncidentProcedure:
 			diagnosisServiceAcknowledgeIncidentHandler.ServeHTTP(w, r)
 		case DiagnosisServiceResolveIncidentProcedure:
@@ -953,6 +982,10 @@ func (UnimplementedDiagnosisServiceHandler) DeleteIdentityLink(context.Context, 
 
 func (UnimplementedDiagnosisServiceHandler) SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.SubmitFeedback is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) DeleteFeedback(context.Context, *connect.Request[v1.DeleteFeedbackRequest]) (*connect.Response[v1.DeleteFeedbackResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.DeleteFeedback is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) AcknowledgeIncident(context.Context, *connect.Request[v1.AcknowledgeIncidentRequest]) (*connect.Response[v1.AcknowledgeIncidentResponse], error) {

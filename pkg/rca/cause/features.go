@@ -1,0 +1,286 @@
+package cause
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// feature is one kind of evidence for a cause.
+type feature struct {
+	name string
+	// weight is the number of points that a score of 1 gives. The weights were set by hand, because fitted ones did no
+	// better on other applications. An entity in which all harm begins has 3 points.
+	weight float64
+	score  func(*facts, scores)
+}
+
+var features = []feature{
+	{"charges", 1, charges},
+	{"graph", 2, graph},
+	{"silence", 3, silence},
+	{"states", 3, states},
+	{"logs", 2, logs},
+	{"metrics", 2.5, metrics},
+	{"mentions", 1, mentions},
+	{"stopped_calls", 2, stoppedCalls},
+	{"changes", 4, changes},
+	{"load", 3, load},
+	{"replicas", 1.5, replicas},
+	{"other_clients", 1, otherClients},
+	{"precedence", 1, precedence},
+	{"corrections", 8, corrections},
+}
+
+// Features returns the names of all features.
+func Features() (names []string) {
+	for _, f := range features {
+		names = append(names, f.name)
+	}
+
+	return names
+}
+
+// score is the value of one feature for one entity, from 0 to 1, with the facts that it rests on.
+type score struct {
+	value float64
+	facts []*Fact
+}
+
+// scores is keyed by entity.
+type scores map[string]score
+
+// add increases the score of an entity.
+func (s scores) add(id string, value float64, used ...*Fact) {
+	if value > 0 {
+		s[id] = score{min(1, s[id].value+value), append(s[id].facts, used...)}
+	}
+}
+
+// raise replaces a lower score of an entity.
+func (s scores) raise(id string, value float64, used ...*Fact) {
+	if value > s[id].value {
+		s[id] = score{min(1, value), used}
+	}
+}
+
+// charges scores the part of the alerts' harm that arises in an entity. A wait counts half.
+func charges(fs *facts, s scores) {
+	total := fs.shareOf((*Fact).isAlert)
+
+	for _, f := range fs.where((*Fact).isAlert) {
+		share := fs.shares[f] / total
+		if f.Symptom == symptom.PoolWait || f.Symptom == Unfinished {
+			share /= 2
+		}
+
+		s.add(f.Entity, share, f)
+	}
+}
+
+// silence scores an entity that has stopped sending telemetry.
+func silence(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		if f.Symptom == symptom.Silence {
+			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
+		}
+	}
+}
+
+// states scores an entity in a bad state.
+func states(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		if f.Source == State {
+			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
+		}
+	}
+}
+
+// repeatsSpans is the factor for the logs and metrics of a traced entity. These mostly show what its spans do.
+const repeatsSpans = 0.3
+
+func (fs *facts) ownSignal(f *Fact) float64 {
+	value := f.Strength * fs.reach(f.Entity)
+	if fs.Entities[f.Entity].IsTraced {
+		value *= repeatsSpans
+	}
+
+	return value
+}
+
+// logs scores new error logs, unless their sender blames another entity. A store also logs the errors that its callers have caused.
+func logs(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		blamesOther := func(other *Fact) bool { return other.Entity == f.Entity && other.IsClear() && len(other.Mentions) > 0 }
+		if f.Source != Logs || slices.ContainsFunc(fs.Facts, blamesOther) {
+			continue
+		}
+
+		value := fs.ownSignal(f)
+		if !fs.Entities[f.Entity].IsTraced && len(fs.harmedCallers(f.Entity)) > 0 {
+			value *= repeatsSpans
+		}
+
+		s.raise(f.Entity, value, f)
+	}
+}
+
+// metrics scores the metrics of an entity that have left their usual range.
+func metrics(fs *facts, s scores) {
+	// Traffic, errors and latency spread along the calls. A metric of unknown meaning may do so too.
+	factors := map[symptom.Kind]float64{
+		symptom.Metric: 0.4, symptom.Latency: 0.2, symptom.Errors: 0.2, symptom.TrafficUp: 0, symptom.TrafficDown: 0,
+	}
+
+	for _, f := range fs.Facts {
+		if f.Source != Metrics || f.Series == nil || f.Symptom == symptom.Silence {
+			continue
+		}
+
+		factor, isReduced := factors[f.Symptom]
+		if !isReduced {
+			factor = 1
+		}
+
+		s.raise(f.Entity, factor*fs.ownSignal(f), f)
+	}
+}
+
+// mentions scores an entity whose address is in the new errors of a harmed one.
+func mentions(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		share := fs.shareOf(func(harm *Fact) bool { return harm.Entity == f.Entity || harm.Caller == f.Entity })
+
+		for _, id := range f.Mentions {
+			if !fs.hasHarmedCalls(cmp.Or(f.Caller, f.Entity), id) { // these have been charged
+				s.raise(id, f.Strength*share, f)
+			}
+		}
+	}
+}
+
+// stoppedCalls scores a dependency that gets no more calls from a harmed service. A call that hangs, or that cannot connect,
+// often has no span.
+func stoppedCalls(fs *facts, s scores) {
+	for _, f := range fs.Facts {
+		if f.Symptom != symptom.TrafficDown || f.Caller == "" {
+			continue
+		}
+
+		// A caller that is down calls nothing.
+		isOfCaller := func(harm *Fact) bool {
+			return harm.Entity == f.Caller && harm.Symptom != symptom.Unanswered && harm.Symptom != symptom.Silence
+		}
+
+		s.raise(f.Entity, f.Strength*fs.shareOf(isOfCaller), f)
+	}
+}
+
+// changes scores an entity that was changed or restarted when the harm began.
+func changes(fs *facts, s scores) {
+	// A fault may also cause a restart, and a restart may be an attempt to fix it.
+	const restartFactor = 0.4
+	// A change seldom closes the port of a dependency. It may name another port, which is a fact of its own.
+	const refusedFactor = 0.5
+
+	for _, f := range fs.Facts {
+		switch {
+		case f.Source == Change, f.Symptom == NewAddress:
+			// Calls that report success may return wrong results.
+			inCallers := fs.shareOf(func(harm *Fact) bool { return harm.Symptom == symptom.OwnErrors && fs.dependsOn(harm.Entity, f.Entity) })
+			value := f.Strength * max(fs.reach(f.Entity), minReach+(1-minReach)*indirect*inCallers)
+
+			if isOnlyTiming := f.Source == Change && f.Strength < 1; isOnlyTiming {
+				value *= 1 - refusedFactor*fs.shareOf(func(harm *Fact) bool { return harm.Entity != f.Entity && harm.isRefused() })
+			}
+
+			s.raise(f.Entity, value, f)
+		case f.Symptom == Restart:
+			s.raise(f.Entity, restartFactor*f.Strength*fs.reach(f.Entity), f)
+		}
+	}
+}
+
+// load scores a service that has far more requests than usual, or that makes far more calls for each of them, unless its
+// caller has that load too.
+func load(fs *facts, s scores) {
+	// Failures cause retries, whereas load first causes delays.
+	const minFactor = 0.3
+
+	factor := minFactor + (1-minFactor)*fs.shareOf((*Fact).IsDelay)
+
+	for _, f := range fs.Facts {
+		isOfCaller := func(other *Fact) bool { return addsLoad(other) && fs.dependsOn(other.Entity, f.Entity) }
+
+		if addsLoad(f) && !slices.ContainsFunc(fs.Facts, isOfCaller) {
+			s.raise(f.Entity, factor*f.Strength*fs.reach(f.Entity), f)
+		}
+	}
+}
+
+func addsLoad(f *Fact) bool {
+	return f.Symptom == symptom.TrafficUp && f.Caller == "" || f.Symptom == MoreCalls && f.Source == Spans
+}
+
+// replicas scores an entity of which one replica or version has the harm, while the others work.
+func replicas(fs *facts, s scores) {
+	total := fs.shareOf(func(f *Fact) bool { return f.Source == Spans })
+
+	for _, f := range fs.Facts {
+		if f.Confined != "" && fs.shares[f] > 0 && !f.blamesOther() {
+			s.add(f.Confined, fs.shares[f]/total, f)
+		}
+	}
+}
+
+// otherClients scores a caller whose calls are harmed while the same callee serves others.
+func otherClients(fs *facts, s scores) {
+	for _, control := range fs.Facts {
+		if control.Symptom != Working {
+			continue
+		}
+
+		for _, caller := range fs.harmedCallers(control.Entity) {
+			if caller != control.Caller {
+				share := fs.shareOf(func(f *Fact) bool { return f.Entity == control.Entity && f.Caller == caller })
+				s.raise(caller, control.Strength*share, control)
+			}
+		}
+	}
+}
+
+// harmedCallers returns the entities whose calls to an entity are harmed.
+func (fs *facts) harmedCallers(id string) (callers []string) {
+	for _, f := range fs.Facts {
+		if f.Entity == id && f.Caller != "" && !slices.Contains(callers, f.Caller) && fs.hasHarmedCalls(f.Caller, id) {
+			callers = append(callers, f.Caller)
+		}
+	}
+
+	return callers
+}
+
+// corrections scores the entity to which a user has tied the same facts. The latest correction of a fact applies.
+func corrections(fs *facts, s scores) {
+	isTied := map[string]bool{}
+
+	for _, e := range fs.model.Examples {
+		var found float64
+
+		for _, key := range e.Keys {
+			if !isTied[key] && slices.ContainsFunc(fs.Facts, func(f *Fact) bool { return f.Key == key }) {
+				found++
+			}
+
+			isTied[key] = true
+		}
+
+		// One common fact does not make two incidents the same.
+		if share := found / float64(max(1, len(e.Keys))); share > 0.5 {
+			text := fmt.Sprintf("A user named this cause for %.0f of these facts in incident %s.", found, e.IncidentID)
+			s.raise(e.Entity, share, &Fact{Source: Correction, Symptom: symptom.Kind(e.Kind), Entity: e.Entity, Strength: share, Text: text})
+		}
+	}
+}

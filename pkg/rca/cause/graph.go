@@ -1,0 +1,202 @@
+package cause
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"gonum.org/v1/gonum/graph/path"
+	"gonum.org/v1/gonum/graph/simple"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// The strengths of the edges of the causal graph. They are guesses.
+const (
+	// strongEdge leads to a dependency that is harmed or down, and to a caller whose harmed calls have a new address,
+	// come from one replica, or are repeated although the callee works.
+	strongEdge = 0.9
+	// weakEdge leads to an entity that an error names, to a possible dependency that is harmed or down, to the callee whose
+	// calls have stopped while requests hang, to a caller whose requests have stopped, and to a changed caller whose
+	// statements are refused.
+	weakEdge = 0.7
+)
+
+// graph scores the part of the harm that has its root in an entity.
+func graph(fs *facts, s scores) {
+	g := fs.causalGraph()
+
+	for _, effect := range g.ids {
+		harms := fs.where(func(f *Fact) bool { return f.Entity == effect && fs.shares[f] > 0 })
+		share := fs.shareOf(func(f *Fact) bool { return f.Entity == effect })
+
+		for _, root := range g.roots(effect) {
+			if root.id == effect {
+				s.add(effect, share*root.strength, harms...)
+			} else {
+				s.add(root.id, share*root.strength)
+			}
+		}
+	}
+}
+
+// causalGraph returns the graph in which each harmed entity leads to the entities that explain its harm.
+func (fs *facts) causalGraph() *causalGraph {
+	edges := map[edge]float64{}
+
+	for _, f := range fs.Facts {
+		if fs.shares[f] == 0 {
+			continue
+		}
+
+		part := fs.shares[f] / fs.shareOf(func(other *Fact) bool { return other.Entity == f.Entity })
+		edges[edge{f.Entity, f.Entity}] = 0
+
+		for id, strength := range fs.causesOf(f) {
+			edges[edge{f.Entity, id}] += part * strength
+		}
+	}
+
+	return newCausalGraph(edges)
+}
+
+// causesOf returns the entities that may directly cause the harm of a fact, each with a strength.
+func (fs *facts) causesOf(harm *Fact) map[string]float64 {
+	causes := map[string]float64{}
+	hasNoWork := harm.Symptom == symptom.TrafficDown || harm.Symptom == symptom.Silence
+
+	for _, f := range fs.Facts {
+		if !f.IsClear() {
+			continue
+		}
+
+		isDown := f.Symptom == symptom.Silence || f.Source == State
+		isHarmed := f.Harm > 0
+
+		switch {
+		case f.Symptom == NewAddress && f.Entity == harm.Caller:
+			causes[f.Entity] = strongEdge
+		case f.Symptom == MoreCalls && f.Entity == harm.Caller && fs.servesMore(harm.Entity):
+			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
+		case f.Source == Change && f.Entity == harm.Caller && fs.isRefusedStatement(harm):
+			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
+		case f.Entity == harm.Entity:
+			for _, id := range f.Mentions {
+				causes[id] = max(causes[id], weakEdge*f.Strength)
+			}
+
+			// The ledger does not know the replicas, so the spans of the same calls decide.
+			if f.Confined != "" && f.Confined == f.Caller && f.Caller == harm.Caller && isHarmed && !f.blamesOther() {
+				causes[f.Caller] = strongEdge
+			}
+		case fs.Entities[harm.Entity].IsUnnamed && fs.Entities[f.Entity].Kind == evidence.Database && !fs.isUsed[f.Entity] && f.Symptom != symptom.Metric:
+			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
+		case harm.Symptom == Unfinished && f.Symptom == symptom.TrafficDown && f.Caller == harm.Entity,
+			(isDown || isHarmed) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
+			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
+		case fs.dependsOn(harm.Entity, f.Entity) && fs.mayUse(harm.Entity, f.Entity) && (isDown || isHarmed && harm.isWait()):
+			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
+		case hasNoWork && fs.dependsOn(f.Entity, harm.Entity) && (isDown || isHarmed):
+			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
+		}
+	}
+
+	return causes
+}
+
+// servesMore reports whether a service handles more requests than usual, with little harm in its own work or calls.
+func (fs *facts) servesMore(id string) bool {
+	const maxShare = 0.2
+
+	hasMore := slices.ContainsFunc(fs.Facts, func(f *Fact) bool { return f.Entity == id && f.Symptom == symptom.TrafficUp && f.IsClear() })
+	inOwnWork := fs.shareOf(func(f *Fact) bool { return f.Entity == id && f.Caller == "" || f.Caller == id })
+
+	return hasMore && fs.Entities[id].IsTraced && inOwnWork < maxShare
+}
+
+// isRefusedStatement reports whether a store has answered the calls of a fact with an error. It then works itself.
+func (fs *facts) isRefusedStatement(f *Fact) bool {
+	hasReason := symptom.Specificity(f.Quote) == symptom.ReasonText && !symptom.IsUnprocessed(f.Quote)
+	return fs.Entities[f.Entity].Kind == evidence.Database && !f.IsDelay() && hasReason
+}
+
+type edge struct{ effect, cause string }
+
+// causalGraph leads from effects to their causes. It may have cycles.
+type causalGraph struct {
+	// ids is sorted. An index is the ID of a node.
+	ids       []string
+	strengths map[edge]float64
+	// paths has the strongest paths from each node. The cost of an edge is the negative logarithm of its strength.
+	paths []path.Shortest
+}
+
+// newCausalGraph returns the graph of some edges with strengths up to 1. An edge without strength adds only its nodes.
+func newCausalGraph(strengths map[edge]float64) *causalGraph {
+	g := &causalGraph{strengths: strengths}
+
+	nodes := map[string]bool{}
+	for e := range strengths {
+		nodes[e.effect] = true
+		nodes[e.cause] = true
+	}
+
+	g.ids = slices.Sorted(maps.Keys(nodes))
+
+	costs := simple.NewWeightedDirectedGraph(0, math.Inf(1))
+	for n := range g.ids {
+		costs.AddNode(simple.Node(n))
+	}
+
+	for e, strength := range strengths {
+		if e.effect != e.cause && strength > 0 {
+			costs.SetWeightedEdge(simple.WeightedEdge{F: simple.Node(g.index(e.effect)), T: simple.Node(g.index(e.cause)), W: -math.Log(min(1, strength))})
+		}
+	}
+
+	for n := range g.ids {
+		g.paths = append(g.paths, path.DijkstraFrom(simple.Node(n), costs))
+	}
+
+	return g
+}
+
+func (g *causalGraph) index(id string) int {
+	n, _ := slices.BinarySearch(g.ids, id)
+	return n
+}
+
+// strength returns the product of the strengths along the strongest path between two nodes, or 0 if there is no path.
+func (g *causalGraph) strength(effect, cause string) float64 {
+	return math.Exp(-g.paths[g.index(effect)].WeightTo(int64(g.index(cause))))
+}
+
+// root is a node with the strength by which it accounts for an effect.
+type root struct {
+	id       string
+	strength float64
+}
+
+// roots returns the effect and its direct and indirect causes, strongest first. Each keeps the part of the effect that none
+// of its own causes explains. Within a cycle no node lacks a cause, so only the edges that leave the cycle count.
+func (g *causalGraph) roots(effect string) (roots []root) {
+	for _, id := range g.ids {
+		var explained float64
+
+		for _, next := range g.ids {
+			if g.strength(next, id) == 0 {
+				explained = max(explained, g.strengths[edge{id, next}])
+			}
+		}
+
+		if strength := g.strength(effect, id) * (1 - explained); strength > 0 {
+			roots = append(roots, root{id, strength})
+		}
+	}
+
+	slices.SortStableFunc(roots, func(a, b root) int { return cmp.Compare(b.strength, a.strength) })
+
+	return roots
+}

@@ -1,0 +1,225 @@
+package cause
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/stats/bayesnet"
+)
+
+const (
+	// leak is the probability of a symptom that a fault type does not list.
+	leak = 0.05
+	// minLabelShare is the part of the harm of an entity below which a fact does not determine its fault type.
+	minLabelShare = 0.2
+)
+
+// Label is the fault type of a candidate. It selects advice and playbooks.
+type Label struct {
+	// Mechanism is the way in which the entity fails. It is the type knowledge.Unknown if no other has its symptoms.
+	Mechanism *knowledge.Fault
+	// Trigger is the origin of that fault, such as a deploy, or nil.
+	Trigger *knowledge.Fault
+	// Symptom is the symptom that defines Mechanism, or nil.
+	Symptom *knowledge.Symptom
+	// Defining has the facts that Mechanism requires, and TriggerFact the fact that Trigger requires.
+	Defining    []*Fact
+	TriggerFact *Fact
+}
+
+// symptoms has the strongest fact for each symptom of an entity.
+type symptoms map[symptom.Kind]*Fact
+
+func (s symptoms) add(kind symptom.Kind, f *Fact) {
+	if s[kind] == nil || f.Strength > s[kind].Strength {
+		s[kind] = f
+	}
+}
+
+// label returns the fault type that fits the symptoms of a candidate best.
+func (fs *facts) label(c *Candidate) Label {
+	base := fs.model.Knowledge
+	present := fs.symptomsOf(c)
+
+	var mechanisms, triggers []*knowledge.Fault
+
+	for _, f := range base.Faults {
+		switch {
+		case !f.AppliesTo(cmp.Or(fs.Entities[c.Entity].Kind, evidence.Service)), !present.allow(f):
+		case f.Trigger:
+			triggers = append(triggers, f)
+		default:
+			mechanisms = append(mechanisms, f)
+		}
+	}
+
+	l := Label{Mechanism: cmp.Or(fs.mostProbable(c.Entity, mechanisms, present), base.Fault(knowledge.Unknown))}
+
+	for _, kind := range present.defining(l.Mechanism) {
+		l.Symptom = cmp.Or(l.Symptom, base.Symptom(kind))
+		l.Defining = append(l.Defining, present[kind])
+	}
+
+	if l.Trigger = fs.mostProbable(c.Entity, triggers, present); l.Trigger != nil {
+		l.TriggerFact = present[present.defining(l.Trigger)[0]]
+	}
+
+	for _, f := range c.Facts {
+		stated := base.Fault(knowledge.Kind(f.Symptom))
+
+		// A change or a replica of the earlier incident says nothing about this one.
+		if f.Source == Correction && stated != nil && !stated.Trigger && stated.Kind != knowledge.Unknown {
+			l = Label{Mechanism: stated}
+		}
+	}
+
+	return l
+}
+
+// symptomsOf returns the clear symptoms of a candidate, and the symptoms that the knowledge base finds in their texts and metrics.
+func (fs *facts) symptomsOf(c *Candidate) symptoms {
+	present := symptoms{}
+	ownShare := fs.shareOf(func(f *Fact) bool { return f.Entity == c.Entity })
+	callShare := fs.shareOf(func(f *Fact) bool { return f.Caller == c.Entity })
+
+	for _, f := range fs.Facts {
+		kind := f.Symptom
+		isSame := func(other *Fact) bool { return other.Entity == f.Entity && other.Symptom == f.Symptom }
+		isMinor := f.Harm > 0 && fs.shareOf(isSame) < minLabelShare*max(ownShare, callShare)
+
+		// A call that waits in vain is no slow answer.
+		isInVain := func(other *Fact) bool {
+			return other.Symptom == symptom.Unanswered && other.Source == f.Source && other.Entity == f.Entity && 2*other.Harm >= f.Harm
+		}
+
+		switch {
+		case !f.IsClear(), isMinor, kind == Working, kind == symptom.CallLatency && slices.ContainsFunc(fs.Facts, isInVain):
+			continue
+		case f.Entity == c.Entity:
+		case f.Caller == c.Entity && f.Harm > 0 && callShare > ownShare:
+			kind = asCaller(f)
+		case slices.Contains(f.Mentions, c.Entity):
+			kind = symptom.CallErrors
+		default:
+			continue
+		}
+
+		// Every fault has error logs, so only their texts tell its type.
+		if f.Source != Logs || f.Entity != c.Entity {
+			present.add(kind, f)
+		}
+
+		// An alert on CPU usage fires only during a shortage, in which work waits.
+		if kind == symptom.CPU && f.isAlert() {
+			present.add(symptom.Latency, f)
+		}
+
+		if f.Confined == c.Entity && f.Replica != "" {
+			present.add(SomeInstances, f)
+		}
+
+		for _, s := range fs.model.Knowledge.Symptoms {
+			hasText := s.Text != nil && s.Severity == "" && f.Quote != "" && s.Text.MatchString(f.Quote)
+			hasMetric := s.Metric != nil && f.Series != nil && s.Metric.MatchString(f.Series.Name)
+
+			if hasText || hasMetric {
+				present.add(s.Name, f)
+			}
+		}
+	}
+
+	return present
+}
+
+// asCaller returns the symptom that a caller has if it is the cause of its own harmed calls.
+func asCaller(f *Fact) symptom.Kind {
+	if f.Symptom == symptom.CallLatency || f.Symptom == symptom.Transit {
+		return symptom.Latency
+	}
+
+	return symptom.Errors
+}
+
+// allow reports whether s has a symptom of each group that a fault type requires, and none that contradicts it.
+func (s symptoms) allow(f *knowledge.Fault) bool {
+	isPresent := func(kind symptom.Kind) bool { return s[kind] != nil }
+
+	for _, group := range f.Required {
+		if !slices.ContainsFunc(group, isPresent) {
+			return false
+		}
+	}
+
+	return len(f.Required) > 0 && !slices.ContainsFunc(f.Contradicting, isPresent)
+}
+
+// defining returns the symptoms that a fault type requires and s has, in the order of the knowledge base.
+func (s symptoms) defining(f *knowledge.Fault) []symptom.Kind {
+	return slices.DeleteFunc(slices.Concat(f.Required...), func(kind symptom.Kind) bool { return s[kind] == nil })
+}
+
+// specificity is 0 for a fault type that only spans or general metrics define. A text, a metric name or a bad state says
+// more, and a type that a user has defined says most.
+func (fs *facts) specificity(f *knowledge.Fault, present symptoms) int {
+	for _, kind := range present.defining(f) {
+		if s := fs.model.Knowledge.Symptom(kind); s.Text == nil && s.Metric == nil && s.Severity == "" {
+			continue
+		}
+
+		if knowledge.Default().Fault(f.Kind) == nil {
+			return 2
+		}
+		return 1
+	}
+
+	return 0
+}
+
+// mostProbable chooses among the most specific of some fault types, or returns nil if there are none. In its network, the type is
+// the parent of each symptom.
+func (fs *facts) mostProbable(id string, faults []*knowledge.Fault, present symptoms) *knowledge.Fault {
+	if len(faults) == 0 {
+		return nil
+	}
+
+	highest := 0
+	for _, f := range faults {
+		highest = max(highest, fs.specificity(f, present))
+	}
+
+	faults = slices.DeleteFunc(faults, func(f *knowledge.Fault) bool { return fs.specificity(f, present) < highest })
+
+	var total float64
+	for _, f := range faults {
+		total += f.Prior
+	}
+
+	var prior, seen []float64
+
+	for _, f := range faults {
+		prior = append(prior, f.Prior/total)
+		seen = append(seen, fs.model.timesSeen(func(entity string, kind knowledge.Kind) bool { return entity == id && kind == f.Kind }))
+	}
+
+	var network bayesnet.Network
+
+	faultType := must(network.Add(nil, [][]float64{bayesnet.Estimate(prior, 1, seen)}))
+	observed := bayesnet.Evidence{}
+
+	for _, kind := range slices.Sorted(maps.Keys(present)) {
+		var table [][]float64
+		for _, f := range faults {
+			table = append(table, bernoulli(cmp.Or(f.Expected[kind], leak)))
+		}
+
+		observed[must(network.Add([]bayesnet.Variable{faultType}, table))] = bernoulli(present[kind].Strength)
+	}
+
+	probabilities := must(network.Posterior(faultType, observed))
+
+	return faults[slices.Index(probabilities, slices.Max(probabilities))]
+}

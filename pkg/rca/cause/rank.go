@@ -1,0 +1,253 @@
+package cause
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/stats/bayesnet"
+)
+
+const (
+	// logOddsPerPoint converts points to evidence. An entity that has all harm and no rival then has a probability of 0.99.
+	logOddsPerPoint = 1.5
+	// ClearLead is the number of points by which the first candidate must exceed the second one to be the answer.
+	ClearLead = 0.5
+	// minPoints is the evidence below which an entity is no candidate.
+	minPoints = 0.3
+	// maxCandidates limits the result of Rank.
+	maxCandidates = 5
+	// priorExamples is the number of reviewed incidents that the prior of each entity and fault type is worth.
+	priorExamples = 4
+	// maxLearned limits the incidents that count for one prior. They decide a tie, but do not override facts.
+	maxLearned = 4
+)
+
+// Example is an incident whose cause a user has confirmed or corrected.
+type Example struct {
+	Entity string         `json:"entity"`
+	Kind   knowledge.Kind `json:"kind"`
+	// Keys has Fact.Key of the facts that a correction ties to the cause. IncidentID is then set too.
+	Keys       []string `json:"keys,omitempty"`
+	IncidentID string   `json:"incidentId,omitempty"`
+}
+
+// Outcome is the result of a remediation that addressed a cause.
+type Outcome struct {
+	Entity    string         `json:"entity"`
+	Kind      knowledge.Kind `json:"kind"`
+	Recovered bool           `json:"recovered"`
+}
+
+// Model holds the parameters of the ranking. The zero value is the default model.
+type Model struct {
+	// Knowledge defaults to knowledge.Default.
+	Knowledge *knowledge.Base
+	// Examples is sorted by descending time.
+	Examples []Example
+	Outcomes []Outcome
+	// Disabled is the name of a feature that is left out. The evaluation measures what that loses.
+	Disabled string
+}
+
+// timesSeen returns the number of earlier incidents that match. A remediation counts less than a statement of a user,
+// because a fault may end by itself.
+func (m Model) timesSeen(matches func(entity string, kind knowledge.Kind) bool) (n float64) {
+	const recovered, notRecovered = 0.5, -0.25
+
+	for _, e := range m.Examples {
+		if matches(e.Entity, e.Kind) {
+			n++
+		}
+	}
+
+	for _, o := range m.Outcomes {
+		switch {
+		case !matches(o.Entity, o.Kind):
+		case o.Recovered:
+			n += recovered
+		default:
+			n += notRecovered
+		}
+	}
+
+	return min(max(n, 0), maxLearned)
+}
+
+// Candidate is an entity that may be the cause.
+type Candidate struct {
+	Entity string
+	// Points is the weighted sum of its scores, and Probability its posterior. The probabilities add up to less than 1.
+	Points, Probability float64
+	// Scores has the points by feature.
+	Scores map[string]float64
+	// Facts has the facts that speak for the entity, most important first. It is not empty.
+	Facts []*Fact
+	// Share is the part of the harm that has its root in the entity.
+	Share float64
+	Label
+	// Control and OwnSignal are further witnesses, or nil. A control works although another cause would harm it. An own
+	// signal is a state or a metric of the entity itself that defines its fault type.
+	Control, OwnSignal *Fact
+}
+
+// Rank returns the most probable causes first. The result is empty if no fact speaks for any entity.
+func Rank(in Input, m Model) []Candidate {
+	m.Knowledge = cmp.Or(m.Knowledge, knowledge.Default())
+	fs := newFacts(in, m)
+
+	byFeature := map[string]scores{}
+	points := map[string]float64{}
+
+	for _, f := range features {
+		byFeature[f.name] = scores{}
+		if f.name != m.Disabled {
+			f.score(fs, byFeature[f.name])
+		}
+
+		for id, s := range byFeature[f.name] {
+			points[id] += f.weight * s.value
+		}
+	}
+
+	maps.DeleteFunc(points, func(_ string, p float64) bool { return p < minPoints })
+
+	ids := slices.Sorted(maps.Keys(points))
+	probabilities := posterior(ids, byFeature, m)
+
+	var candidates []Candidate
+	for n, id := range ids {
+		candidates = append(candidates, Candidate{Entity: id, Points: points[id], Probability: probabilities[n], Share: byFeature["graph"][id].value})
+	}
+
+	slices.SortStableFunc(candidates, func(a, b Candidate) int { return cmp.Compare(b.Probability, a.Probability) })
+	candidates = candidates[:min(len(candidates), maxCandidates)]
+
+	for n := range candidates {
+		fs.describe(&candidates[n], byFeature)
+	}
+
+	return slices.DeleteFunc(candidates, func(c Candidate) bool { return len(c.Facts) == 0 })
+}
+
+// Lead returns the number of points by which the first candidate exceeds the second one, including their priors.
+func Lead(candidates []Candidate) float64 {
+	if len(candidates) == 1 {
+		return candidates[0].Points
+	}
+
+	return math.Log(candidates[0].Probability/candidates[1].Probability) / logOddsPerPoint
+}
+
+// posterior returns the probabilities of some entities. In its network, the cause is the parent of one variable for each
+// feature, which is observed to be true. A further state of the cause stands for an entity without telemetry.
+func posterior(ids []string, byFeature map[string]scores, m Model) []float64 {
+	states := len(ids) + 1
+	uniform, seen := make([]float64, states), make([]float64, states)
+
+	for n := range uniform {
+		uniform[n] = 1 / float64(states)
+	}
+
+	for n, id := range ids {
+		seen[n] = m.timesSeen(func(entity string, _ knowledge.Kind) bool { return entity == id })
+	}
+
+	var network bayesnet.Network
+
+	cause := must(network.Add(nil, [][]float64{bayesnet.Estimate(uniform, priorExamples*float64(states), seen)}))
+	observed := bayesnet.Evidence{}
+
+	for _, f := range features {
+		var table [][]float64
+
+		for _, id := range append(slices.Clip(ids), "") {
+			table = append(table, bernoulli(math.Exp(logOddsPerPoint*f.weight*(byFeature[f.name][id].value-1))))
+		}
+
+		observed[must(network.Add([]bayesnet.Variable{cause}, table))] = bernoulli(1)
+	}
+
+	return must(network.Posterior(cause, observed))
+}
+
+// describe sets the facts, the label and the witnesses of a candidate.
+func (fs *facts) describe(c *Candidate, byFeature map[string]scores) {
+	c.Scores = map[string]float64{}
+	importance := map[*Fact]float64{}
+
+	for _, f := range features {
+		s, isScored := byFeature[f.name][c.Entity]
+		if !isScored {
+			continue
+		}
+
+		c.Scores[f.name] = f.weight * s.value
+
+		for _, used := range s.facts {
+			if _, isListed := importance[used]; !isListed {
+				c.Facts = append(c.Facts, used)
+			}
+
+			importance[used] += f.weight * min(s.value, cmp.Or(fs.shares[used], 1))
+		}
+	}
+
+	slices.SortStableFunc(c.Facts, func(a, b *Fact) int { return cmp.Compare(importance[b], importance[a]) })
+
+	c.Label = fs.label(c)
+	c.Control = fs.controlOf(c)
+	c.OwnSignal = ownSignalOf(c)
+}
+
+// controlOf returns a fact that rules out the callers of a candidate, or its dependencies, or nil.
+func (fs *facts) controlOf(c *Candidate) *Fact {
+	callers := fs.harmedCallers(c.Entity)
+
+	// A timeout or an answer does not show whose fault it is.
+	isPlain := len(c.Defining) > 0 && (c.Defining[0].Symptom == symptom.CallLatency || symptom.IsUnreachable(c.Defining[0].Quote))
+
+	for _, f := range fs.Facts {
+		// A slow replica may only share its host with the cause.
+		hasHealthyPeer := f.Confined == c.Entity && f.Harm > 0 && !f.blamesOther() && (f.Version != "" || !f.IsDelay())
+		reachesOthers := isPlain && f.Symptom == Working && f.Entity != c.Entity && slices.Contains(callers, f.Caller)
+
+		if f.IsClear() && (hasHealthyPeer || reachesOthers) {
+			return f
+		}
+	}
+
+	return nil
+}
+
+// ownSignalOf returns a fact in which a candidate reports its fault itself, or nil.
+func ownSignalOf(c *Candidate) *Fact {
+	// The fault of a dependency causes these too.
+	passedOn := []symptom.Kind{symptom.Lag, symptom.Errors, symptom.Latency, symptom.TrafficUp}
+
+	for _, f := range c.Defining {
+		// Missing telemetry has no series, and may have been lost on its way.
+		isMeasured := f.Source == Metrics && f.Series != nil && !slices.Contains(passedOn, f.Symptom)
+
+		if f.Entity == c.Entity && (f.Source == State || isMeasured) {
+			return f
+		}
+	}
+
+	return nil
+}
+
+func bernoulli(p float64) []float64 { return []float64{1 - p, p} }
+
+// must unwraps a result of package bayesnet. The networks of this package are trees whose evidence has a positive
+// probability, so an error is a programming error.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+
+	return value
+}

@@ -1,0 +1,322 @@
+package cause
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// shop returns some facts of a system in which web calls orders and search, and both of these use db. Nothing is known to use cache.
+func shop(facts ...*Fact) Input {
+	return Input{Facts: facts, Entities: map[string]Entity{
+		"web":    {Kind: evidence.Service, IsTraced: true, Dependencies: []string{"orders", "search"}},
+		"orders": {Kind: evidence.Service, IsTraced: true, Dependencies: []string{"db"}},
+		"search": {Kind: evidence.Service, IsTraced: true, Dependencies: []string{"db"}},
+		"db":     {Kind: evidence.Database},
+		"cache":  {Kind: evidence.Database},
+	}}
+}
+
+func fact(source Source, kind symptom.Kind, id string, harm float64, edits ...func(*Fact)) *Fact {
+	f := &Fact{Source: source, Symptom: kind, Entity: id, Harm: harm, Strength: 1, Text: fmt.Sprint(source, " ", kind, " ", id)}
+
+	for _, edit := range edits {
+		edit(f)
+	}
+
+	return f
+}
+
+func from(caller string) func(*Fact) { return func(f *Fact) { f.Caller = caller } }
+
+func quoting(text string, mentions ...string) func(*Fact) {
+	return func(f *Fact) {
+		f.Quote = text
+		f.Mentions = mentions
+	}
+}
+
+func withSeries(f *Fact) { f.Series = &evidence.Series{Name: "metric"} }
+
+func onReplicaOf(id string) func(*Fact) {
+	return func(f *Fact) {
+		f.Confined = id
+		f.Replica = id + "-1"
+	}
+}
+
+func firstOf(t *testing.T, in Input, m Model) Candidate {
+	t.Helper()
+
+	candidates := Rank(in, m)
+	require.NotEmpty(t, candidates)
+
+	return candidates[0]
+}
+
+// laggedSeries returns two alerts, of which the one of search repeats the noise of the one of orders a step later.
+func laggedSeries() []*Fact {
+	random := rand.New(rand.NewPCG(1, 2))
+	leader, follower := new(evidence.Series), new(evidence.Series)
+
+	var previous float64
+
+	for i := range 100 {
+		value := random.NormFloat64()
+
+		leader.Times = append(leader.Times, evidence.Time(5000*(i+1)))
+		leader.Values = append(leader.Values, value)
+		follower.Values = append(follower.Values, previous+0.1*random.NormFloat64())
+		previous = value
+	}
+
+	follower.Times = leader.Times
+
+	return []*Fact{
+		fact(Detector, symptom.Latency, "orders", 1, func(f *Fact) { f.Series = leader }),
+		fact(Detector, symptom.Latency, "search", 1.1, func(f *Fact) { f.Series = follower }),
+	}
+}
+
+func TestEachFeatureDecidesACase(t *testing.T) {
+	ownErrors := fact(Ledger, symptom.OwnErrors, "orders", 100, func(f *Fact) { f.Key = "errors of orders" })
+
+	// The two services have about the same harm, and search a little more.
+	tied := func(facts ...*Fact) []*Fact {
+		return append(facts, fact(Ledger, symptom.SelfTime, "orders", 50), fact(Ledger, symptom.SelfTime, "search", 51))
+	}
+
+	cases := map[string]struct {
+		facts []*Fact
+		want  string
+	}{
+		"charges": {[]*Fact{fact(Ledger, symptom.OwnErrors, "orders", 60), fact(Spans, symptom.OwnErrors, "search", 1000), fact(Ledger, symptom.OwnErrors, "search", 0)}, "orders"},
+		"graph":   {[]*Fact{fact(Detector, symptom.Latency, "web", 3), fact(Detector, symptom.Latency, "orders", 2)}, "orders"},
+		"silence": {tied(fact(Metrics, symptom.Silence, "orders", 0)), "orders"},
+		"states":  {tied(fact(State, "crash_loop", "orders", 0)), "orders"},
+		"logs":    {tied(fact(Logs, symptom.ErrorLogs, "orders", 0)), "orders"},
+		"metrics": {[]*Fact{fact(Ledger, symptom.SelfTime, "orders", 50), fact(Ledger, symptom.SelfTime, "search", 51), fact(Metrics, symptom.CPU, "orders", 0, withSeries)}, "orders"},
+		"mentions": {[]*Fact{
+			fact(Ledger, symptom.OwnErrors, "orders", 60, quoting("dial cache:6379", "cache"), func(f *Fact) { f.Strength = 0.8 }),
+		}, "cache"},
+		"stopped_calls": {[]*Fact{fact(Ledger, Unfinished, "orders", 60), fact(Spans, symptom.TrafficDown, "db", 0, from("orders"), func(f *Fact) { f.Strength = 0.45 }), fact(Logs, symptom.ErrorLogs, "db", 0)}, "db"},
+		"changes":       {tied(fact(Change, NewVersion, "orders", 0)), "orders"},
+		"load":          {tied(fact(Spans, symptom.TrafficUp, "orders", 0)), "orders"},
+		"replicas": {[]*Fact{
+			fact(Ledger, symptom.SelfTime, "orders", 50), fact(Ledger, symptom.SelfTime, "search", 51),
+			fact(Spans, symptom.SelfTime, "orders", 50, onReplicaOf("orders")), fact(Spans, symptom.SelfTime, "search", 51),
+		}, "orders"},
+		"other_clients": {[]*Fact{
+			fact(Ledger, symptom.CallLatency, "db", 60, from("orders")), fact(Ledger, symptom.SelfTime, "orders", 45), fact(Spans, Working, "db", 0, from("search")),
+		}, "orders"},
+		"precedence":  {laggedSeries(), "orders"},
+		"corrections": {[]*Fact{ownErrors}, "cache"},
+	}
+
+	model := Model{Examples: []Example{{Entity: "cache", Kind: knowledge.Unknown, Keys: []string{ownErrors.Key}, IncidentID: "i1"}}}
+
+	for _, name := range Features() {
+		t.Run(name, func(t *testing.T) {
+			c, hasCase := cases[name]
+			require.True(t, hasCase, "a new feature needs a case")
+
+			m := Model{}
+			if name == "corrections" {
+				m = model
+			}
+
+			assert.Equal(t, c.want, firstOf(t, shop(c.facts...), m).Entity)
+
+			m.Disabled = name
+			without := Rank(shop(c.facts...), m)
+			assert.True(t, len(without) == 0 || without[0].Entity != c.want || Lead(without) < ClearLead/10, "another feature decides this case")
+		})
+	}
+}
+
+func TestChangeOfAnUnrelatedEntityIsNoCause(t *testing.T) {
+	in := shop(fact(Ledger, symptom.OwnErrors, "orders", 100), fact(Change, NewVersion, "search", 0))
+
+	candidates := Rank(in, Model{})
+	require.Equal(t, "orders", candidates[0].Entity)
+	assert.Nil(t, candidates[0].Trigger)
+	assert.Greater(t, Lead(candidates), ClearLead)
+}
+
+func TestRepeatedCallsAreTheFaultOfTheCallerIfTheCalleeWorks(t *testing.T) {
+	for calleeHarm, want := range map[float64]string{1: "web", 200: "orders"} {
+		in := shop(
+			fact(Ledger, symptom.CallLatency, "orders", 100, from("web")), fact(Ledger, symptom.SelfTime, "orders", calleeHarm),
+			fact(Spans, MoreCalls, "web", 0), fact(Spans, symptom.TrafficUp, "orders", 0),
+		)
+
+		assert.Equal(t, want, firstOf(t, in, Model{}).Entity)
+	}
+}
+
+func TestChangedCallerIsTheCauseOfRefusedStatementsButNotOfRefusedConnections(t *testing.T) {
+	for quote, want := range map[string]string{`column "venue" does not exist`: "orders", "connection refused": "db"} {
+		deploy := fact(Change, NewVersion, "orders", 0, func(f *Fact) { f.Strength = 0.8 })
+		in := shop(fact(Ledger, symptom.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy)
+
+		candidates := Rank(in, Model{})
+		assert.Equal(t, want, candidates[0].Entity)
+		assert.Greater(t, Lead(candidates), ClearLead)
+	}
+}
+
+func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
+	for namespace, want := range map[string]string{"shop": "cache", "": "cache", "other": "orders"} {
+		in := shop(fact(Ledger, symptom.SelfTime, "orders", 100), fact(State, "crash_loop", "cache", 0))
+		in.Entities["orders"] = Entity{Kind: evidence.Service, IsTraced: true, Namespace: "shop"}
+		in.Entities["cache"] = Entity{Kind: evidence.Database, Namespace: namespace}
+
+		assert.Equal(t, want, firstOf(t, in, Model{}).Entity, namespace)
+	}
+}
+
+func TestFaultTypeComesFromTheKnowledgeBase(t *testing.T) {
+	slow := fact(Ledger, symptom.SelfTime, "orders", 100)
+
+	for want, facts := range map[knowledge.Kind][]*Fact{
+		"slow_code":       {slow},
+		"cpu":             {slow, fact(Metrics, symptom.CPU, "orders", 0, withSeries)},
+		"errors":          {fact(Ledger, symptom.OwnErrors, "orders", 100), fact(Metrics, symptom.CPU, "orders", 0, withSeries)},
+		"down":            {fact(Ledger, symptom.Unanswered, "orders", 100, from("web"))},
+		knowledge.Unknown: {fact(Detector, symptom.Metric, "orders", 1)},
+	} {
+		assert.Equal(t, want, firstOf(t, shop(facts...), Model{}).Mechanism.Kind)
+	}
+}
+
+func TestOnlyARefusedCallHasAControl(t *testing.T) {
+	for quote, hasControl := range map[string]bool{"connection refused": true, "context deadline exceeded": false, "HTTP 502": false} {
+		in := shop(fact(Ledger, symptom.Unanswered, "orders", 100, from("web"), quoting(quote)), fact(Spans, Working, "search", 0, from("web")))
+		assert.Equal(t, hasControl, firstOf(t, in, Model{}).Control != nil, quote)
+	}
+}
+
+func TestLatestCorrectionOfAFactApplies(t *testing.T) {
+	in := shop(fact(Ledger, symptom.OwnErrors, "orders", 100, func(f *Fact) { f.Key = "a" }))
+
+	correction := func(id string, keys ...string) Example {
+		return Example{Entity: id, Kind: knowledge.Unknown, Keys: keys, IncidentID: "i1"}
+	}
+
+	assert.Equal(t, "db", firstOf(t, in, Model{Examples: []Example{correction("db", "a"), correction("cache", "a"), correction("cache", "a")}}).Entity)
+	assert.Equal(t, "orders", firstOf(t, in, Model{Examples: []Example{correction("db", "b")}}).Entity)
+	assert.Equal(t, "orders", firstOf(t, in, Model{Examples: []Example{correction("db", "a", "b")}}).Entity, "half of the facts")
+}
+
+func TestEarlierIncidentsDecideOnlyATie(t *testing.T) {
+	m := Model{Examples: slices.Repeat([]Example{{Entity: "orders", Kind: "errors"}}, 50)}
+
+	for harm, want := range map[float64]string{48: "orders", 20: "search"} {
+		in := shop(fact(Ledger, symptom.OwnErrors, "orders", harm), fact(Ledger, symptom.OwnErrors, "search", 100-harm))
+		assert.Equal(t, want, firstOf(t, in, m).Entity)
+	}
+}
+
+func drawFacts(t *rapid.T) (facts []*Fact) {
+	ids := rapid.SampledFrom([]string{"web", "orders", "search", "db", "cache", "absent"})
+	sources := rapid.SampledFrom([]Source{Ledger, Detector, Spans, Logs, Metrics, State, Change})
+	kinds := rapid.SampledFrom([]symptom.Kind{
+		symptom.OwnErrors, symptom.Latency, symptom.CallLatency, symptom.Unanswered, symptom.Silence, symptom.TrafficDown, symptom.TrafficUp,
+		symptom.CPU, Unfinished, Working, NewVersion, NewAddress, Restart,
+	})
+
+	for range rapid.IntRange(0, 12).Draw(t, "facts") {
+		f := fact(sources.Draw(t, "source"), kinds.Draw(t, "symptom"), ids.Draw(t, "entity"), float64(rapid.IntRange(0, 100).Draw(t, "harm")), withSeries)
+		f.Strength = float64(rapid.IntRange(0, 4).Draw(t, "strength")) / 4
+		f.Mentions = rapid.SliceOfN(ids, 0, 1).Draw(t, "mentions")
+
+		if rapid.Bool().Draw(t, "is of calls") {
+			f.Caller = ids.Draw(t, "caller")
+		}
+
+		facts = append(facts, f)
+	}
+
+	return facts
+}
+
+// Without examples, the posterior of the network has a closed form: the odds of two entities follow from their points.
+func TestProbabilitiesMatchThePoints(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := shop(drawFacts(t)...)
+		require.NoError(t, in.Validate())
+
+		candidates := Rank(in, Model{})
+
+		var total float64
+
+		for _, c := range candidates {
+			total += c.Probability
+
+			require.NotEmpty(t, c.Facts)
+			require.InDelta(t, logOddsPerPoint*(candidates[0].Points-c.Points), math.Log(candidates[0].Probability/c.Probability), 1e-9)
+		}
+
+		require.Less(t, total, 1.0)
+	})
+}
+
+// The reference tries every path.
+func TestStrongestPathsMatchAnExhaustiveSearch(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		ids := rapid.SampledFrom([]string{"a", "b", "c", "d", "e"})
+		edges := map[edge]float64{}
+
+		for range rapid.IntRange(1, 12).Draw(t, "edges") {
+			edges[edge{ids.Draw(t, "effect"), ids.Draw(t, "cause")}] = float64(rapid.IntRange(0, 10).Draw(t, "strength")) / 10
+		}
+
+		g := newCausalGraph(edges)
+
+		var search func(path []string, to string) float64
+
+		search = func(path []string, to string) (best float64) {
+			last := path[len(path)-1]
+			if last == to {
+				return 1
+			}
+
+			for _, next := range g.ids {
+				if !slices.Contains(path, next) {
+					best = max(best, edges[edge{last, next}]*search(append(slices.Clip(path), next), to))
+				}
+			}
+
+			return best
+		}
+
+		for _, effect := range g.ids {
+			require.NotEmpty(t, g.roots(effect), "a cycle also has a root")
+
+			for _, cause := range g.ids {
+				require.InDelta(t, search([]string{effect}, cause), g.strength(effect, cause), 1e-9)
+			}
+		}
+	})
+}
+
+func TestValidateRejectsFactsThatCannotBeRanked(t *testing.T) {
+	for want, f := range map[string]*Fact{
+		"has no entity":   nil,
+		"strength must":   {Entity: "a", Strength: math.NaN()},
+		"harm must":       {Entity: "a", Harm: -1},
+		"its series must": {Entity: "a", Series: &evidence.Series{Times: []evidence.Time{1}}},
+	} {
+		assert.ErrorContains(t, Input{Facts: []*Fact{f}}.Validate(), want)
+	}
+}

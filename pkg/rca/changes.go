@@ -1,0 +1,235 @@
+package rca
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/cause"
+	"github.com/triflow/triflow/pkg/rca/change"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/result"
+	"github.com/triflow/triflow/pkg/rca/series"
+)
+
+const (
+	// timingStrength is the strength of a change that only timing connects with the harm.
+	timingStrength = 0.8
+	// minHealthyTime is the time without harm that clears a version.
+	minHealthyTime = baseline.Smoothing
+	// maxChangeDelay is the time that a change may need to cause harm.
+	maxChangeDelay = time.Minute
+	// maxRollout is the time after which a version is assumed to have replaced another whose instances are unknown.
+	maxRollout = 10 * time.Minute
+)
+
+// assessedChange is a change near a fault. fact is nil unless the change may have caused the harm.
+type assessedChange struct {
+	result.Change
+	fact *cause.Fact
+}
+
+// addChanges assesses the changes near a fault, and adds a fact for each that coincides with its start. An ongoing fault must
+// extend to the end of the snapshot, whereas lastHarm is the time of its latest harm. precision is the uncertainty of its start.
+// The other facts must have been added.
+func (c *collector) addChanges(fault evidence.Range, lastHarm evidence.Time, precision time.Duration) (all []assessedChange) {
+	for _, next := range c.snapshot.Changes {
+		if next.Time > fault.End {
+			continue
+		}
+
+		assessment, strength := c.assess(next, fault, lastHarm, precision)
+		assessed := assessedChange{Change: result.Change{Change: next, Assessment: assessment}}
+
+		// An attempted fix also coincides with the harm.
+		first := faultyDeployBefore(all, next)
+		isFix := first != nil && strength < 1 && next.Time.Sub(fault.Start).Abs() >= first.Time.Sub(fault.Start).Abs()
+
+		switch {
+		case isFix && c.continuesOn(next, first, lastHarm):
+			// A rollback must start from the version that runs.
+			assessed.Assessment = fmt.Sprintf("The harm began with version %s and continued on version %s.", first.Version, next.Version)
+			assessed.fact = first.fact
+			assessed.fact.Version = next.Version
+			assessed.fact.Text = assessed.Assessment
+		case isFix:
+			assessed.Assessment = fmt.Sprintf("The harm began with version %s, and no data shows it on version %s.", first.Version, next.Version)
+		case strength > 0:
+			if first != nil {
+				first.fact.Strength = 0
+			}
+
+			assessed.fact = changeFact(next, assessment, strength)
+			c.Facts = append(c.Facts, assessed.fact)
+		}
+
+		if assessed.fact != nil || fault.Start.Sub(next.Time) < change.Lookback {
+			all = append(all, assessed)
+		}
+	}
+
+	return all
+}
+
+func changeFact(c evidence.Change, assessment string, strength float64) *cause.Fact {
+	f := &cause.Fact{Source: cause.Change, Symptom: cause.NewConfig, Entity: c.Entity, Strength: strength, Text: assessment, Onset: c.Time}
+
+	if c.Kind == evidence.Deploy {
+		f.Symptom = cause.NewVersion
+		f.Version = c.Version
+	}
+
+	return f
+}
+
+// faultyDeployBefore returns the suspected deploy whose version a change replaces, or nil.
+func faultyDeployBefore(earlier []assessedChange, next evidence.Change) *assessedChange {
+	for i, c := range earlier {
+		isSuspected := c.fact != nil && c.fact.IsClear() && c.Kind == evidence.Deploy && c.Entity == next.Entity
+
+		if isSuspected && next.Kind == evidence.Deploy && next.Version != "" && next.Version != c.fact.Version {
+			return &earlier[i]
+		}
+	}
+
+	return nil
+}
+
+// continuesOn reports whether there was harm after a deploy had replaced a faulty version. It is false if that deploy may
+// be a rollback.
+func (c *collector) continuesOn(next evidence.Change, first *assessedChange, lastHarm evidence.Time) bool {
+	if first.Previous == "" || next.Version == first.Previous {
+		return false
+	}
+
+	var replaced evidence.Time
+
+	for _, i := range instancesOf(c.snapshot, next.Entity) {
+		if i.Version == first.fact.Version {
+			replaced = max(replaced, i.Seen.End, next.Time)
+		}
+	}
+
+	return lastHarm.Sub(cmp.Or(replaced, next.Time.Add(maxRollout))) > baseline.Propagation
+}
+
+// assess relates a change to the harm in a period. The strength is 0 unless the change may have caused the harm.
+func (c *collector) assess(next evidence.Change, fault evidence.Range, lastHarm evidence.Time, precision time.Duration) (assessment string, strength float64) {
+	name := entity.ServiceName(next.Entity)
+	delay := fault.Start.Sub(next.Time).Round(time.Second)
+
+	if next.Kind == evidence.Deploy && next.Version != "" {
+		switch c.compareVersions(next, fault) {
+		case baseline.Worse:
+			return fmt.Sprintf("Only version %s of %s has the harm, while other versions do the same work.", next.Version, name), 1
+		case baseline.Alike:
+			return fmt.Sprintf("The harm does not depend on whether a replica of %s runs version %s.", name, next.Version), 0
+		}
+	}
+
+	isHarmed := slices.ContainsFunc(c.Facts, func(f *cause.Fact) bool { return f.Harm > 0 && (f.Entity == next.Entity || f.Caller == next.Entity) })
+
+	switch {
+	case delay < -precision:
+		return fmt.Sprintf("The harm began %s before this change.", -delay), 0
+	case delay > maxChangeDelay+precision:
+		return fmt.Sprintf("There was no harm for %s after this change.", delay), 0
+	case c.measured[next.Entity] && !isHarmed:
+		return "The metrics of the requests to " + name + " show no harm.", 0
+	case next.Kind == evidence.Deploy && c.hasRecoveredWith(next, lastHarm):
+		return fmt.Sprintf("The harm ended while version %s of %s continued to run.", next.Version, name), 0
+	case !next.Kind.IsEdit(), next.Edit != nil: // package change assesses each field of an edit
+		return "No change of code or configuration is known for this event.", 0
+	}
+
+	subject := "a " + string(next.Kind) + " change of " + name
+	if next.Kind == evidence.Deploy {
+		subject = "the deploy of version " + cmp.Or(next.Version, "unknown") + " of " + name
+	}
+
+	return fmt.Sprintf("The harm began within %s of %s.", max(delay.Abs(), baseline.Resolution), subject), timingStrength
+}
+
+// compareVersions returns Worse if only the version of a deploy has the harm, and Alike if the harm does not depend on that version.
+func (c *collector) compareVersions(deploy evidence.Change, fault evidence.Range) baseline.Outcome {
+	harms := slices.DeleteFunc(slices.Clone(c.Facts), func(f *cause.Fact) bool { return f.Harm == 0 || !f.IsClear() })
+
+	for _, f := range harms {
+		switch {
+		case f.Confined == deploy.Entity && f.Version == deploy.Version:
+			return baseline.Worse
+		case f.Entity == deploy.Entity && len(f.Versions) > 1 && slices.Contains(f.Versions, deploy.Previous):
+			return baseline.Alike
+		}
+	}
+
+	cohorts := series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: map[string]bool{}}
+
+	for _, i := range instancesOf(c.snapshot, deploy.Entity) {
+		if i.Version != deploy.Version {
+			cohorts.Peers[i.ID] = true
+			continue
+		}
+
+		cohorts.Suspects[i.ID] = 0
+
+		// A replica that started later may not have had the time to fail.
+		ranThroughout := i.Seen.Start.Sub(fault.Start) <= baseline.Propagation && fault.End.Sub(i.Seen.End) <= baseline.Smoothing
+		isInOther := func(f *cause.Fact) bool { return f.Confined == deploy.Entity && f.Replica != "" && f.Replica != i.ID }
+
+		if ranThroughout && slices.ContainsFunc(harms, isInOther) {
+			return baseline.Alike
+		}
+	}
+
+	// Package diff compares the versions only in spans.
+	harms = slices.DeleteFunc(harms, func(f *cause.Fact) bool { return f.Source != cause.Detector || f.Entity != deploy.Entity })
+	if len(harms) == 0 {
+		return baseline.Unmeasured
+	}
+
+	outcome := baseline.Unmeasured
+
+	for _, d := range series.CompareCohorts(c.snapshot, deploy.Entity, cohorts, fault) {
+		if slices.ContainsFunc(harms, func(f *cause.Fact) bool { return f.Symptom == d.Kind }) {
+			outcome = max(outcome, d.Outcome)
+		}
+	}
+
+	return outcome
+}
+
+// hasRecoveredWith reports whether the version of a deploy served requests long after the end of the harm, without
+// a further change of its service.
+func (c *collector) hasRecoveredWith(deploy evidence.Change, end evidence.Time) bool {
+	for _, later := range c.snapshot.Changes {
+		isOfRollout := later.Kind == evidence.Deploy && later.Version == deploy.Version
+		if later.Entity == deploy.Entity && later.Time > deploy.Time && !isOfRollout {
+			return false
+		}
+	}
+
+	return deploy.Version != "" && slices.ContainsFunc(instancesOf(c.snapshot, deploy.Entity), func(i evidence.Instance) bool {
+		return i.Version == deploy.Version && i.Seen.End.Sub(end) >= minHealthyTime
+	})
+}
+
+// reportChanges returns the changes of a diagnosis. trigger is the fact of the change that caused the fault, or nil.
+func reportChanges(all []assessedChange, trigger *cause.Fact) (changes []result.Change) {
+	for _, c := range all {
+		switch {
+		case c.fact == nil:
+		case trigger != nil && c.fact.Entity == trigger.Entity && c.fact.Symptom == trigger.Symptom && c.fact.Version == trigger.Version:
+			c.Implicated = true
+		default:
+			c.Assessment = "This change is close in time, but other facts speak for another cause."
+		}
+
+		changes = append(changes, c.Change)
+	}
+
+	return changes
+}

@@ -1,0 +1,325 @@
+package rca
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/cause"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Query selects a period and a scope of package diff.
+type Query struct {
+	Period evidence.Range `json:"period"`
+	// Services has IDs, and Routes has span names. An empty list selects all.
+	Services []string `json:"services,omitempty"`
+	Routes   []string `json:"routes,omitempty"`
+}
+
+// Equal reports whether two queries select the same facts.
+func (q Query) Equal(other Query) bool {
+	return q.Period == other.Period && slices.Equal(q.Services, other.Services) && slices.Equal(q.Routes, other.Routes)
+}
+
+// Comparison is the result of package diff for a query. Its entities are those of the identity table. It is immutable.
+type Comparison struct {
+	Query Query `json:"query"`
+	cause.Input
+	Aliases []Alias `json:"aliases,omitempty"`
+}
+
+// Alias is another ID of an entity.
+type Alias struct {
+	ID    string `json:"id"`
+	Alias string `json:"alias"`
+	// Caller is set if the alias has this meaning only in the calls of one service, as the name of a store without an address has.
+	Caller string `json:"caller,omitempty"`
+}
+
+// FactSource returns the facts for a query, or nil if there are none. It must be safe for concurrent use.
+type FactSource func(Query) *Comparison
+
+// factPeriod returns the part of a fault whose facts are ranked. After its first minute, that part grows in a few steps,
+// so that a source can keep its answers.
+func factPeriod(fault evidence.Range) evidence.Range {
+	length := min(max(fault.Duration(), 30*time.Second), time.Minute)
+
+	for _, step := range []time.Duration{90 * time.Second, 2 * time.Minute, 3 * time.Minute, 5 * time.Minute} {
+		if step <= fault.Duration() {
+			length = step
+		}
+	}
+
+	return evidence.Range{Start: fault.Start, End: fault.Start.Add(length)}
+}
+
+// collector builds the input of a ranking. Its entities have the IDs of the snapshot wherever that has them, because plans
+// and changes refer to those.
+type collector struct {
+	cause.Input
+	snapshot   *evidence.Snapshot
+	comparison *Comparison
+	inSnapshot map[string]bool
+	// measured is set if metrics show the harm. It has the entities whose requests have metrics.
+	measured map[string]bool
+}
+
+// newCollector returns a collector with the entities of the snapshot and of the comparison, which may be nil.
+func newCollector(s *evidence.Snapshot, comparison *Comparison) *collector {
+	c := &collector{snapshot: s, comparison: cmp.Or(comparison, &Comparison{}), inSnapshot: map[string]bool{}}
+	c.Entities = map[string]cause.Entity{}
+
+	for _, e := range s.Entities {
+		c.inSnapshot[e.ID] = true
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(c.comparison.Entities)) {
+		e := c.comparison.Entities[id]
+		c.addEntity(c.fromTable(id), cause.Entity{Kind: e.Kind, IsTraced: e.IsTraced, IsUnnamed: e.IsUnnamed})
+
+		for _, used := range e.Dependencies {
+			c.addDependency(c.fromTable(id), c.fromTable(used))
+		}
+	}
+
+	c.addSnapshotEntities()
+
+	return c
+}
+
+func (c *collector) addSnapshotEntities() {
+	s := c.snapshot
+
+	for _, e := range s.Entities {
+		c.addEntity(c.resolve(e.ID, ""), cause.Entity{Kind: e.Kind, Namespace: e.Namespace})
+
+		for _, i := range e.Instances {
+			c.addDependency(c.resolve(e.ID, ""), i.Host)
+		}
+	}
+
+	for _, p := range s.Problems {
+		c.addEntity(c.resolve(p.Entity, ""), cause.Entity{Namespace: p.Object.Namespace})
+	}
+
+	for _, e := range s.Edges {
+		caller, callee := c.resolve(e.Caller, ""), c.resolve(e.Callee, e.Caller)
+		c.addDependency(caller, callee)
+
+		if e.Async && c.Entities[caller].Kind == evidence.Queue {
+			c.addDependency(callee, caller)
+		}
+	}
+
+	for i := range s.Entries {
+		for _, charge := range s.Entries[i].Charges {
+			id := c.resolve(charge.Owner, charge.Client)
+			c.addEntity(id, cause.Entity{Kind: charge.OwnerKind, IsTraced: charge.Part == evidence.PartSelf, IsUnnamed: entity.Identified(id) != id})
+			c.addDependency(charge.Client, id)
+		}
+	}
+}
+
+func (c *collector) addEntity(id string, known cause.Entity) {
+	e := c.Entities[id]
+	e.Namespace = cmp.Or(e.Namespace, known.Namespace)
+	e.IsTraced = e.IsTraced || known.IsTraced
+	e.IsUnnamed = e.IsUnnamed || known.IsUnnamed
+
+	if e.Kind == "" || e.Kind == evidence.Service {
+		e.Kind = cmp.Or(known.Kind, e.Kind)
+	}
+
+	c.Entities[id] = e
+}
+
+func (c *collector) addDependency(user, id string) {
+	if e := c.Entities[user]; user != "" && id != "" && user != id && !slices.Contains(e.Dependencies, id) {
+		e.Dependencies = append(e.Dependencies, id)
+		c.Entities[user] = e
+	}
+}
+
+// fromTable returns the ID to use for an entity of the identity table.
+func (c *collector) fromTable(id string) string {
+	if c.inSnapshot[id] {
+		return id
+	}
+
+	for _, a := range c.comparison.Aliases {
+		if a.ID == id && c.inSnapshot[a.Alias] {
+			return a.Alias
+		}
+	}
+
+	return id
+}
+
+// resolve returns the ID to use for an entity of the snapshot. caller may be empty.
+func (c *collector) resolve(id, caller string) string {
+	for _, a := range c.comparison.Aliases {
+		if a.Alias == id && (a.Caller == "" || a.Caller == caller) {
+			return c.fromTable(a.ID)
+		}
+	}
+
+	return id
+}
+
+// addCompared adds the facts of the comparison. The charges must have been added.
+func (c *collector) addCompared() {
+	for _, compared := range c.comparison.Facts {
+		f := *compared
+		f.Entity = c.fromTable(f.Entity)
+		f.Caller = c.fromTable(f.Caller)
+		f.Confined = c.fromTable(f.Confined)
+		f.Mentions = nil
+
+		for _, id := range compared.Mentions {
+			if id := c.fromTable(id); id != f.Entity && id != f.Caller {
+				f.Mentions = append(f.Mentions, id)
+			}
+		}
+
+		if f.Caller == f.Entity {
+			c.assignUnnamedCall(&f)
+		}
+
+		c.Facts = append(c.Facts, &f)
+	}
+
+	c.addSharedNodes()
+
+	for _, f := range c.Facts {
+		c.addNamedDependencies(f)
+	}
+}
+
+// addNamedDependencies adds the dependencies of its author that the quote of a fact names, unless they work. Package diff finds only
+// addresses, because the name of any entity would also match tables and users.
+func (c *collector) addNamedDependencies(f *cause.Fact) {
+	if f.Quote == "" {
+		return
+	}
+
+	author := cmp.Or(f.Caller, f.Entity)
+
+	for _, id := range c.Entities[author].Dependencies {
+		works := slices.ContainsFunc(c.Facts, func(w *cause.Fact) bool { return w.Symptom == cause.Working && w.Caller == author && w.Entity == id })
+
+		system, host, _ := strings.Cut(entity.ServiceName(id), "@")
+		isNamed := wordmatch.ContainsName(f.Quote, system) || host != "" && wordmatch.ContainsName(f.Quote, host)
+
+		if isNamed && !works && id != f.Entity && c.Entities[id].Kind != evidence.Host && !slices.Contains(f.Mentions, id) {
+			f.Mentions = append(f.Mentions, id)
+		}
+	}
+}
+
+// assignUnnamedCall gives a call whose spans name no target to the entity that the ledger charges for it, or else to the caller.
+func (c *collector) assignUnnamedCall(f *cause.Fact) {
+	for _, charge := range c.Facts {
+		if charge.Source == cause.Ledger && charge.Entity != f.Caller && entity.Identified(charge.Entity) == f.Caller {
+			f.Entity = charge.Entity
+			return
+		}
+	}
+
+	f.Caller = ""
+
+	if f.Symptom == symptom.CallLatency {
+		f.Symptom = symptom.SelfTime
+	} else if f.Harm > 0 {
+		f.Symptom = symptom.OwnErrors
+	}
+}
+
+// addSharedNodes adds a fact for each entity whose only faulty replica runs on the node of the faulty replica of another.
+func (c *collector) addSharedNodes() {
+	byNode := map[string][]string{}
+
+	for _, f := range c.Facts {
+		node := hostOf(c.snapshot, f.Confined, f.Replica)
+		if node != "" && f.IsClear() && !slices.Contains(byNode[node], f.Confined) {
+			byNode[node] = append(byNode[node], f.Confined)
+		}
+	}
+
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		ids := byNode[node]
+		if len(ids) < 2 {
+			continue
+		}
+
+		text := "The only faulty replicas of " + listNames(ids) + " run on " + node + "."
+		for _, id := range ids {
+			c.Facts = append(c.Facts, &cause.Fact{Source: cause.Spans, Symptom: cause.OneNode, Entity: id, Strength: 1, Node: node, Text: text})
+		}
+	}
+}
+
+func instancesOf(s *evidence.Snapshot, id string) []evidence.Instance {
+	for _, e := range s.Entities {
+		if e.ID == id {
+			return e.Instances
+		}
+	}
+
+	return nil
+}
+
+func (c *collector) hasOtherInstance(id, instance string) bool {
+	isOther := func(i evidence.Instance) bool { return i.ID != instance }
+	return c.Entities[id].Kind == evidence.Service && slices.ContainsFunc(instancesOf(c.snapshot, id), isOther)
+}
+
+func hostOf(s *evidence.Snapshot, id, instance string) string {
+	for _, i := range instancesOf(s, id) {
+		if i.ID == instance {
+			return i.Host
+		}
+	}
+
+	return ""
+}
+
+// addObservation adds what a detector has measured. harm is as in cause.Fact.
+func (c *collector) addObservation(source cause.Source, o symptom.Observation, harm float64) {
+	f := &cause.Fact{
+		Source: source, Symptom: o.Kind, Entity: c.resolve(o.Entity, ""), Harm: harm, Strength: o.Strength,
+		Text: o.Statement, Quote: o.ErrorText, Onset: o.Onset, Series: o.Series, IsGuessed: o.Guessed,
+	}
+
+	if subject := subjectOf(o); subject != o.Entity {
+		f.Caller = f.Entity
+		f.Entity = c.resolve(subject, o.Entity)
+	}
+
+	if source != cause.State && len(o.Instances) == 1 && c.hasOtherInstance(o.Entity, o.Instances[0]) {
+		f.Confined = f.Entity
+		f.Replica = o.Instances[0]
+	}
+	if len(o.TraceIDs) > 0 {
+		f.TraceID = o.TraceIDs[0]
+	}
+	if isRatio := o.During <= 1 && (o.Series == nil || !o.Series.Rate); isRatio && o.Kind == symptom.CallErrors {
+		f.FailureRatio = o.During
+	}
+
+	c.Facts = append(c.Facts, f)
+}
+
+// subjectOf returns the entity that has a symptom. The symptoms of calls belong to the callee, and a pool to its user.
+func subjectOf(o symptom.Observation) string {
+	if o.Kind == symptom.PoolWait || o.Kind == symptom.Retries {
+		return o.Entity
+	}
+
+	return cmp.Or(o.Peer, o.Entity)
+}

@@ -1,0 +1,461 @@
+package rca
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/cause"
+	"github.com/triflow/triflow/pkg/rca/cohort"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/result"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// maxCauses and maxEvidence keep a report short.
+	maxCauses   = 3
+	maxEvidence = 5
+	// minListedProbability omits the candidates that are far behind.
+	minListedProbability = 0.02
+	// confirmingLead is the lead, in points, that a confirmed cause needs besides its witnesses.
+	confirmingLead = 2
+	// minChargedShare is the part of the harm that must lead to a cause for the ledger to be its witness.
+	minChargedShare = 0.6
+)
+
+// teller turns a ranking into a diagnosis.
+type teller struct {
+	*collector
+	base   *knowledge.Base
+	window symptom.Window
+	// harmed is the worst harmed entity, and impact states its harm. Both may be empty.
+	harmed, impact string
+}
+
+// tell returns the diagnosis of some candidates, of which there is at least one.
+func (t *teller) tell(candidates []cause.Candidate, changes []assessedChange) Diagnosis {
+	d := Diagnosis{Window: t.window, Changes: reportChanges(changes, candidates[0].TriggerFact)}
+	lead := cause.Lead(candidates)
+
+	for n, c := range candidates {
+		isTied := lead < cause.ClearLead && len(candidates) > 1 && n < 2
+
+		if n == 0 || isTied || n < maxCauses && c.Probability >= minListedProbability {
+			d.Causes = append(d.Causes, t.causeOf(&c))
+			d.Causes[n].Tied = isTied
+		} else {
+			reason := fmt.Sprintf("Its facts give it %.1f points, against %.1f for the first cause.", c.Points, candidates[0].Points)
+			d.Rejected = append(d.Rejected, result.Rejection{Entity: c.Entity, Kind: c.Mechanism.Kind, Reason: reason})
+		}
+	}
+
+	first := &d.Causes[0]
+	t.addWitnesses(first, &candidates[0])
+
+	if len(candidates) > 1 && lead < confirmingLead {
+		first.OtherSuspect = candidates[1].Entity
+		first.LacksWitness(t.separatingCheck(&candidates[0], &candidates[1]))
+	} else if check := t.missingWitness(first, &candidates[0]); check != "" {
+		first.LacksWitness(check)
+	}
+
+	return d.Reassessed()
+}
+
+func (t *teller) causeOf(c *cause.Candidate) result.Cause {
+	fault := cmp.Or(c.Trigger, c.Mechanism)
+
+	out := result.Cause{
+		Entity: c.Entity, Kind: fault.Kind, Mechanism: c.Mechanism.Kind, Confidence: min(c.Probability, result.MaxConfidence),
+		Path: t.pathFrom(c.Entity),
+	}
+
+	if f := c.TriggerFact; f != nil {
+		out.Node = f.Node
+
+		if f.Symptom == cause.NewVersion {
+			out.Version = f.Version
+		} else {
+			out.Instances = t.replicasOf(c.Entity)
+		}
+	}
+
+	facts := t.evidenceOf(c)
+	for _, f := range facts {
+		out.Evidence = append(out.Evidence, observationOf(f))
+	}
+
+	harm := t.leadingHarm(c)
+	expand := t.placeholders(&out, c).Replace
+
+	out.ErrorText = errorTextOf(slices.Concat(c.Facts, facts, t.callsOf(c.Entity), []*cause.Fact{harm}))
+	out.Title = t.title(harm, c, out.ErrorText)
+
+	// A bad state is a fact that has a name in the knowledge base.
+	if harm.Source == cause.State && harm.Entity == c.Entity && c.Mechanism.Kind != knowledge.Unknown {
+		out.Title = expand(mechanismOf(c))
+	}
+
+	out.Hotspot = t.hotspotOf(c)
+	out.Explanation = expand(labelOf(c)) + "."
+
+	// A message has the facts of package diff in a section of their own.
+	for _, f := range facts {
+		if isListed := f.Source == cause.Spans || f.Source == cause.Logs || f.Key != ""; !isListed {
+			out.Explanation += " " + f.Text
+		}
+	}
+
+	if _, span := exampleOf(t.snapshot, t.window.Fault, isOf(c.Entity)); span != nil && out.ErrorText != "" {
+		out.Frame = span.Frame
+	}
+
+	if t.hasCharges() && c.Share > 0 {
+		out.HarmShare = fmt.Sprintf("%.0f%% of the harm leads to %s.", 100*c.Share, entity.ServiceName(c.Entity))
+	}
+
+	out.Why = t.whyChain(c, harm, facts, expand)
+
+	for _, step := range stepsOf(c) {
+		out.NextSteps = append(out.NextSteps, knowledge.Step{View: step.View, Text: expand(step.Text)})
+	}
+
+	if len(c.Defining) > 0 && c.Defining[0].IsGuessed && c.Defining[0].Series != nil {
+		text := "The meaning of " + c.Defining[0].Series.Name + " is a guess. Declare it in the knowledge base."
+		out.NextSteps = append(out.NextSteps, knowledge.Step{Text: text})
+	}
+
+	return out
+}
+
+// evidenceOf returns the facts that define the fault type of a candidate, and then its most important ones.
+func (t *teller) evidenceOf(c *cause.Candidate) (distinct []*cause.Fact) {
+	// An action needs the share of the calls that fail, which only the charges have.
+	charges := slices.DeleteFunc(slices.Clone(c.Facts), func(f *cause.Fact) bool { return f.Source != cause.Ledger })
+
+	if harm := t.leadingHarm(c); len(charges) == 0 && harm.Caller == c.Entity {
+		charges = append(charges, harm)
+	}
+
+	for _, f := range slices.Concat([]*cause.Fact{c.TriggerFact}, c.Defining[:min(len(c.Defining), 1)], charges[:min(len(charges), 1)], c.Facts) {
+		isRepeated := f == nil || slices.ContainsFunc(distinct, func(other *cause.Fact) bool { return other.Text == f.Text })
+
+		if !isRepeated && len(distinct) < maxEvidence {
+			distinct = append(distinct, f)
+		}
+	}
+
+	return distinct
+}
+
+func observationOf(f *cause.Fact) symptom.Observation {
+	o := symptom.Observation{
+		Kind: f.Symptom, Entity: f.Entity, Strength: f.Strength, Onset: f.Onset, Statement: f.Text, Series: f.Series,
+		ErrorText: f.Quote, During: f.FailureRatio,
+	}
+
+	if f.Caller != "" {
+		o.Entity = f.Caller
+		o.Peer = f.Entity
+	}
+	if f.TraceID != "" {
+		o.TraceIDs = []string{f.TraceID}
+	}
+
+	return o
+}
+
+// leadingHarm returns the largest harm in a candidate or its calls, or else the largest of all harm, or else its first fact.
+func (t *teller) leadingHarm(c *cause.Candidate) *cause.Fact {
+	order := func(f *cause.Fact) []float64 {
+		isOwn := f.Entity == c.Entity || f.Caller == c.Entity
+		return []float64{float64(oneIf(f.Source != cause.Spans)), float64(oneIf(isOwn)), f.Harm}
+	}
+
+	harms := slices.DeleteFunc(slices.Clone(t.Facts), func(f *cause.Fact) bool { return f.Harm == 0 })
+	if len(harms) == 0 {
+		return c.Facts[0]
+	}
+
+	return slices.MaxFunc(harms, func(a, b *cause.Fact) int { return slices.Compare(order(a), order(b)) })
+}
+
+// callsOf returns the facts about the calls that an entity makes.
+func (t *teller) callsOf(id string) []*cause.Fact {
+	return slices.DeleteFunc(slices.Clone(t.Facts), func(f *cause.Fact) bool { return f.Caller != id })
+}
+
+// errorTextOf returns the first quote that is more than a status, or else the first.
+func errorTextOf(facts []*cause.Fact) (text string) {
+	var quotes []string
+
+	for _, f := range facts {
+		if f.IsClear() && min(symptom.Specificity(f.Quote), symptom.TimeoutText) > symptom.Specificity(text) {
+			text = f.Quote
+		}
+
+		quotes = append(quotes, f.Quote)
+	}
+
+	return symptom.WithReason(text, quotes)
+}
+
+// hotspotOf returns the source of the added load of a candidate, or else the step with its largest harm, or nil.
+func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
+	for _, f := range c.Facts {
+		if f.Symptom == symptom.TrafficUp && c.Mechanism.Kind == knowledge.Overload {
+			return t.sourceOf(f)
+		}
+	}
+
+	at := slices.IndexFunc(c.Facts, func(f *cause.Fact) bool { return f.Source == cause.Spans && f.Harm > 0 })
+	if at < 0 || c.Facts[at].Step == nil || !c.Facts[at].IsClear() {
+		return nil
+	}
+
+	step := c.Facts[at].Step
+	duration := func(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
+
+	return &result.Hotspot{
+		Kind: step.Kind, Name: step.Name, Description: fmt.Sprintf("The most harmed %s is %s.", step.Kind, step.Name),
+		Before: duration(step.UsualSeconds), During: duration(step.Seconds), Calls: int(step.Calls), Harmed: int(step.Harmed),
+	}
+}
+
+// sourceOf returns the caller that sends the added requests of a fact, or nil.
+func (t *teller) sourceOf(added *cause.Fact) *result.Hotspot {
+	for i := range t.snapshot.Entries {
+		e := &t.snapshot.Entries[i]
+		if e.Entity != added.Entity || added.Step != nil && e.Operation != added.Step.Name {
+			continue
+		}
+
+		if source := cohort.FindSource(t.snapshot, e, t.window); source != nil {
+			return &result.Hotspot{Kind: result.SourceHotspot, Name: source.Key + "=" + source.Value, Description: source.Statement}
+		}
+	}
+
+	return nil
+}
+
+func (t *teller) replicasOf(id string) (replicas []string) {
+	for _, f := range t.Facts {
+		if f.Confined == id && f.Replica != "" && f.IsClear() && !slices.Contains(replicas, f.Replica) {
+			replicas = append(replicas, f.Replica)
+		}
+	}
+
+	slices.Sort(replicas)
+
+	return replicas
+}
+
+func (t *teller) hasCharges() bool {
+	return slices.ContainsFunc(t.Facts, func(f *cause.Fact) bool { return f.Source == cause.Ledger })
+}
+
+// pathFrom returns a shortest chain of dependents from an entity to the worst harmed one. If there is none, it has just these two.
+func (t *teller) pathFrom(id string) []string {
+	if t.harmed == "" {
+		return []string{id}
+	}
+
+	userOf := map[string]string{t.harmed: ""}
+
+	for queue := []string{t.harmed}; len(queue) > 0; queue = queue[1:] {
+		for _, used := range t.Entities[queue[0]].Dependencies {
+			if _, isReached := userOf[used]; !isReached {
+				userOf[used] = queue[0]
+				queue = append(queue, used)
+			}
+		}
+	}
+
+	// The harmed calls show the caller, if there are several.
+	for _, f := range t.Facts {
+		if _, isReached := userOf[f.Caller]; isReached && f.Entity == id && f.Harm > 0 && f.Symptom != symptom.Lag {
+			userOf[id] = f.Caller
+			break
+		}
+	}
+
+	path := []string{id}
+	for next := userOf[id]; next != "" && !slices.Contains(path, next); next = userOf[next] {
+		path = append(path, next)
+	}
+
+	if !slices.Contains(path, t.harmed) {
+		path = append(path, t.harmed)
+	}
+
+	return path
+}
+
+// labelOf returns the name of the fault type of a candidate as a clause, with placeholders.
+func labelOf(c *cause.Candidate) string {
+	if c.Trigger != nil {
+		return c.Trigger.Title
+	}
+
+	return mechanismOf(c)
+}
+
+// mechanismOf is like labelOf, but ignores the trigger.
+func mechanismOf(c *cause.Candidate) string {
+	if c.Symptom != nil && c.Symptom.Title != "" {
+		return c.Symptom.Title
+	}
+
+	return c.Mechanism.Title
+}
+
+// stepsOf returns the advice for a candidate, with placeholders.
+func stepsOf(c *cause.Candidate) (steps []knowledge.Step) {
+	if c.Trigger != nil {
+		steps = append(steps, c.Trigger.NextSteps...)
+	}
+	if c.Symptom != nil {
+		steps = append(steps, c.Symptom.NextSteps...)
+	}
+
+	// The advice for an outage does not apply to a dependency that answers.
+	isAnswered := c.Symptom != nil && c.Symptom.Name == cause.FailedCalls
+	isCovered := c.Trigger != nil && c.Mechanism.Kind == knowledge.Unknown
+
+	if !isAnswered && !isCovered {
+		steps = append(steps, c.Mechanism.NextSteps...)
+	}
+
+	return steps
+}
+
+// placeholders returns the replacements in the texts of the knowledge base.
+func (t *teller) placeholders(out *result.Cause, c *cause.Candidate) *strings.Replacer {
+	peer := "a dependency"
+
+	stores := slices.DeleteFunc(slices.Clone(t.Entities[c.Entity].Dependencies), func(id string) bool { return t.Entities[id].Kind != evidence.Database })
+	if len(stores) == 1 {
+		peer = entity.ServiceName(stores[0])
+	}
+
+	version := []string{"Version {version}", "The new version", "version {version}", "the new version"}
+	if out.Version != "" {
+		version = nil
+	}
+
+	return strings.NewReplacer(append(version,
+		"{entity}", entity.ServiceName(c.Entity), "{peer}", peer, "{condition}", "faulty", "{instance}", strings.Join(out.Instances, " and "),
+		"{version}", cmp.Or(out.Version, "unknown"), "{node}", out.Node,
+	)...)
+}
+
+// whyChain leads from the harm to the trigger of a candidate. Each step has a fact that no earlier step has used.
+func (t *teller) whyChain(c *cause.Candidate, harm *cause.Fact, facts []*cause.Fact, expand func(string) string) (steps []result.Step) {
+	used := map[string]bool{}
+
+	add := func(question, answer string, choices ...*cause.Fact) {
+		for _, f := range choices {
+			if f != nil && f.Text != "" && !used[f.Text] {
+				used[f.Text] = true
+				steps = append(steps, result.Step{Question: question, Answer: answer, Entity: f.Entity, Evidence: observationOf(f)})
+
+				return
+			}
+		}
+	}
+
+	add("Who is harmed?", "The callers of "+entity.ServiceName(t.harmed)+".", &cause.Fact{Symptom: harm.Symptom, Entity: t.harmed, Text: t.impact})
+
+	if harm.Harm > 0 {
+		add("Where does the harm arise?", "In "+entity.ServiceName(harm.Entity)+".", harm)
+	}
+
+	others := slices.DeleteFunc(slices.Concat(c.Defining, facts), func(f *cause.Fact) bool { return f == c.TriggerFact })
+	add("How does it arise?", expand(c.Mechanism.Why), others...)
+
+	if c.Trigger != nil {
+		add("What changed?", expand(c.Trigger.Why), c.TriggerFact)
+	}
+
+	return steps
+}
+
+func (t *teller) addWitnesses(out *result.Cause, c *cause.Candidate) {
+	add := func(kind result.WitnessKind, statement string) {
+		out.Witnesses = append(out.Witnesses, result.Witness{Kind: kind, Statement: statement})
+	}
+
+	if t.hasCharges() && c.Share >= minChargedShare {
+		add(result.ChargeWitness, out.HarmShare)
+	}
+
+	if f := c.Control; f != nil && f.Confined != "" {
+		add(result.ControlWitness, "The other replicas or versions of "+entity.ServiceName(c.Entity)+" do the same work without harm.")
+	} else if f != nil {
+		add(result.ControlWitness, f.Text)
+	}
+
+	if c.OwnSignal != nil {
+		add(result.StateWitness, c.OwnSignal.Text)
+	}
+}
+
+// missingWitness returns the check that would confirm a cause, or "" if it has its two witnesses. A bad state needs no other.
+func (t *teller) missingWitness(out *result.Cause, c *cause.Candidate) string {
+	name := entity.ServiceName(c.Entity)
+
+	isCharged := len(out.Witnesses) > 0 && out.Witnesses[0].Kind == result.ChargeWitness
+
+	// An exporter that cannot connect may have the fault itself.
+	own := c.OwnSignal
+	isState := own != nil && own.Source == cause.State && own.Harm > 0 && own.Symptom != symptom.Unreachable
+
+	switch {
+	case c.TriggerFact != nil && c.TriggerFact.Source == cause.Change && c.TriggerFact.Strength < 1:
+		return "Only timing connects the change with the fault. Check whether the symptoms end when it is undone."
+	case isState:
+		return ""
+	case !isCharged && t.hasCharges():
+		return "No span leads to " + name + ". Trace the calls to it, or check whether its other clients are harmed too."
+	case !isCharged:
+		return "No traced request shows this harm. Send traces, or check whether the symptoms began in " + name + "."
+	case len(out.Witnesses) < 2:
+		return "Send the logs and metrics of " + name + ", or check whether its other callers are harmed too."
+	}
+
+	return ""
+}
+
+// separatingCheck returns a check that decides between two candidates.
+func (t *teller) separatingCheck(a, b *cause.Candidate) string {
+	for _, pair := range [][2]*cause.Candidate{{a, b}, {b, a}} {
+		if f := pair[0].TriggerFact; f != nil && f.Source == cause.Change {
+			return fmt.Sprintf("Undo the change of %s. If the harm continues, the fault is in %s.", entity.ServiceName(pair[0].Entity), entity.ServiceName(pair[1].Entity))
+		}
+	}
+
+	for _, pair := range [][2]string{{a.Entity, b.Entity}, {b.Entity, a.Entity}} {
+		if slices.Contains(t.Entities[pair[0]].Dependencies, pair[1]) {
+			return fmt.Sprintf("Send a request to %[2]s from another client. If it works, the fault is in %[1]s, and otherwise in %[2]s.",
+				entity.ServiceName(pair[0]), entity.ServiceName(pair[1]))
+		}
+	}
+
+	return fmt.Sprintf("Check whether %s or %s had its symptoms first, and whether they share a host or a dependency.",
+		entity.ServiceName(a.Entity), entity.ServiceName(b.Entity))
+}
+
+// listNames returns a phrase such as "a, b and c" for at least two IDs.
+func listNames(ids []string) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, entity.ServiceName(id))
+	}
+
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}

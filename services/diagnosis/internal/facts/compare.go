@@ -1,0 +1,205 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/cause"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/security/redact"
+)
+
+// maxRanked limits the facts of a comparison that are ranked. The most important ones come first.
+const maxRanked = 200
+
+// Compare returns the facts for a ranking, with credentials masked. It widens a scope that matches nothing. until, if
+// set, is the end of the telemetry to use.
+func (r *Reader) Compare(ctx context.Context, q rca.Query, until time.Time) (out *rca.Comparison, err error) {
+	req := Request{
+		Start: q.Period.Start.UTC(), End: q.Period.End.UTC(), Scope: diff.Scope{Services: q.Services, Routes: q.Routes},
+		mayWiden: true, until: until,
+	}
+
+	err = r.run(ctx, func(ctx context.Context, in *reading) error {
+		facts, table, err := in.compare(ctx, req)
+		if err == nil {
+			out = in.toComparison(q, facts, table)
+		}
+
+		return err
+	})
+
+	return out, err
+}
+
+func (in *reading) toComparison(q rca.Query, facts []*diff.Fact, table *identity.Table) *rca.Comparison {
+	out := &rca.Comparison{Query: q, Aliases: in.storeAliases(table)}
+	out.Entities = map[string]cause.Entity{}
+
+	for _, e := range table.Entities() {
+		described := cause.Entity{Kind: evidence.EntityKind(e.Kind), IsTraced: e.IsTraced, IsUnnamed: e.IsUnnamed()}
+
+		for _, used := range slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare) {
+			described.Dependencies = append(described.Dependencies, used.ID())
+		}
+
+		for _, alias := range slices.Sorted(maps.Keys(e.Aliases)) {
+			out.Aliases = append(out.Aliases, rca.Alias{ID: e.ID(), Alias: alias})
+		}
+
+		out.Entities[e.ID()] = described
+	}
+
+	// Without a baseline, usual errors would count as harm.
+	if len(in.Baseline) == 0 {
+		return out
+	}
+
+	instances := in.instancesByReplica()
+
+	for n, f := range facts {
+		for i := range f.Symptoms {
+			if n < maxRanked || f.Kind == diff.KindUnchanged {
+				out.Facts = append(out.Facts, toRanked(f, &f.Symptoms[i], instances))
+			}
+		}
+	}
+
+	return out
+}
+
+// storeAliases returns the entity that each service means by the peers of its calls.
+func (in *reading) storeAliases(table *identity.Table) (aliases []rca.Alias) {
+	isListed := map[rca.Alias]bool{}
+
+	for _, r := range slices.Concat(in.Rows, in.BaselineRows) {
+		if r.Peer.ID == "" || r.Peer.Address != "" || r.Callee.Service != "" {
+			continue
+		}
+
+		callee := table.Callee(&r.Key)
+		if callee == nil || callee.ID() == r.Peer.ID {
+			continue
+		}
+
+		if a := (rca.Alias{ID: callee.ID(), Alias: r.Peer.ID, Caller: r.Service}); !isListed[a] {
+			isListed[a] = true
+			aliases = append(aliases, a)
+		}
+	}
+
+	return aliases
+}
+
+// instancesByReplica returns the latest instance ID of each replica. Plans and changes refer to instances.
+func (in *reading) instancesByReplica() map[string]string {
+	instances, latest := map[string]string{}, map[string]int64{}
+
+	for _, s := range in.Senders {
+		if replica := s.Replica(); len(s.Windows) > 0 && s.Instance != "" && slices.Max(s.Windows) > latest[replica] {
+			instances[replica] = s.Instance
+			latest[replica] = slices.Max(s.Windows)
+		}
+	}
+
+	return instances
+}
+
+func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *cause.Fact {
+	out := &cause.Fact{
+		Source: cause.Spans, Symptom: symptom.Kind(s.Name), Entity: s.Entity.ID(), Caller: idOf(s.Caller), Key: s.Key(),
+		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset),
+		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(s.Quote),
+		Confined: idOf(s.Confined), Version: s.Version, Versions: s.Versions,
+	}
+
+	if s.Step != nil {
+		out.Step = new(*s.Step)
+		out.Step.Name = redact.Telemetry(s.Step.Name)
+	}
+	if s.Replica != "" {
+		out.Replica = cmp.Or(instances[s.Replica], s.Replica)
+	}
+	if len(f.Source.Traces) > 0 {
+		out.TraceID = f.Source.Traces[0].String()
+	}
+
+	for _, e := range s.Mentions {
+		out.Mentions = append(out.Mentions, e.ID())
+	}
+
+	switch f.Kind {
+	case diff.KindLog:
+		out.Source = cause.Logs
+	case diff.KindReplica:
+		out.Source = cause.Metrics
+	case diff.KindMetric:
+		out.Source = cause.Metrics
+		out.Series = toSeries(out.Entity, s.Metric)
+		out.Symptom = metricSymptom(s)
+		out.IsGuessed = s.Metric.Meaning.Guessed()
+	}
+
+	return out
+}
+
+// idOf returns "" for nil.
+func idOf(e *identity.Entity) string {
+	if e == nil {
+		return ""
+	}
+
+	return e.ID()
+}
+
+// metricSymptoms has the symptom of each class of metrics with a meaning for a fault type.
+var metricSymptoms = map[string]symptom.Kind{
+	string(semantics.Latency): symptom.Latency, string(semantics.Errors): symptom.Errors, string(semantics.Availability): symptom.Errors,
+	string(semantics.Traffic): symptom.TrafficUp, string(semantics.CPU): symptom.CPU, string(semantics.Memory): symptom.Memory,
+	string(semantics.Disk): symptom.Disk, string(semantics.Network): symptom.Network, string(semantics.Pool): symptom.PoolWait,
+	string(semantics.Lag): symptom.Lag, diff.HeldLocks: diff.HeldLocks, diff.InProgress: diff.InProgress,
+}
+
+func metricSymptom(s *diff.Symptom) symptom.Kind {
+	// An entity that does not answer its exporter is as silent as one that stops sending.
+	if state := symptom.Kind(s.Name); s.IsState && (state == symptom.Unreachable || state == symptom.FailedScrapes) {
+		return symptom.Silence
+	}
+
+	isOfCallee := s.Metric.Meaning.Client && s.Name != string(semantics.Pool)
+	repeatsSpans := s.Entity.IsTraced && s.Name == string(semantics.Traffic)
+
+	if isOfCallee || repeatsSpans {
+		return symptom.Metric
+	}
+	if s.IsState {
+		return symptom.Kind(s.Name)
+	}
+
+	return cmp.Or(metricSymptoms[s.Name], symptom.Metric)
+}
+
+func toSeries(id string, m *diff.Metric) *evidence.Series {
+	s := &evidence.Series{
+		Entity: id, Source: evidence.Metrics, Name: m.Name, Unit: m.Unit, Meaning: m.Meaning, Rate: m.IsRate, Values: m.Values,
+		Attributes: map[string]string{},
+	}
+
+	for key, value := range m.Attributes {
+		s.Attributes[key] = redact.Attribute(key, value)
+	}
+
+	for _, t := range m.Times {
+		s.Times = append(s.Times, evidence.Time(t))
+	}
+
+	return s
+}
