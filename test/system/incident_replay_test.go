@@ -26,7 +26,7 @@ const (
 // recordedRequest returns the spans and log records of the request at an offset from start.
 func recordedRequest(start time.Time, offset time.Duration) (spans, logs []byte) {
 	during := func(fault time.Duration) bool { return offset >= fault && offset < fault+recordedFaultLength }
-	rng := rand.New(rand.NewPCG(1, uint64(offset)))
+	rng := rand.New(rand.NewPCG(uint64(start.Unix()), uint64(offset)))
 	newID := func() []byte { return binary.BigEndian.AppendUint64(nil, rng.Uint64()) }
 	begin := start.Add(offset)
 	end := begin.Add(time.Duration(40_000+rng.IntN(1000)) * time.Microsecond)

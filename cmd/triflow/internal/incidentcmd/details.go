@@ -1,6 +1,7 @@
 package incidentcmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -15,13 +16,17 @@ func FormatIncident(i *diagnosisv1.Incident) string {
 	if len(i.GetCauses()) > 0 {
 		first = i.GetCauses()[0]
 	}
-	return cli.Join("\n",
+
+	head := cli.Join("\n",
 		cli.Section(i.GetTitle(), summary(i, first)),
 		formatDifference(i.GetDifference(), maxIncidentFacts),
 		cli.Section("Second opinion", secondOpinion(i.GetSecondOpinion())),
-		cli.Section("Earlier incidents", earlierIncidents(i.GetHistory())),
-		cli.Section("Why-chain", whyChain(first)),
-		cli.Section("Evidence", evidence(first)),
+		cli.Section("Earlier incidents", earlierIncidents(i.GetHistory())))
+	head = cli.Join("\n", head, cli.Section("Why-chain", whyChain(first, head)))
+
+	return cli.Join("\n",
+		head,
+		cli.Section("Evidence", evidence(first, head)),
 		cli.Section("Ranked causes", ranked(i.GetCauses())),
 		cli.Section("Rejected alternatives", rejected(i.GetRejectedCauses())),
 		cli.Section("Timeline", timeline(i.GetTimeline())),
@@ -67,7 +72,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Witnesses:", incidentreport.Witnesses(first)...)
 	}
 	if f := i.GetFeedback(); f != nil {
-		t.Field("Feedback:", formatFeedback(f), f.GetComment())
+		t.Field("Feedback:", append([]string{formatFeedback(f), f.GetComment()}, lessonsOf(f)...)...)
 	}
 	if o := first.GetObject(); o != nil {
 		t.Field("Object:", o.GetKind()+" "+cli.Join("/", o.GetNamespace(), o.GetName()))
@@ -134,30 +139,39 @@ func serviceLabels(ids []string, separator string) (text string) {
 	return text
 }
 
-func whyChain(c *diagnosisv1.Cause) (t cli.Table) {
+// whyChain omits the statements that the earlier text has.
+func whyChain(c *diagnosisv1.Cause, earlier string) (t cli.Table) {
 	for n, step := range c.GetWhyChain() {
 		t.Field(fmt.Sprintf("%d.", n+1), step.GetQuestion(), step.GetAnswer())
-		if s := step.GetEvidence().GetStatement(); !strings.Contains(step.GetAnswer(), s) {
+		if s := step.GetEvidence().GetStatement(); !strings.Contains(step.GetAnswer(), s) && !strings.Contains(earlier, s) {
 			t.Row("", s)
 		}
 	}
 	return t
 }
 
-func evidence(c *diagnosisv1.Cause) (t cli.Table) {
-	detail := func(label, value string) {
-		if value != "" {
-			t.Row("", label+": "+value)
-		}
-	}
+// evidence omits the statements and errors that the earlier text has. It ends with one example trace.
+func evidence(c *diagnosisv1.Cause, earlier string) (t cli.Table) {
+	var trace string
+
 	for _, e := range c.GetEvidence() {
-		t.Row("-", e.GetStatement())
-		detail("Error", e.GetErrorText())
-		if template := e.GetLogTemplate().GetTemplate(); !strings.Contains(e.GetStatement(), template) {
-			detail("Log template", template)
+		trace = cmp.Or(trace, e.GetTrace().GetTraceId())
+
+		if strings.Contains(earlier, e.GetStatement()) {
+			continue
 		}
-		detail("Trace", e.GetTrace().GetTraceId())
+
+		t.Row("-", e.GetStatement())
+
+		if text := e.GetErrorText(); !strings.Contains(earlier+e.GetStatement(), text) {
+			t.Row("", "Error: "+text)
+		}
 	}
+
+	if trace != "" {
+		t.Row("-", "Example trace: "+trace)
+	}
+
 	return t
 }
 

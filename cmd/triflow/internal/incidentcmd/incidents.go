@@ -4,7 +4,6 @@ package incidentcmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -131,15 +130,6 @@ type updateArgs struct {
 	Comment string `help:"Note to store with the incident."`
 }
 
-func (a updateArgs) submitFeedback(ctx context.Context, out io.Writer, req *diagnosisv1.SubmitFeedbackRequest) error {
-	req.Id, req.Comment = a.ID, a.Comment
-	resp, err := a.Diagnosis().SubmitFeedback(ctx, connect.NewRequest(req))
-	if err != nil {
-		return fmt.Errorf("submit feedback: %w", err)
-	}
-	return a.Write(out, resp.Msg, "Cause "+formatFeedback(resp.Msg.GetIncident().GetFeedback())+".\n")
-}
-
 type ackIncidentCmd struct{ updateArgs }
 
 // Run acknowledges the incident.
@@ -160,37 +150,6 @@ func (c resolveIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 		return fmt.Errorf("resolve incident: %w", err)
 	}
 	return c.Write(out, resp.Msg, cli.Join(" ", "Resolved", formatUserAction(resp.Msg.GetIncident().GetManualResolution()))+"\n")
-}
-
-type confirmIncidentCmd struct{ updateArgs }
-
-// Run confirms the first cause and prints it.
-func (c confirmIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	return c.submitFeedback(ctx, out, new(diagnosisv1.SubmitFeedbackRequest))
-}
-
-type correctIncidentCmd struct {
-	updateArgs
-	Service       string `xor:"entity" help:"Name or ID of the entity at fault. Defaults to that of the first cause. One without telemetry requires --type."`
-	SecondOpinion bool   `xor:"entity" help:"Accept the entity that the language model has named."`
-	Type          string `help:"Fault type, such as cpu or bad_deploy. Defaults to the type diagnosed for the entity."`
-}
-
-// Validate rejects an empty correction, which the API would record as a confirmation.
-func (c correctIncidentCmd) Validate() error {
-	if c.Service == "" && c.Type == "" && !c.SecondOpinion {
-		return errors.New("--service, --second-opinion or --type is required")
-	}
-	return nil
-}
-
-// Run records the cause and prints it.
-func (c correctIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	if c.SecondOpinion {
-		return c.acceptOpinion(ctx, out)
-	}
-
-	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: c.Service, FaultType: c.Type})
 }
 
 type exportIncidentCmd struct {

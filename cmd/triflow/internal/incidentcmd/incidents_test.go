@@ -80,7 +80,7 @@ func TestIncidentsJSONIncludesAllPages(t *testing.T) {
 func TestCorrectionRequiresServiceOrType(t *testing.T) {
 	code, _, stderr := triflow("incidents", "correct", "i1")
 	require.Equal(t, cli.ExitUsage, code)
-	require.Contains(t, stderr, "--service, --second-opinion or --type is required")
+	require.Contains(t, stderr, "--service, --second-opinion, --type or --remove is required")
 }
 
 func TestAcknowledgeAndResolve(t *testing.T) {

@@ -52,7 +52,7 @@ Why-chain
 
 Evidence
   -  Errors rose.
-     Trace: 0af7
+  -  Example trace: 0af7
 
 Ranked causes
   1.  cart (errors) (tied)

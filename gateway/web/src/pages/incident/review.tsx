@@ -7,6 +7,7 @@ import { RelativeTime, Section } from "../../components/page";
 import { QueryView } from "../../components/states";
 import { Status } from "../../components/status";
 import { type Cause, CauseKind, DispositionKind, type Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Fact } from "../../gen/triflow/diagnosis/v1/diff_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
 import { causeLabel, dispositionLabel } from "../../model/incident";
@@ -25,14 +26,25 @@ export function ReviewNotes({ incident }: { incident: Incident }) {
   return (
     <>
       {feedback && (
-        <p class="state-line name" role="status">
+        <div class="state-line name" role="status">
           <Status tone={feedback.confirmed ? "good" : "warn"} soft>
             {`${feedback.confirmed ? "Confirmed" : "Corrected"} by ${feedback.actor}`}
           </Status>
           <strong>{causeLabel(feedback)}</strong>
           {feedback.withoutTelemetry && <span class="muted">sent no telemetry</span>}
           {feedback.comment}
-        </p>
+          <RemoveFeedback id={id} />
+          {feedback.facts.map(({ key, text }) => (
+            <span key={key} class="muted feedback-tie">
+              Tied to this cause: {text}
+            </span>
+          ))}
+          {feedback.dependency && (
+            <span class="muted feedback-tie">
+              Recorded: {feedback.dependency.from} depends on {feedback.dependency.to}.
+            </span>
+          )}
+        </div>
       )}
       {disposition && (
         <div class="state-line name" role="status">
@@ -64,6 +76,29 @@ export function ReviewNotes({ incident }: { incident: Incident }) {
           </span>
           <RemoveMark id={downgrade.falseAlarmId} viewedId={id} label="Restore severity" />
         </div>
+      )}
+    </>
+  );
+}
+
+function RemoveFeedback({ id }: { id: string }) {
+  const [open, setOpen] = useState(false);
+  if (useReadOnly()) return null;
+
+  const submit = async () => {
+    await diagnosis.deleteFeedback({ id });
+    notifyChange(ChangeKind.INCIDENT, id);
+  };
+
+  return (
+    <>
+      <button type="button" class="button is-small" onClick={() => setOpen(true)}>
+        Remove feedback
+      </button>
+      {open && (
+        <FormDialog title="Remove the feedback?" label="Remove" onSubmit={submit} onClose={() => setOpen(false)}>
+          <p>Later incidents no longer learn from it. A dependency that it has recorded is removed too.</p>
+        </FormDialog>
       )}
     </>
   );
@@ -213,7 +248,7 @@ function CommentField() {
 }
 
 /** Buttons that confirm or correct the cause. */
-function FeedbackButtons({ incident: { id, causes } }: { incident: Incident }) {
+function FeedbackButtons({ incident: { id, causes, difference } }: { incident: Incident }) {
   // The dialog keeps the cause that the user saw, even if the diagnosis is revised meanwhile.
   const [dialog, setDialog] = useState<{ confirming?: Cause }>();
   const [first] = causes;
@@ -224,7 +259,7 @@ function FeedbackButtons({ incident: { id, causes } }: { incident: Incident }) {
 
     const actual = cause
       ? { service: cause.serviceId, faultType: cause.faultType }
-      : { service: field(form, "service"), ...type };
+      : { service: field(form, "service"), ...type, ...tieOf(form) };
 
     await diagnosis.submitFeedback({ id, ...actual, comment: field(form, "comment") });
     notifyChange(ChangeKind.INCIDENT, id);
@@ -247,7 +282,7 @@ function FeedbackButtons({ incident: { id, causes } }: { incident: Incident }) {
           onSubmit={submit}
           onClose={() => setDialog(undefined)}
         >
-          {cause ? <strong>{causeLabel(cause)}</strong> : <CauseFields />}
+          {cause ? <strong>{causeLabel(cause)}</strong> : <CauseFields facts={difference?.facts ?? []} />}
           <CommentField />
           <p class="muted">Feedback is used to rank the causes of later incidents.</p>
         </FormDialog>
@@ -260,8 +295,16 @@ const faultTypes = Object.entries(causeLabels)
   .filter(([kind]) => Number(kind) !== CauseKind.UNSPECIFIED)
   .sort((a, b) => a[1].localeCompare(b[1]));
 
-function CauseFields() {
+/** The optional fields of a correction. Empty ones are omitted, so that the server applies its defaults. */
+function tieOf(form: FormData) {
+  const [key, dependent] = [field(form, "fact"), field(form, "dependent")];
+  return { ...(key && { factKeys: [key] }), ...(dependent && { dependent }) };
+}
+
+function CauseFields({ facts }: { facts: Fact[] }) {
   const [kind, setKind] = useState(CauseKind.UNKNOWN);
+  // The options stay the same while the dialog is open, even if the facts are counted again.
+  const [choices] = useState(facts.filter((fact) => fact.key));
 
   return (
     <>
@@ -282,6 +325,22 @@ function CauseFields() {
           <input name="type" required />
         </label>
       )}
+      {choices.length > 0 && (
+        <label class="field">
+          Later incidents with this fact have this cause
+          <select name="fact" class="feedback-fact">
+            {choices.map(({ key, text }) => (
+              <option key={key} value={key}>
+                {text}
+              </option>
+            ))}
+          </select>
+        </label>
+      )}
+      <label class="field">
+        Used without spans by (optional)
+        <input name="dependent" placeholder="Name of the harmed service" />
+      </label>
     </>
   );
 }
