@@ -242,8 +242,9 @@ func (g *Grouping) haveSameCause(effect, cause *group.Incident) bool {
 
 	id := causeOf(b.Incident)
 
-	// Minor harm has few facts, so its ranking is less certain.
-	isSuspect := func(c Cause) bool { return c.Entity == id && (c.Tied || a.Severity == incident.Info) }
+	// Minor harm has few facts, so its ranking is less certain. It may be a part of other harm of its kind.
+	isMinor := a.Severity == incident.Info && a.Episodes[0].Kind == b.Episodes[0].Kind
+	isSuspect := func(c Cause) bool { return c.Entity == id && (c.Tied || isMinor) }
 	isCandidate := causeOf(a.Incident) == id || slices.ContainsFunc(a.Diagnosis.Causes, isSuspect)
 
 	if id == "" || !isCandidate || causeOf(a.Incident) != id && !g.detection.areRelated(a, b) {
@@ -300,7 +301,9 @@ func (d *Detection) hides(front, behind *Finding) bool {
 		return false
 	}
 
-	isStore := behind.Diagnosis.Facts.Entities[b.Owner].Kind == evidence.Database
+	other := behind.Diagnosis.Facts.Entities[b.Owner]
+
+	isStore := other.Kind == evidence.Database && !other.IsTraced
 	if isStore && front.Diagnosis.Facts.HasHiddenStore(a.Owner) && a.SharesNamespace(b) && owner.BeganTogether(a, b) {
 		return true
 	}

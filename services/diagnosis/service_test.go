@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -253,6 +254,11 @@ func TestBundleReproducesIncident(t *testing.T) {
 	got[0].Alerts = want.GetAlerts()
 	got[0].Difference = want.GetDifference() // a bundle has no summaries
 	anomalies.Link(got[0])
+
+	// A bundle has no earlier diagnoses.
+	want.Timeline = slices.DeleteFunc(want.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool {
+		return e.GetKind() == diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED
+	})
 	require.Equal(t, want.String(), got[0].String())
 
 	_, err = h.server.DeleteEvidence(t.Context(), &diagnosisv1.DeleteEvidenceRequest{})
