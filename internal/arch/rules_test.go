@@ -171,12 +171,6 @@ func (f file) mayImport(to string) bool {
 	top, _, _ := strings.Cut(f.pkg, "/")
 	service, from := splitService(f.pkg)
 
-	// The answers for systems with traces do not depend on the code for those without.
-	const fallback = "pkg/rca/fallback"
-	if within(to, fallback) && strings.HasPrefix(f.pkg, "pkg/rca/") && !within(f.pkg, fallback) && !f.test {
-		return false
-	}
-
 	if !within(to, path.Join(top, service)) {
 		isTest := f.test || strings.HasSuffix(f.pkg, "test") // includes test helper packages
 		if !isTest && within(to, "internal/testing") {

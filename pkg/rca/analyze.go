@@ -7,13 +7,15 @@ import (
 	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/group"
 	"github.com/triflow/triflow/pkg/rca/incident"
 )
 
 // Incident is an incident with its diagnosis.
-type Incident = fallback.Diagnosed
+type Incident struct {
+	incident.Incident
+	Diagnosis Diagnosis `json:"diagnosis"`
+}
 
 // Analyze returns the incidents that overlap s.Range, sorted by start. known has the incidents that
 // earlier calls returned for the same tenant.
@@ -76,4 +78,13 @@ func describeChronic(i *Incident) {
 // the rest of the system needs a recent baseline.
 func withBaseline(known []incident.Known) []incident.Known {
 	return slices.DeleteFunc(slices.Clone(known), func(k incident.Known) bool { return len(k.Window.Baseline) == 0 })
+}
+
+// causeOf returns the entity of the first cause of an incident, or "".
+func causeOf(i Incident) string {
+	if len(i.Diagnosis.Causes) == 0 {
+		return ""
+	}
+
+	return i.Diagnosis.Causes[0].Entity
 }

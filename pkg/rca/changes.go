@@ -8,11 +8,10 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -29,7 +28,7 @@ const (
 // assessedChange is a change near a fault. fact is nil unless the change may have caused the harm.
 type assessedChange struct {
 	result.Change
-	fact *cause.Fact
+	fact *fact.Fact
 }
 
 // addChanges assesses the changes near a fault, and adds a fact for each that coincides with its start. An ongoing fault must
@@ -74,11 +73,11 @@ func (c *collector) addChanges(fault evidence.Range, lastHarm evidence.Time, pre
 	return all
 }
 
-func changeFact(c evidence.Change, assessment string, strength float64) *cause.Fact {
-	f := &cause.Fact{Source: cause.Change, Symptom: cause.NewConfig, Entity: c.Entity, Strength: strength, Text: assessment, Onset: c.Time}
+func changeFact(c evidence.Change, assessment string, strength float64) *fact.Fact {
+	f := &fact.Fact{Source: fact.Change, Symptom: fact.NewConfig, Entity: c.Entity, Strength: strength, Text: assessment, Onset: c.Time}
 
 	if c.Kind == evidence.Deploy {
-		f.Symptom = cause.NewVersion
+		f.Symptom = fact.NewVersion
 		f.Version = c.Version
 	}
 
@@ -123,14 +122,14 @@ func (c *collector) assess(next evidence.Change, fault evidence.Range, lastHarm 
 
 	if next.Kind == evidence.Deploy && next.Version != "" {
 		switch c.compareVersions(next, fault) {
-		case baseline.Worse:
+		case onlyInVersion:
 			return fmt.Sprintf("Only version %s of %s has the harm, while other versions do the same work.", next.Version, name), 1
-		case baseline.Alike:
+		case inAllVersions:
 			return fmt.Sprintf("The harm does not depend on whether a replica of %s runs version %s.", name, next.Version), 0
 		}
 	}
 
-	isHarmed := slices.ContainsFunc(c.Facts, func(f *cause.Fact) bool { return f.Harm > 0 && (f.Entity == next.Entity || f.Caller == next.Entity) })
+	isHarmed := slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.Harm > 0 && (f.Entity == next.Entity || f.Caller == next.Entity) })
 
 	switch {
 	case delay < -precision:
@@ -153,53 +152,43 @@ func (c *collector) assess(next evidence.Change, fault evidence.Range, lastHarm 
 	return fmt.Sprintf("The harm began within %s of %s.", max(delay.Abs(), baseline.Resolution), subject), timingStrength
 }
 
-// compareVersions returns Worse if only the version of a deploy has the harm, and Alike if the harm does not depend on that version.
-func (c *collector) compareVersions(deploy evidence.Change, fault evidence.Range) baseline.Outcome {
-	harms := slices.DeleteFunc(slices.Clone(c.Facts), func(f *cause.Fact) bool { return f.Harm == 0 || !f.IsClear() })
+// versionOutcome is the result of comparing the version of a deploy with the other versions.
+type versionOutcome int
+
+const (
+	notCompared versionOutcome = iota
+	inAllVersions
+	onlyInVersion
+)
+
+// compareVersions tells whether only the version of a deploy has the harm.
+func (c *collector) compareVersions(deploy evidence.Change, fault evidence.Range) versionOutcome {
+	harms := slices.DeleteFunc(slices.Clone(c.Facts), func(f *fact.Fact) bool { return f.Harm == 0 || !f.IsClear() })
 
 	for _, f := range harms {
 		switch {
 		case f.Confined == deploy.Entity && f.Version == deploy.Version:
-			return baseline.Worse
+			return onlyInVersion
 		case f.Entity == deploy.Entity && len(f.Versions) > 1 && slices.Contains(f.Versions, deploy.Previous):
-			return baseline.Alike
+			return inAllVersions
 		}
 	}
-
-	cohorts := series.Cohorts{Suspects: map[string]evidence.Time{}, Peers: map[string]bool{}}
 
 	for _, i := range instancesOf(c.snapshot, deploy.Entity) {
 		if i.Version != deploy.Version {
-			cohorts.Peers[i.ID] = true
 			continue
 		}
 
-		cohorts.Suspects[i.ID] = 0
-
 		// A replica that started later may not have had the time to fail.
 		ranThroughout := i.Seen.Start.Sub(fault.Start) <= baseline.Propagation && fault.End.Sub(i.Seen.End) <= baseline.Smoothing
-		isInOther := func(f *cause.Fact) bool { return f.Confined == deploy.Entity && f.Replica != "" && f.Replica != i.ID }
+		isInOther := func(f *fact.Fact) bool { return f.Confined == deploy.Entity && f.Replica != "" && f.Replica != i.ID }
 
 		if ranThroughout && slices.ContainsFunc(harms, isInOther) {
-			return baseline.Alike
+			return inAllVersions
 		}
 	}
 
-	// Package diff compares the versions only in spans.
-	harms = slices.DeleteFunc(harms, func(f *cause.Fact) bool { return f.Source != cause.Detector || f.Entity != deploy.Entity })
-	if len(harms) == 0 {
-		return baseline.Unmeasured
-	}
-
-	outcome := baseline.Unmeasured
-
-	for _, d := range series.CompareCohorts(c.snapshot, deploy.Entity, cohorts, fault) {
-		if slices.ContainsFunc(harms, func(f *cause.Fact) bool { return f.Symptom == d.Kind }) {
-			outcome = max(outcome, d.Outcome)
-		}
-	}
-
-	return outcome
+	return notCompared
 }
 
 // hasRecoveredWith reports whether the version of a deploy served requests long after the end of the harm, without
@@ -218,7 +207,7 @@ func (c *collector) hasRecoveredWith(deploy evidence.Change, end evidence.Time) 
 }
 
 // reportChanges returns the changes of a diagnosis. trigger is the fact of the change that caused the fault, or nil.
-func reportChanges(all []assessedChange, trigger *cause.Fact) (changes []result.Change) {
+func reportChanges(all []assessedChange, trigger *fact.Fact) (changes []result.Change) {
 	for _, c := range all {
 		switch {
 		case c.fact == nil:

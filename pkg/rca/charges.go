@@ -7,11 +7,9 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -24,18 +22,18 @@ const (
 )
 
 // addCharges adds one fact for each entity, caller and symptom that the ledger charges for the harm of a fault.
-func (c *collector) addCharges(f *owner.Fault) {
+func (c *collector) addCharges(f *fault) {
 	type site struct {
-		symptom        symptom.Kind
+		symptom        fact.Symptom
 		entity, caller string
 	}
 
-	bySite := map[site]*cause.Fact{}
+	bySite := map[site]*fact.Fact{}
 
 	// The shares are sorted by severity, so the worst operation describes each site.
-	for _, share := range f.Shares {
+	for _, share := range f.shares {
 		for _, next := range c.factsOf(share) {
-			if share.Grade == harm.Info {
+			if share.grade == harm.Info {
 				next.Harm *= minorFactor
 			}
 
@@ -50,12 +48,12 @@ func (c *collector) addCharges(f *owner.Fault) {
 	}
 }
 
-func (c *collector) factsOf(share owner.Share) (facts []*cause.Fact) {
+func (c *collector) factsOf(share share) (facts []*fact.Fact) {
 	if share.Kind == harm.Missing {
-		return []*cause.Fact{missingFact(share)}
+		return []*fact.Fact{missingFact(share)}
 	}
 
-	for _, charge := range share.Charges {
+	for _, charge := range share.charges {
 		switch {
 		case share.Excess(charge) <= 0:
 		case share.Kind == harm.Slow:
@@ -68,30 +66,30 @@ func (c *collector) factsOf(share owner.Share) (facts []*cause.Fact) {
 	return facts
 }
 
-func missingFact(share owner.Share) *cause.Fact {
-	f := &cause.Fact{
-		Source: cause.Ledger, Symptom: symptom.TrafficDown, Entity: share.Owner, Harm: max(1, share.Harmed), Strength: 1,
+func missingFact(share share) *fact.Fact {
+	f := &fact.Fact{
+		Source: fact.Ledger, Symptom: fact.TrafficDown, Entity: share.owner, Harm: max(1, share.Harmed), Strength: 1,
 		Text: share.String(), Onset: share.Window.Fault.Start,
 	}
 
 	switch {
 	case share.Stopped != "":
-		f.Symptom = symptom.Silence
+		f.Symptom = fact.Silence
 		f.Strength = stoppedStrength
 	case share.Hanging:
-		f.Symptom = cause.Unfinished
+		f.Symptom = fact.Unfinished
 	}
 
 	return f
 }
 
-func (c *collector) newCharge(share owner.Share, charge *evidence.Charge, kind symptom.Kind) *cause.Fact {
-	f := &cause.Fact{
-		Source: cause.Ledger, Symptom: kind, Entity: c.resolve(charge.Owner, charge.Client), Caller: charge.Client, Strength: 1,
+func (c *collector) newCharge(share share, charge *evidence.Charge, kind fact.Symptom) *fact.Fact {
+	f := &fact.Fact{
+		Source: fact.Ledger, Symptom: kind, Entity: c.resolve(charge.Owner, charge.Client), Caller: charge.Client, Strength: 1,
 		Onset: share.Window.Fault.Start, Series: share.Series([]*evidence.Charge{charge}),
 	}
 
-	isOfClient := kind == symptom.PoolWait || kind == cause.MoreCalls || kind == symptom.OwnErrors
+	isOfClient := kind == fact.PoolWait || kind == fact.MoreCalls || kind == fact.OwnErrors
 	if isOfClient && charge.Client != "" {
 		f.Entity = charge.Client
 		f.Caller = ""
@@ -100,7 +98,7 @@ func (c *collector) newCharge(share owner.Share, charge *evidence.Charge, kind s
 	return f
 }
 
-func (c *collector) failureFact(share owner.Share, charge *evidence.Charge) *cause.Fact {
+func (c *collector) failureFact(share share, charge *evidence.Charge) *fact.Fact {
 	sum := func(column []float64) float64 { return share.Entry.Sum(column, share.Window.Fault) }
 	harmed := share.Excess(charge)
 
@@ -110,7 +108,7 @@ func (c *collector) failureFact(share owner.Share, charge *evidence.Charge) *cau
 
 	if f.Caller != "" {
 		var calls float64
-		for _, other := range share.Charges {
+		for _, other := range share.charges {
 			calls += sum(other.Calls) + sum(other.FailedCalls)
 		}
 
@@ -129,40 +127,40 @@ func (c *collector) failureFact(share owner.Share, charge *evidence.Charge) *cau
 	}
 
 	// A service whose spans are missing may still answer.
-	if f.Symptom == symptom.Unanswered && symptom.IsServerError(f.Quote) {
-		f.Symptom = cause.FailedCalls
+	if f.Symptom == fact.Unanswered && fact.IsServerError(f.Quote) {
+		f.Symptom = fact.FailedCalls
 	}
 
 	return f
 }
 
 // failureSymptom returns the symptom of a charge for a counted kind of harm, given the mean time of its harmed requests.
-func failureSymptom(kind harm.Kind, charge *evidence.Charge, seconds float64) symptom.Kind {
+func failureSymptom(kind harm.Kind, charge *evidence.Charge, seconds float64) fact.Symptom {
 	switch {
 	case charge.Part == evidence.PartQueue:
-		return symptom.Lag
+		return fact.Lag
 	case charge.Part == evidence.PartSelf, kind == harm.Unfinished: // the client has not sent its usual messages
-		return symptom.OwnErrors
+		return fact.OwnErrors
 	case charge.Part == evidence.PartPool && seconds >= minPoolWaitSeconds:
-		return symptom.PoolWait
+		return fact.PoolWait
 	case kind == harm.Rejected:
-		return cause.FailedCalls
+		return fact.FailedCalls
 	case charge.Part == evidence.PartPool, charge.Part == evidence.PartDependency && charge.OwnerKind == evidence.Service:
-		return symptom.Unanswered
+		return fact.Unanswered
 	}
 
-	return symptom.CallErrors
+	return fact.CallErrors
 }
 
 // timeSymptoms has the symptom of the added time in each part.
-var timeSymptoms = map[evidence.Part]symptom.Kind{
-	evidence.PartSelf: symptom.SelfTime, evidence.PartTransit: symptom.Transit, evidence.PartPool: symptom.PoolWait,
-	evidence.PartQueue: symptom.Lag, evidence.PartDependency: symptom.CallLatency,
+var timeSymptoms = map[evidence.Part]fact.Symptom{
+	evidence.PartSelf: fact.SelfTime, evidence.PartTransit: fact.Transit, evidence.PartPool: fact.PoolWait,
+	evidence.PartQueue: fact.Lag, evidence.PartDependency: fact.CallLatency,
 }
 
 // timeFacts divides the added time of a charge into slower calls, which belong to its owner, and added calls, which belong
 // to its client.
-func (c *collector) timeFacts(share owner.Share, charge *evidence.Charge) []*cause.Fact {
+func (c *collector) timeFacts(share share, charge *evidence.Charge) []*fact.Fact {
 	sum := func(column []float64) float64 { return share.Entry.Sum(column, share.Window.Fault) }
 
 	calls, requests := sum(charge.Calls), sum(share.Entry.Timed)
@@ -186,20 +184,20 @@ func (c *collector) timeFacts(share owner.Share, charge *evidence.Charge) []*cau
 		placeOf(charge), harm.FormatSeconds(sum(charge.Seconds)/max(1, calls)), harm.FormatSeconds(usualSeconds))
 
 	if inAddedCalls == 0 {
-		return []*cause.Fact{slower}
+		return []*fact.Fact{slower}
 	}
 
-	more := c.newCharge(share, charge, cause.MoreCalls)
+	more := c.newCharge(share, charge, fact.MoreCalls)
 	more.Entity = client
 	more.Harm = inAddedCalls * perSecond
 	more.Text = fmt.Sprintf("Each request to %s leads to %.1f calls from %s to %s instead of %.1f.",
 		share.Entry.Name(), calls/requests, entity.ServiceName(client), entity.ServiceName(charge.Owner), usualCalls)
 
-	return []*cause.Fact{slower, more}
+	return []*fact.Fact{slower, more}
 }
 
 // clientOf returns the client of a charge. For the own work of a service, that is its only caller in the entry, or "".
-func clientOf(share owner.Share, charge *evidence.Charge) (client string) {
+func clientOf(share share, charge *evidence.Charge) (client string) {
 	if charge.Part != evidence.PartSelf {
 		return charge.Client
 	}
@@ -262,7 +260,7 @@ func exampleOf(s *evidence.Snapshot, r evidence.Range, matches func(*evidence.Sp
 			if !matches(span) || span.Error == "" || !r.Contains(t.Start.Add(span.Offset+span.Duration)) {
 				continue
 			}
-			if best == nil || symptom.Specificity(span.Error) >= symptom.Specificity(best.Error) {
+			if best == nil || fact.Specificity(span.Error) >= fact.Specificity(best.Error) {
 				best = span
 			}
 		}

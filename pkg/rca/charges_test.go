@@ -52,7 +52,7 @@ func TestStoryComesFromAHarmedRequestOfTheOwner(t *testing.T) {
 		cause := found.Diagnosis.Causes[0]
 		assert.Equal(t, "Calls from orders to "+database+` fail: "`+failure+`"`, cause.Title)
 		assert.Equal(t, failure, cause.ErrorText)
-		assert.Equal(t, []string{"harmed"}, cause.Evidence[0].TraceIDs)
+		assert.Equal(t, "harmed", cause.Evidence[0].TraceID)
 		assert.Equal(t, []string{database, "orders", "web"}, cause.Path)
 		assert.Contains(t, found.Impact.String(), "requests to web (POST /checkout) failed")
 	}

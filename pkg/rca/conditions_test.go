@@ -65,21 +65,11 @@ func TestIncidentLastsAsLongAsItsBacklog(t *testing.T) {
 	assert.True(t, incidents[0].Ongoing)
 }
 
-func TestConditionThatOutlastsItsFaultIsAnIncidentOfItsOwn(t *testing.T) {
+func TestMemoryThatOutlastsItsFaultDoesNotProlongIt(t *testing.T) {
 	s := loadUntil(t, "pay-fails", 290)
-	memory := addStep(s, evidence.Series{Entity: "pay", Source: evidence.Metrics, Name: "process.memory.usage", Unit: "By"}, 100e6, 900e6)
-	require.Len(t, rca.Analyze(s, rca.Model{}), 1, "a runtime may keep its memory")
-
-	for i := range memory.Values[120:] {
-		memory.Values[120+i] += 10e6 * float64(i)
-	}
+	addStep(s, evidence.Series{Entity: "pay", Source: evidence.Metrics, Name: "process.memory.usage", Unit: "By"}, 100e6, 900e6)
 
 	incidents := rca.Analyze(s, rca.Model{})
-	require.Len(t, incidents, 2, causesOf(incidents))
-
-	fault, leak := incidents[0], incidents[1]
-	assert.False(t, fault.Ongoing)
-	assert.Equal(t, "pay memory", causeOf(leak))
-	assert.Equal(t, incident.Info, leak.Severity)
-	assert.Equal(t, fault.Window.Fault.End, leak.Window.Fault.Start)
+	require.Len(t, incidents, 1, causesOf(incidents))
+	assert.False(t, incidents[0].Ongoing)
 }

@@ -3,32 +3,28 @@ package rca
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/detect"
-	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fallback"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/meter"
 )
 
 // Run is one period of harm that one detector has found. It has no diagnosis.
 type Run struct {
 	incident.Incident
 
-	// At most one of these is set, according to the detector. uncharged is an index of package fallback.
-	fault      *owner.Fault
-	uncharged  *int
-	conditions []episode.Episode
-	states     *stateGroup
+	// At most one of these is set, according to the detector.
+	fault  *fault
+	signal *signal
+	states *stateGroup
 	// latest is the last period of fault, by which it is linked.
-	latest *owner.Fault
+	latest *fault
 }
 
 // Detection is the harm that the detectors find in a snapshot. Nothing in it depends on an explanation. Callers may
@@ -43,26 +39,21 @@ type Detection struct {
 	known    []incident.Known
 	graph    incident.Graph
 	states   states
-	prepared []series.Prepared
 	// only, unless it is empty, limits an explanation to the harm in that range.
 	only evidence.Range
 
-	// faults includes the faults that ended before the range of the snapshot. newFinder measures harm.
-	faults    []*owner.Fault
-	newFinder func() *harm.Finder
-	relations *owner.Relations
-
-	uncharged  *fallback.Finder
-	conditions conditionFinder
-	// conditionEpisodes includes the conditions that belong to another run.
-	conditionEpisodes []episode.Episode
+	// faults and signals include those that ended before the range of the snapshot.
+	faults  []*fault
+	signals []*signal
+	// ratios has the results of meter.ErrorRatios so far, by entity.
+	ratios sync.Map
 }
 
 // Detect returns the harm that overlaps s.Range. known is as in Analyze.
 func Detect(s *evidence.Snapshot, m Model, known ...incident.Known) *Detection {
 	d := prepare(s, m, known)
-	d.addCharged()
-	d.addUncharged()
+	d.addFaults()
+	d.addSignals()
 	d.addStates()
 
 	return d
@@ -72,11 +63,11 @@ func Detect(s *evidence.Snapshot, m Model, known ...incident.Known) *Detection {
 // cannot be explained.
 func DetectInLedger(s *evidence.Snapshot, known ...incident.Known) *Detection {
 	d := prepare(s, Model{}, known)
-	d.addCharged()
+	d.addFaults()
 
 	// Without the other series, absent spans may be lost telemetry.
 	d.Runs = slices.DeleteFunc(d.Runs, func(r Run) bool {
-		kind := r.fault.Shares[0].Kind
+		kind := r.fault.shares[0].Kind
 		return !r.Ongoing || kind == harm.Missing || kind == harm.Unfinished
 	})
 
@@ -87,70 +78,50 @@ func DetectInLedger(s *evidence.Snapshot, known ...incident.Known) *Detection {
 func prepare(s *evidence.Snapshot, m Model, known []incident.Known) *Detection {
 	s = change.WithEdits(s)
 
-	d := &Detection{
-		snapshot: s, model: m, known: withBaseline(known), graph: incident.NewGraph(s), states: findStates(s, m), prepared: series.Prepare(s),
-	}
+	d := &Detection{snapshot: s, model: m, known: withBaseline(known), graph: incident.NewGraph(s), states: findStates(s, m)}
 	d.State = detectHarm(s, d.known)
-	d.conditions = conditionFinder{snapshot: s, graph: d.graph, known: d.known}
-
-	ratios := series.ErrorRatios(d.prepared)
-	d.newFinder = func() *harm.Finder { return harm.NewFinder(s, ratios, d.graph.Times(d.known, s.Range.Start)) }
 
 	return d
 }
 
-// addCharged adds the runs in the request ledger.
-func (d *Detection) addCharged() {
-	s := d.snapshot
-
-	finder := d.newFinder()
-
-	var periods []*owner.Fault
-
-	for _, f := range owner.Measure(s, finder, d.State) {
-		if isShutdown(s, d.states, f) || isLostTelemetry(s, d.prepared, f) {
-			continue
-		}
-
-		latest := owner.Since(s, finder, d.State, f, f.Returned)
-		periods = append(periods, latest)
-		d.faults = append(d.faults, f)
-
-		if f.Ongoing || f.Range.Overlaps(s.Range) {
-			d.Runs = append(d.Runs, Run{Incident: incidentOfFault(f), fault: f, latest: latest})
-		}
-	}
-
-	d.relations = owner.NewRelations(s, d.graph, periods)
+// newFinder returns a finder of harm for one goroutine.
+func (d *Detection) newFinder() *harm.Finder {
+	return harm.NewFinder(d.snapshot, d.errorRatios, d.graph.Times(d.known, d.snapshot.Range.Start))
 }
 
-func incidentOfFault(f *owner.Fault) incident.Incident {
-	found := incidentOf(f, symptom.Window{Fault: f.Range, Baseline: f.Shares[0].Window.Baseline})
-	found.Returned = f.Returned
-
-	return found
-}
-
-// addUncharged adds the runs in metrics, logs and sampled traces that the request ledger does not account for.
-func (d *Detection) addUncharged() {
-	s := d.snapshot
-
-	episodes := episode.Find(episode.Input{
-		Snapshot: s, Prepared: d.prepared, Known: d.graph.Times(d.known, s.Range.Start),
-		Stopped: func(entity string, r evidence.Range) bool { return d.states.wasStopped(s, entity, r) },
-	}, d.State)
-
-	d.uncharged = fallback.Find(fallback.Input{
-		Snapshot: s, Episodes: withoutPastEffects(s, d.State, episodes.Uncharged), Known: d.known, Charged: d.undiagnosed(),
-	})
-
-	for n, found := range d.uncharged.Runs {
-		d.Runs = append(d.Runs, Run{Incident: found, uncharged: &n})
+func (d *Detection) errorRatios(entity string) []*evidence.Series {
+	ratios, isKnown := d.ratios.Load(entity)
+	if !isKnown {
+		ratios = meter.ErrorRatios(d.snapshot, entity)
+		d.ratios.Store(entity, ratios)
 	}
 
-	d.conditionEpisodes = episodes.Conditions
-	d.Runs = append(d.Runs, d.conditions.find(episodes.Conditions, d.undiagnosed())...)
-	d.Runs = append(d.Runs, d.conditions.lostTelemetry(episodes.Lost, d.undiagnosed())...)
+	return ratios.([]*evidence.Series)
+}
+
+// addFaults adds the runs in the request ledger.
+func (d *Detection) addFaults() {
+	d.faults = d.measureFaults()
+
+	for _, f := range d.faults {
+		if f.ongoing || f.period.Overlaps(d.snapshot.Range) {
+			run := Run{Incident: f.describe(f.shares[0].Window.Baseline), fault: f, latest: d.measureSince(f, f.returned())}
+			run.Returned = f.returned()
+
+			d.Runs = append(d.Runs, run)
+		}
+	}
+}
+
+// addSignals adds the runs in metrics and silences. The faults must have been added.
+func (d *Detection) addSignals() {
+	d.signals = d.findSignals()
+
+	for _, s := range d.signals {
+		if !s.isEvidence && (s.Ongoing || s.Range.Overlaps(d.snapshot.Range)) {
+			d.Runs = append(d.Runs, Run{Incident: d.describeSignals([]*signal{s}, 0), signal: s})
+		}
+	}
 }
 
 // addStates adds a run for the bad states of each entity.
@@ -160,25 +131,6 @@ func (d *Detection) addStates() {
 			d.Runs = append(d.Runs, Run{Incident: g.Incident, states: g})
 		}
 	}
-}
-
-// undiagnosed returns the result of Run.undiagnosed for all runs.
-func (d *Detection) undiagnosed() (incidents []Incident) {
-	for n := range d.Runs {
-		incidents = append(incidents, d.Runs[n].undiagnosed())
-	}
-
-	return incidents
-}
-
-// undiagnosed returns r as an incident. The owner of charged harm stands in as its cause.
-func (r *Run) undiagnosed() Incident {
-	i := Incident{Incident: r.Incident}
-	if r.fault != nil {
-		i.Diagnosis.Causes = []Cause{{Entity: r.fault.Owner, Affected: r.Impact.Entities}}
-	}
-
-	return i
 }
 
 // WasStopped reports whether an entity was scaled down or stopped on purpose shortly before a time, or at about that time.
@@ -210,7 +162,7 @@ func (r *Run) observations(index int) (observations []alert.Observation) {
 		key := alert.Key{
 			Service: e.Entity, Operation: e.Operation, Owner: cmp.Or(e.Peer, e.Entity), Kind: cmp.Or(e.Harm, string(e.Kind)), Chronic: r.Chronic,
 		}
-		if e.Evidence || isObserved[key] {
+		if isObserved[key] {
 			continue
 		}
 

@@ -3,15 +3,11 @@
 //
 // Its packages form layers, each of which imports only those above it:
 //
-//	evidence                              the snapshot
-//	baseline, symptom                     what is normal for a series, and what a deviation is
-//	harm, series, flow, knowledge         who is harmed; what series and traces show; the fault types
-//	cause, result                         the ranking of facts; the answer
+//	evidence, fact, baseline              the snapshot; a fact and its symptoms; what is normal for a series
+//	harm, knowledge, cause, result        who is harmed; the fault types; the ranking of facts; the answer
 //	profile, meter, detect                the usual requests; requests in metrics; sequential tests
-//	owner, incident, episode,             the shares of an alert; severity and impact; the harm in metrics;
-//	silence, state                        why telemetry stopped; bad states
+//	incident, gauge, state                severity and impact; deviations of other metrics; bad states
 //	cohort, change, recovery              which requests; what changed; the end of the harm
-//	fallback                              incidents without a ledger
 //	alert, group                          the state of each harm; which alerts form one incident
 //	rca                                   runs, their links, and the facts and the story of an incident
 package rca
@@ -27,8 +23,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Model holds the parameters of the analysis. The zero value is the default model.
@@ -72,8 +66,11 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 	found := Detect(s, m, known...)
 	found.only = r
 	found.Runs = slices.DeleteFunc(found.Runs, func(run Run) bool {
-		return run.TelemetryLost || len(during(r, []Incident{run.undiagnosed()})) == 0
+		return len(during(r, []Incident{{Incident: run.Incident}})) == 0
 	})
+
+	health := found.health(s, r, func(*Run) bool { return true })
+	found.Runs = slices.DeleteFunc(found.Runs, func(run Run) bool { return run.TelemetryLost })
 
 	faults := byRelevance(found.incidents(), r, focus)
 
@@ -83,14 +80,9 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 		}
 	}
 
-	observations := unharmed(s, r)
-	for _, p := range partition(s, known) {
-		observations = append(observations, p.observe(s, found.prepared, found.states.in(r), window(w.Fault, p.known), m)...)
-	}
-
 	d := faults[0]
 	d.Concurrent = faults[1:]
-	d.Health = assessHealth(s, observations, m.knowledge())
+	d.Health = health
 
 	return d
 }
@@ -179,24 +171,22 @@ func affects(d Diagnosis, entities []string) bool {
 	return false
 }
 
-// observeCustomMetrics tests for the symptoms that the knowledge base defines by a metric name.
-func observeCustomMetrics(s *evidence.Snapshot, w symptom.Window, m Model) []symptom.Observation {
-	var observations []symptom.Observation
-	for _, definition := range m.knowledge().Symptoms {
-		if definition.Metric == nil {
-			continue
+// window returns r with all earlier time outside the given incidents as its baseline.
+func window(r evidence.Range, known []incident.Known) evidence.Window {
+	byStart := func(a, b incident.Known) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
+	w, from := evidence.Window{Fault: r}, evidence.Time(0)
+
+	for _, k := range slices.SortedFunc(slices.Values(known), byStart) {
+		if until := min(k.Window.Fault.Start, r.Start); from < until {
+			w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: until})
 		}
 
-		for i := range s.Series {
-			metric := &s.Series[i]
-			if metric.Signal != "" || !definition.Metric.MatchString(metric.Name) {
-				continue
-			}
-			if o, ok := series.Deviation(metric, w); ok {
-				o.Kind = definition.Name
-				observations = append(observations, o)
-			}
-		}
+		from = max(from, k.Window.Fault.End)
 	}
-	return observations
+
+	if from < r.Start {
+		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
+	}
+
+	return w
 }

@@ -6,14 +6,11 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/alert"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/cohort"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Part is the harm of a run that belongs to an incident.
@@ -48,28 +45,30 @@ func (d *Detection) Describe(parts []Part) *Finding {
 func (d *Detection) Explain(parts []Part) *Finding {
 	f := &Finding{lead: d.leadOf(parts)}
 	if f.lead.TelemetryLost {
-		return d.Describe(parts)
+		f.Incident.Incident = d.describeSignals(d.signalsOf(parts), 0)
+		f.Diagnosis = Diagnosis{Window: f.Window, Verdict: result.Inconclusive}
+
+		return f
 	}
 
-	fault := d.faultOf(parts)
+	charged := d.faultOf(parts)
 	isDescribed := func(r *Run) bool { return r == f.lead }
 
 	switch lead := f.lead; {
 	case lead.fault != nil:
 		isDescribed = func(r *Run) bool { return r.fault != nil }
-		usual := baseline.Before(fault.Range, firstTime(d.snapshot), timesOfRelated(fault, d.faults))
-		f.Incident.Incident = incidentOf(fault, symptom.Window{Fault: fault.Range, Baseline: usual})
-	case lead.uncharged != nil:
-		isDescribed = func(r *Run) bool { return r.uncharged != nil }
-		f.Incident.Incident = d.uncharged.Describe(d.unchargedOf(parts), f.returnTime(parts))
+		f.Incident.Incident = charged.describe(d.baselineOf(charged))
+	case lead.signal != nil:
+		isDescribed = func(r *Run) bool { return r.signal != nil }
+		f.Incident.Incident = d.describeSignals(d.signalsOf(parts), f.returnTime(parts))
 	default:
 		f.Incident.Incident = lead.Incident
 	}
 
-	f.Diagnosis = d.diagnose(f, parts, fault)
+	f.Diagnosis = d.diagnose(f, parts, charged)
 
 	if f.lead.fault != nil && len(f.Diagnosis.Causes) > 0 {
-		f.Diagnosis = cohort.Explain(d.snapshot, fault, f.Diagnosis)
+		f.Diagnosis = cohort.Explain(d.snapshot, charged.harms()[0], charged.owners(), f.Diagnosis)
 
 		for _, id := range f.Diagnosis.Causes[0].Path {
 			f.Impact.Add(entity.Identified(id))
@@ -93,7 +92,7 @@ func (d *Detection) leadOf(parts []Part) *Run {
 
 	priority := func(p Part) []int {
 		r := &d.Runs[p.Run]
-		hasRequests := r.fault != nil || r.uncharged != nil
+		hasRequests := r.fault != nil || r.signal != nil && r.signal.harms[0].IsMeasured()
 
 		// The requests that a bad state harms show its mechanism, even if they are few.
 		pages := r.Severity != incident.Info || hasRequests && hasState
@@ -108,39 +107,50 @@ func (d *Detection) leadOf(parts []Part) *Run {
 }
 
 // faultOf returns the harm that the ledger has in some parts as one fault, or nil.
-func (d *Detection) faultOf(parts []Part) (all *owner.Fault) {
+func (d *Detection) faultOf(parts []Part) (all *fault) {
 	for _, p := range parts {
-		fault := d.Runs[p.Run].fault
-		if fault == nil {
+		f := d.Runs[p.Run].fault
+		if f == nil {
 			continue
 		}
 
-		if p.Start.Sub(fault.Range.Start) > alert.OnsetTolerance {
-			fault = owner.Since(d.snapshot, d.newFinder(), d.State, fault, p.Start)
+		if p.Start.Sub(f.period.Start) > alert.OnsetTolerance {
+			f = d.measureSince(f, p.Start)
 		}
 
 		if all == nil {
-			all = &owner.Fault{Owner: fault.Owner, Range: fault.Range, Chronic: fault.Chronic, Adopted: fault.Adopted}
+			all = &fault{owner: f.owner, period: f.period, alert: f.alert}
 		}
 
-		all.Add(fault.Shares...)
+		all.add(f.shares...)
 	}
 
 	if all != nil && d.only.Duration() > 0 {
-		return all.During(d.only)
+		return all.during(d.only)
 	}
 
 	return all
 }
 
-func (d *Detection) unchargedOf(parts []Part) (runs []int) {
+// signalsOf returns the signals of some parts. Lost telemetry counts only if there is nothing else.
+func (d *Detection) signalsOf(parts []Part) []*signal {
+	var harmed, lost []*signal
+
 	for _, p := range parts {
-		if n := d.Runs[p.Run].uncharged; n != nil {
-			runs = append(runs, *n)
+		switch s := d.Runs[p.Run].signal; {
+		case s == nil:
+		case s.isLost:
+			lost = append(lost, s)
+		default:
+			harmed = append(harmed, s)
 		}
 	}
 
-	return runs
+	if len(harmed) == 0 {
+		return lost
+	}
+
+	return harmed
 }
 
 // addOthers adds the harm of the parts that f does not describe yet.
@@ -160,7 +170,7 @@ func (f *Finding) addOthers(d *Detection, parts []Part, isDescribed func(*Run) b
 		f.add(r.Incident)
 
 		// The verification of a fix waits only for requests, or for the states of an incident that has no others.
-		if r.fault != nil || r.uncharged != nil || r.states != nil && f.lead.states != nil {
+		if r.fault != nil || r.signal != nil || r.states != nil && f.lead.states != nil {
 			f.Episodes = slices.Concat(f.Episodes, r.Episodes)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // Query selects a period and a scope of package diff.
@@ -203,7 +203,7 @@ func (c *collector) addCompared() {
 
 // addNamedDependencies adds the dependencies of its author that the quote of a fact names, unless they work. Package diff finds only
 // addresses, because the name of any entity would also match tables and users.
-func (c *collector) addNamedDependencies(f *cause.Fact) {
+func (c *collector) addNamedDependencies(f *fact.Fact) {
 	if f.Quote == "" {
 		return
 	}
@@ -211,7 +211,7 @@ func (c *collector) addNamedDependencies(f *cause.Fact) {
 	author := cmp.Or(f.Caller, f.Entity)
 
 	for _, id := range c.Entities[author].Dependencies {
-		works := slices.ContainsFunc(c.Facts, func(w *cause.Fact) bool { return w.Symptom == cause.Working && w.Caller == author && w.Entity == id })
+		works := slices.ContainsFunc(c.Facts, func(w *fact.Fact) bool { return w.Symptom == fact.Working && w.Caller == author && w.Entity == id })
 
 		system, host, _ := strings.Cut(entity.ServiceName(id), "@")
 		isNamed := wordmatch.ContainsName(f.Quote, system) || host != "" && wordmatch.ContainsName(f.Quote, host)
@@ -223,9 +223,9 @@ func (c *collector) addNamedDependencies(f *cause.Fact) {
 }
 
 // assignUnnamedCall gives a call whose spans name no target to the entity that the ledger charges for it, or else to the caller.
-func (c *collector) assignUnnamedCall(f *cause.Fact) {
+func (c *collector) assignUnnamedCall(f *fact.Fact) {
 	for _, charge := range c.Facts {
-		if charge.Source == cause.Ledger && charge.Entity != f.Caller && entity.Identified(charge.Entity) == f.Caller {
+		if charge.Source == fact.Ledger && charge.Entity != f.Caller && entity.Identified(charge.Entity) == f.Caller {
 			f.Entity = charge.Entity
 			return
 		}
@@ -233,10 +233,10 @@ func (c *collector) assignUnnamedCall(f *cause.Fact) {
 
 	f.Caller = ""
 
-	if f.Symptom == symptom.CallLatency {
-		f.Symptom = symptom.SelfTime
+	if f.Symptom == fact.CallLatency {
+		f.Symptom = fact.SelfTime
 	} else if f.Harm > 0 {
-		f.Symptom = symptom.OwnErrors
+		f.Symptom = fact.OwnErrors
 	}
 }
 
@@ -259,7 +259,7 @@ func (c *collector) addSharedNodes() {
 
 		text := "The only faulty replicas of " + listNames(ids) + " run on " + node + "."
 		for _, id := range ids {
-			c.Facts = append(c.Facts, &cause.Fact{Source: cause.Spans, Symptom: cause.OneNode, Entity: id, Strength: 1, Node: node, Text: text})
+			c.Facts = append(c.Facts, &fact.Fact{Source: fact.Spans, Symptom: fact.OneNode, Entity: id, Strength: 1, Node: node, Text: text})
 		}
 	}
 }
@@ -289,37 +289,32 @@ func hostOf(s *evidence.Snapshot, id, instance string) string {
 	return ""
 }
 
-// addObservation adds what a detector has measured. harm is as in cause.Fact.
-func (c *collector) addObservation(source cause.Source, o symptom.Observation, harm float64) {
-	f := &cause.Fact{
-		Source: source, Symptom: o.Kind, Entity: c.resolve(o.Entity, ""), Harm: harm, Strength: o.Strength,
-		Text: o.Statement, Quote: o.ErrorText, Onset: o.Onset, Series: o.Series, IsGuessed: o.Guessed,
+// addDetected adds and returns a copy of the fact of a detector. Its entities are those of the snapshot.
+func (c *collector) addDetected(source fact.Source, f fact.Fact, harm float64) *fact.Fact {
+	f.Source = source
+	f.Harm = harm
+	f.Entity = c.resolve(f.Entity, f.Caller)
+
+	if f.Caller != "" {
+		f.Caller = c.resolve(f.Caller, "")
 	}
 
-	if subject := subjectOf(o); subject != o.Entity {
-		f.Caller = f.Entity
-		f.Entity = c.resolve(subject, o.Entity)
-	}
-
-	if source != cause.State && len(o.Instances) == 1 && c.hasOtherInstance(o.Entity, o.Instances[0]) {
+	if source != fact.State && f.Replica != "" && c.hasOtherInstance(f.Entity, f.Replica) {
 		f.Confined = f.Entity
-		f.Replica = o.Instances[0]
-	}
-	if len(o.TraceIDs) > 0 {
-		f.TraceID = o.TraceIDs[0]
-	}
-	if isRatio := o.During <= 1 && (o.Series == nil || !o.Series.Rate); isRatio && o.Kind == symptom.CallErrors {
-		f.FailureRatio = o.During
+	} else {
+		f.Replica = ""
 	}
 
-	c.Facts = append(c.Facts, f)
+	c.Facts = append(c.Facts, &f)
+
+	return &f
 }
 
-// subjectOf returns the entity that has a symptom. The symptoms of calls belong to the callee, and a pool to its user.
-func subjectOf(o symptom.Observation) string {
-	if o.Kind == symptom.PoolWait || o.Kind == symptom.Retries {
-		return o.Entity
+// newFact returns a clear fact about an entity or, if peer is set, about its calls. A pool belongs to its user.
+func newFact(symptom fact.Symptom, entity, peer string) fact.Fact {
+	if peer == "" || symptom == fact.PoolWait {
+		return fact.Fact{Symptom: symptom, Entity: entity, Strength: 1}
 	}
 
-	return cmp.Or(o.Peer, o.Entity)
+	return fact.Fact{Symptom: symptom, Entity: peer, Caller: entity, Strength: 1}
 }

@@ -1,172 +1,209 @@
 package rca
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/silence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/stats/bayesnet"
 )
 
-// minHealthRange is the shortest time from which the state of an entity is assessed.
-const minHealthRange = 10 * time.Second
+// The Bayesian network of health has the state of an entity as the parent of three indicators. These are the prior of the
+// states healthy, degraded and failing, and the probability of each indicator in these states. They are set by hand so
+// that an outage means failing, harmed requests mean degraded, and a warning counts only while requests are not measured.
+var (
+	healthStates      = []result.State{result.Healthy, result.Degraded, result.Failing}
+	healthPrior       = []float64{0.9, 0.07, 0.03}
+	outageGivenState  = []float64{0.001, 0.01, 0.95}
+	impactGivenState  = []float64{0.01, 0.85, 0.99}
+	warningGivenState = []float64{0.03, 0.5, 0.5}
+)
 
-// Health returns the state of every entity in r, sorted by ID. The baseline of an entity is the earlier data
-// outside the known incidents that affect it. If one of them begins or ends in r, only the later part of r counts.
-func Health(s *evidence.Snapshot, r evidence.Range, m Model, known ...incident.Known) []result.Health {
-	prepared := series.Prepare(s)
-	all := findStates(s, m)
-
-	observations := unharmed(s, r)
-	for _, p := range partition(s, known) {
-		w := window(sinceTransition(r, p.known), withBaseline(p.known))
-		observations = append(observations, p.observe(s, prepared, all.in(w.Fault), w, m)...)
-	}
-	return assessHealth(s, observations, m.knowledge())
+// indicators is what the detectors show of one entity.
+type indicators struct {
+	// isObserved is true if the entity has current telemetry with a baseline, and hasRequests if that counts its requests.
+	isObserved, hasRequests bool
+	// outage, impact and warning are probabilities. reason states the worst of them.
+	outage, impact, warning float64
+	reason                  string
+	// certain is set if a bad state or lost telemetry decides without the network.
+	certain result.State
 }
 
-// sinceTransition returns the part of r after the start of an ongoing incident or the end of another one.
-func sinceTransition(r evidence.Range, known []incident.Known) evidence.Range {
-	for _, k := range known {
-		transition := k.Window.Fault.End
-		if k.Ongoing {
-			transition = k.Window.Fault.Start
+// Health returns the state of every entity of s in r, sorted by ID. s is the snapshot of d, or one that also has the
+// services that it omits. Harm that has ended does not count.
+func (d *Detection) Health(s *evidence.Snapshot, r evidence.Range) []result.Health {
+	return d.health(s, r, func(run *Run) bool { return run.Ongoing })
+}
+
+func (d *Detection) health(s *evidence.Snapshot, r evidence.Range, counts func(*Run) bool) (states []result.Health) {
+	byEntity := map[string]*indicators{}
+
+	of := func(id string) *indicators {
+		if byEntity[id] == nil {
+			byEntity[id] = &indicators{}
 		}
 
-		if r.Contains(transition) {
-			r.Start = min(transition, r.End.Add(-minHealthRange))
+		return byEntity[id]
+	}
+
+	observe := func(id string, times evidence.Range, countsRequests bool) {
+		if times.End > r.Start && r.End.Sub(times.Start) >= baseline.MinHistory {
+			of(id).isObserved = true
+			of(id).hasRequests = of(id).hasRequests || countsRequests
 		}
 	}
-	return r
-}
 
-// part is a set of entities that the same known incidents affect.
-type part struct {
-	known []incident.Known
-	// others has the entities of the other parts.
-	others map[string]bool
-}
-
-// partition divides the entities of s by the known incidents that affect them. It returns at least one part.
-func partition(s *evidence.Snapshot, known []incident.Known) (parts []part) {
-	first := firstTime(s)
-	known = slices.DeleteFunc(slices.Clone(known), func(k incident.Known) bool { return k.Window.Fault.End <= first && !k.Ongoing })
-
-	if len(known) == 0 || len(s.Entities) == 0 {
-		return []part{{known: known}}
+	for id, times := range s.Owners() {
+		observe(id, times, true)
 	}
 
-	graph := incident.NewGraph(s)
-	indexByKey, indexByEntity := map[string]int{}, map[string]int{}
+	for i := range s.Series {
+		if series := &s.Series[i]; len(series.Times) > 0 && series.Source != evidence.Logs && series.Signal != evidence.Items {
+			observe(series.Entity, evidence.Range{Start: series.Times[0], End: series.Times[len(series.Times)-1]}, series.Signal != "")
+		}
+	}
+
+	for i := range d.Runs {
+		if run := &d.Runs[i]; counts(run) {
+			run.indicate(of)
+		}
+	}
 
 	for _, e := range s.Entities {
-		var p part
-		var indices []int
-
-		for i, k := range known {
-			if graph.Affects(k, e.ID) {
-				p.known = append(p.known, k)
-				indices = append(indices, i)
-			}
-		}
-
-		key := fmt.Sprint(indices)
-		if _, ok := indexByKey[key]; !ok {
-			indexByKey[key] = len(parts)
-			parts = append(parts, p)
-		}
-
-		indexByEntity[e.ID] = indexByKey[key]
+		h := of(e.ID).health()
+		h.Entity = e.ID
+		states = append(states, h)
 	}
 
-	for i := range parts {
-		parts[i].others = map[string]bool{}
-		for id, index := range indexByEntity {
-			parts[i].others[id] = index != i
-		}
-	}
-	return parts
+	return states
 }
 
-// observe returns the deviations and the bad states of the entities of p.
-func (p part) observe(s *evidence.Snapshot, prepared []series.Prepared, bad states, w symptom.Window, m Model) []symptom.Observation {
-	// Each part examines only its own traces and series, so that the cost does not grow with the number of parts.
-	own := *s
-	own.Traces = nil
+// indicate adds the harm of r to the indicators of its entities.
+func (r *Run) indicate(of func(entity string) *indicators) {
+	switch {
+	case r.states != nil:
+		i := of(r.states.own[0].Entity)
 
-	for _, t := range s.Traces {
-		if slices.ContainsFunc(t.Spans, func(span evidence.Span) bool { return !p.others[span.Entity] }) {
-			own.Traces = append(own.Traces, t)
+		if i.certain != result.Failing {
+			i.certain = result.Degraded
+			i.reason = r.states.own[0].Text
 		}
+		if r.Severity != incident.Info {
+			i.certain = result.Failing
+		}
+	case r.TelemetryLost:
+		i := of(r.signal.Entity)
+		i.certain = result.Unknown
+		i.reason = r.signal.text
+	case r.fault != nil:
+		for _, s := range r.fault.shares {
+			of(s.owner).addHarm(s.Harm, s.String())
+			of(s.Entry.Entity).addHarm(s.Harm, s.String())
+		}
+	case r.signal != nil:
+		of(r.signal.place()).addHarm(r.signal.harms[0], r.signal.text)
+	case r.Severity == incident.Info:
+		of(r.Episodes[0].Entity).addHarm(harm.Unmeasured(harm.BadState, "", 0), r.Title+".")
+	default:
+		of(r.Episodes[0].Entity).addHarm(harm.Unmeasured(harm.Unfinished, "", 0), r.Title+".")
 	}
-
-	observations := slices.Concat(
-		series.Observe(s, p.seriesOf(prepared), w), silence.Observe(s, prepared, w), flow.Observe(&own, w), observeCustomMetrics(s, w, m), bad.observations())
-	return slices.DeleteFunc(observations, func(o symptom.Observation) bool { return p.others[o.Entity] })
 }
 
-// seriesOf returns the series of the entities of p. The result may be all itself.
-func (p part) seriesOf(all []series.Prepared) []series.Prepared {
-	n := 0
+func (i *indicators) addHarm(h harm.Harm, statement string) {
+	var outage float64
 
-	for i := range all {
-		if !p.others[all[i].Entity] {
-			n++
-		}
+	switch {
+	case h.Kind == harm.BadState:
+		i.warning = 1
+	case h.Kind == harm.Unanswered && !h.IsMeasured():
+		outage = 1
+		i.impact = 1
+	case h.Kind != harm.Slow && h.Kind != harm.Degraded && h.Requests > 0:
+		outage = min(1, h.Harmed/h.Requests/harm.CriticalShare)
+		i.impact = 1
+	default:
+		i.impact = 1
 	}
 
-	if n == len(all) {
-		return all
+	if i.certain == "" && (i.reason == "" || outage > i.outage) {
+		i.reason = statement
 	}
 
-	own := make([]series.Prepared, 0, n)
-
-	for i := range all {
-		if !p.others[all[i].Entity] {
-			own = append(own, all[i])
-		}
-	}
-	return own
+	i.outage = max(i.outage, outage)
 }
 
-// window returns r with all earlier time outside the given incidents as its baseline.
-func window(r evidence.Range, known []incident.Known) symptom.Window {
-	byStart := func(a, b incident.Known) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
-	w, from := symptom.Window{Fault: r}, evidence.Time(0)
-	for _, k := range slices.SortedFunc(slices.Values(known), byStart) {
-		if until := min(k.Window.Fault.Start, r.Start); from < until {
-			w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: until})
-		}
+func (i *indicators) health() result.Health {
+	switch {
+	case i.certain == result.Failing:
+		return result.Health{State: result.Failing, Failing: 1, Reason: i.reason}
+	case i.certain == result.Degraded && i.impact == 0:
+		return result.Health{State: result.Degraded, Degraded: 1, Reason: i.reason}
+	case i.certain == result.Unknown && i.impact == 0:
+		return result.Health{State: result.Unknown, Unknown: 1, Reason: i.reason}
+	case !i.isObserved && i.reason == "":
+		return result.Health{State: result.Unknown, Unknown: 1, Reason: "There is too little telemetry to compare with a baseline."}
+	}
 
-		from = max(from, k.Window.Fault.End)
+	p, err := i.posterior()
+	if err != nil {
+		return result.Health{State: result.Unknown, Unknown: 1, Reason: "The state cannot be inferred: " + err.Error() + "."}
 	}
-	if from < r.Start {
-		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
+
+	h := result.Health{State: healthStates[slices.Index(p, slices.Max(p))], Healthy: p[0], Degraded: p[1], Failing: p[2]}
+	if h.State != result.Healthy {
+		h.Reason = i.reason
 	}
-	return w
+
+	return h
 }
 
-// unharmed returns an observation without a symptom for each omitted service that has requests in r. A service that
-// harms any is a suspect, and is not omitted.
-func unharmed(s *evidence.Snapshot, r evidence.Range) (observations []symptom.Observation) {
-	if len(s.Omitted) == 0 {
-		return nil
+// posterior returns the probabilities of healthStates.
+func (i *indicators) posterior() ([]float64, error) {
+	type indicator struct {
+		givenState []float64
+		strength   float64
 	}
 
-	owners := s.Owners()
+	known := []indicator{{warningGivenState, i.warning}}
+	if i.hasRequests || i.impact > 0 {
+		known = append(known, indicator{impactGivenState, i.impact}, indicator{outageGivenState, i.outage})
+	}
 
-	for _, id := range s.Omitted {
-		if owners[id].End > r.Start {
-			observations = append(observations, symptom.Observation{Kind: symptom.Errors, Entity: id})
+	var network bayesnet.Network
+
+	state, err := network.Add(nil, [][]float64{healthPrior})
+	if err != nil {
+		return nil, err
+	}
+
+	observed := bayesnet.Evidence{}
+
+	for _, next := range known {
+		var table [][]float64
+		var marginal float64
+
+		for n, p := range next.givenState {
+			table = append(table, []float64{1 - p, p})
+			marginal += healthPrior[n] * p
 		}
+
+		v, err := network.Add([]bayesnet.Variable{state}, table)
+		if err != nil {
+			return nil, err
+		}
+
+		// A strength is the probability of the indicator, so its likelihood ratio excludes the prior (Jeffrey's rule).
+		observed[v] = []float64{(1 - next.strength) / (1 - marginal), next.strength / marginal}
 	}
 
-	return observations
+	marginals, _, err := network.Marginals(observed)
+	if err != nil {
+		return nil, err
+	}
+
+	return marginals[state], nil
 }

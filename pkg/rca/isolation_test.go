@@ -11,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // inOtherNamespace returns the ID of the copy of an entity.
@@ -61,7 +60,7 @@ func withCopy(s, other *evidence.Snapshot) *evidence.Snapshot {
 // knownInCopy returns the incident of a fault of pay in the windows [from, to) of the copy.
 func knownInCopy(from, to int) incident.Known {
 	return incident.Known{
-		Window:   symptom.Window{Fault: windowRange(from, to), Baseline: []evidence.Range{windowRange(0, from)}},
+		Window:   evidence.Window{Fault: windowRange(from, to), Baseline: []evidence.Range{windowRange(0, from)}},
 		Ongoing:  to == ledgerWindows,
 		Entities: []string{inOtherNamespace("pay"), inOtherNamespace("web")},
 	}
@@ -116,5 +115,5 @@ func TestIncidentInAnotherNamespaceLeavesTheBaselineOfHealth(t *testing.T) {
 	both := withCopy(alone, load(t, "pay-fails"))
 	r := evidence.Range{Start: windowTime(119), End: alone.Range.End}
 
-	require.Subset(t, rca.Health(both, r, rca.Model{}, known), rca.Health(alone, r, rca.Model{}))
+	require.Subset(t, rca.Detect(both, rca.Model{}, known).Health(both, r), rca.Detect(alone, rca.Model{}).Health(alone, r))
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/recovery"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 func TestDiagnosisOfARangeGivesTheAnswersOfItsIncidents(t *testing.T) {
@@ -108,7 +107,7 @@ func TestMetricDoesNotCountTheRequestsBeforeAFault(t *testing.T) {
 
 func TestRecurrenceAfterAManualResolutionIsANewIncident(t *testing.T) {
 	s := loadUntil(t, "bursts", 170)
-	first := symptom.Window{Fault: windowRange(100, 106), Baseline: []evidence.Range{windowRange(0, 99)}}
+	first := evidence.Window{Fault: windowRange(100, 106), Baseline: []evidence.Range{windowRange(0, 99)}}
 
 	assert.Len(t, rca.Analyze(s, rca.Model{}, incident.Known{Window: first}), 1)
 	assert.Len(t, rca.Analyze(s, rca.Model{}, incident.Known{Window: first, Dismissed: windowTime(108)}), 2)
@@ -172,7 +171,9 @@ func TestCallsOfAServerOutsideItsRequestsPageNobody(t *testing.T) {
 	s := load(t, "orders-down")
 	entryOf(t, s, "POST /checkout").Kind = otlp.KindClient
 
-	found := incidentIn(t, rca.Analyze(s, rca.Model{}), "orders")
-	assert.Equal(t, incident.Info, found.Severity)
-	assert.Contains(t, found.Impact.String(), "background calls from web")
+	// The silence of orders is an alert of its own.
+	runs := rca.DetectInLedger(s).Runs
+	require.Len(t, runs, 1)
+	assert.Equal(t, incident.Info, runs[0].Severity)
+	assert.Contains(t, runs[0].Impact.String(), "background calls from web")
 }

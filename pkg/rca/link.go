@@ -11,10 +11,11 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/group"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/owner"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // Explainer returns the result of Detection.Explain for the parts of an incident, or nil if that is not available.
@@ -131,67 +132,6 @@ func (g *Grouping) RunFollows(effect, cause int) string {
 	return reason
 }
 
-func (d *Detection) follows(effect, cause *Run) string {
-	switch {
-	case effect.fault != nil && cause.fault != nil:
-		return d.relations.Follows(effect.latest, cause.latest)
-	case effect.uncharged != nil && cause.uncharged != nil:
-		return d.uncharged.Follows(*effect.uncharged, *cause.uncharged)
-	case effect.conditions != nil && cause.conditions == nil && cause.Detected == 0:
-		return d.conditionFollows(effect, cause.undiagnosed())
-	case effect.Detected != 0:
-		return d.workFollows(effect, cause)
-	}
-
-	return ""
-}
-
-// conditionFollows links a condition, or a silence that may be lost telemetry.
-func (d *Detection) conditionFollows(r *Run, cause Incident) string {
-	explains := d.conditions.explains
-	if r.TelemetryLost {
-		explains = d.conditions.explainsSilence
-	}
-
-	for _, c := range r.conditions {
-		if explains(cause, c) {
-			return "the fault disturbs " + entity.ServiceName(c.Entity) + ", which calls connect with it"
-		}
-	}
-
-	return ""
-}
-
-// workFollows links the harm to background work or to a replica, and a new error log.
-func (d *Detection) workFollows(effect, cause *Run) string {
-	start, fault := effect.Window.Fault.Start, cause.Window.Fault
-	isMinor := effect.Severity == incident.Info
-
-	// Metrics and states are sent once a minute by default.
-	beganWith := func(onset evidence.Time) bool { return start.Sub(onset).Abs() <= baseline.Smoothing }
-	isTogether := beganWith(fault.Start) || beganWith(cause.Returned)
-
-	overlaps := effect.Window.Fault.End >= fault.Start && start.Sub(fault.End) <= baseline.Propagation
-	if cause.Chronic || !overlaps || !isTogether && (!isMinor || start < fault.Start) {
-		return ""
-	}
-
-	service := effect.Episodes[0].Entity
-
-	for _, id := range cause.Impact.Entities {
-		if relation := d.graph.Relation(service, id); relation != "" {
-			return "the alerts overlap in time, and " + relation
-		}
-	}
-
-	// A store or a job that only sends logs has no known calls.
-	if isMinor && isTogether && !d.graph.Has(service) && incident.MayShareNamespace(service, cause.Episodes[0].Entity) {
-		return "the alerts began at the same time, in the same namespace"
-	}
-
-	return ""
-}
-
 // IncidentFollows implements group.Evidence.
 func (g *Grouping) IncidentFollows(effect, cause *group.Incident) string {
 	a, b := g.Findings[effect], g.Findings[cause]
@@ -199,13 +139,7 @@ func (g *Grouping) IncidentFollows(effect, cause *group.Incident) string {
 		return ""
 	}
 
-	if a.lead != nil && a.lead.conditions != nil && b.lead.conditions == nil && len(b.Diagnosis.Causes) > 0 {
-		if reason := g.detection.conditionFollows(a.lead, b.Incident); reason != "" {
-			return reason
-		}
-	}
-
-	if a.hasStateOf(b) || g.haveSameCause(effect, cause) {
+	if a.hasStateOf(b) || a.isSymptomOf(b) || g.haveSameCause(effect, cause) {
 		return "the diagnosis traces the harm to " + entity.ServiceName(causeOf(b.Incident))
 	}
 
@@ -235,6 +169,18 @@ func (f *Finding) hasStateOf(other *Finding) bool {
 	})
 }
 
+// isSymptomOf reports whether f is a minor signal on which the cause of another finding rests, as a crash does on a leak.
+func (f *Finding) isSymptomOf(other *Finding) bool {
+	if f.lead == nil || f.lead.signal == nil || f.Severity != incident.Info || len(other.Diagnosis.Causes) == 0 {
+		return false
+	}
+
+	s, first := f.lead.signal, other.Diagnosis.Causes[0]
+	isEvidence := slices.ContainsFunc(first.Evidence, func(o fact.Fact) bool { return o.Symptom == s.Kind && o.Entity == s.Entity })
+
+	return first.Entity == s.Entity && isEvidence && other.Window.Fault.Start.Sub(s.Range.End) <= baseline.Smoothing && s.Range.Start < other.Window.Fault.End
+}
+
 // haveSameCause reports whether an incident is traced to the cause of a related one, or is tied with it. They must have begun
 // together, unless the ledger charges them to different owners. Further harm of one owner is a new fault.
 func (g *Grouping) haveSameCause(effect, cause *group.Incident) bool {
@@ -252,13 +198,13 @@ func (g *Grouping) haveSameCause(effect, cause *group.Incident) bool {
 	}
 
 	first, second := b.charged(), a.charged()
-	hasSpread := first != nil && second != nil && first.Owner != second.Owner && !first.IsBackgroundOf(second) && first.Reaches(second)
+	hasSpread := first != nil && second != nil && first.owner != second.owner && first.mayHaveCaused(second)
 
 	return beganTogether(effect, cause) || hasSpread
 }
 
 // charged returns the fault of the leading run of f, or nil.
-func (f *Finding) charged() *owner.Fault {
+func (f *Finding) charged() *fault {
 	if f.lead == nil {
 		return nil
 	}
@@ -270,7 +216,7 @@ func (d *Detection) areRelated(a, b *Finding) bool {
 	return d.graph.Relation(a.Episodes[0].Entity, b.Episodes[0].Entity) != ""
 }
 
-// sharedPlace returns a clause if the calls of two findings fail to connect to one address, or if their only faulty replicas
+// sharedPlace returns a clause if the calls of two findings fail at one address or resolver, or if their only faulty replicas
 // run on one node. Otherwise it returns "".
 func (d *Detection) sharedPlace(a, b *Finding) string {
 	if len(a.Diagnosis.Causes) == 0 || len(b.Diagnosis.Causes) == 0 {
@@ -279,9 +225,11 @@ func (d *Detection) sharedPlace(a, b *Finding) string {
 
 	x, y := &a.Diagnosis.Causes[0], &b.Diagnosis.Causes[0]
 
-	address, err := netip.ParseAddrPort(symptom.AddressIn(x.ErrorText))
-	if err == nil && !address.Addr().IsLoopback() && address.String() == symptom.AddressIn(y.ErrorText) {
-		return "the calls of both fail to connect to the same address"
+	addressIn := func(c *Cause) string { return cmp.Or(fact.ResolverIn(c.ErrorText), fact.AddressIn(c.ErrorText)) }
+
+	address, err := netip.ParseAddrPort(addressIn(x))
+	if err == nil && !address.Addr().IsLoopback() && addressIn(x) == addressIn(y) {
+		return "the calls of both fail at the same address"
 	}
 
 	if len(x.Instances) == 1 && len(y.Instances) == 1 {
@@ -297,22 +245,25 @@ func (d *Detection) sharedPlace(a, b *Finding) string {
 // has harm at the same time.
 func (d *Detection) hides(front, behind *Finding) bool {
 	a, b := front.charged(), behind.charged()
-	if a == nil || b == nil || a.Owner == b.Owner {
+	if a == nil || b == nil || a.owner == b.owner {
 		return false
 	}
 
-	other := behind.Diagnosis.Facts.Entities[b.Owner]
+	other := behind.Diagnosis.Facts.Entities[b.owner]
+	isStore := other.Kind == evidence.Database && !other.IsTraced && incident.MayShareNamespace(a.owner, b.shares[0].Entry.Entity)
 
-	isStore := other.Kind == evidence.Database && !other.IsTraced
-	if isStore && front.Diagnosis.Facts.HasHiddenStore(a.Owner) && a.SharesNamespace(b) && owner.BeganTogether(a, b) {
+	if isStore && front.Diagnosis.Facts.HasHiddenStore(a.owner) && a.beganWith(b) {
 		return true
 	}
 
-	if !a.LacksSpans(d.snapshot) || !d.graph.Reaches(a.Owner, b.Owner) {
-		return false
-	}
+	// The owner is charged for all that lies behind it if its requests have no spans.
+	worst := a.shares[0]
+	c := worst.largestCharge()
+	waitsInVain := c.Part == evidence.PartDependency && c.OwnerKind == evidence.Service && !a.failsFast()
+	lacksBackend := c.Owner == worst.Entry.Entity && spanclass.LacksRoute(worst.Entry.Operation)
+	lacksSpans := worst.Hanging || worst.Kind == harm.Unanswered || waitsInVain || lacksBackend
 
-	return a.Reaches(b) && !a.IsBackgroundOf(b) || b.Reaches(a) && !b.IsBackgroundOf(a)
+	return lacksSpans && d.graph.Reaches(a.owner, b.owner) && (a.mayHaveCaused(b) || b.mayHaveCaused(a))
 }
 
 func beganTogether(a, b *group.Incident) bool {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"gonum.org/v1/gonum/floats"
 	"gonum.org/v1/gonum/stat"
 
 	"github.com/triflow/triflow/pkg/rca/detect"
@@ -93,10 +92,6 @@ func TestAveragedSpikeIsNoIncident(t *testing.T) {
 	require.Len(t, Analyze(edit(gaugeSystem(slow, 120), "latency", overOneMinute), Model{}), 1)
 }
 
-func TestUnsmoothedGaugeOpensIncidentEarly(t *testing.T) {
-	require.Len(t, Analyze(gaugeSystem(map[string]float64{"api latency": 200}, 20), Model{}), 1)
-}
-
 func TestErrorGaugeIsRelativeToTraffic(t *testing.T) {
 	require.Empty(t, Analyze(addStep(gaugeSystem(nil, 0), "api", "errors", 0.05), Model{}))
 	require.Len(t, Analyze(addStep(gaugeSystem(nil, 0), "api", "errors", 2.5), Model{}), 1)
@@ -107,18 +102,6 @@ func TestBackgroundDiskActivityIsNoCause(t *testing.T) {
 	incidents := Analyze(addStep(s, "stock", "diskio", 4096), Model{})
 	require.Len(t, incidents, 1)
 	require.Equal(t, "api", incidents[0].Diagnosis.Causes[0].Entity)
-}
-
-func TestLoadRampIsNoIncident(t *testing.T) {
-	const rampPoints = 36
-	s := edit(gaugeSystem(nil, 0), "latency", func(values []float64) { floats.Scale(0.4, values[:rampPoints/2]) })
-	require.NotEmpty(t, Analyze(s, Model{}), "at a steady load")
-	edit(s, "rps", func(values []float64) {
-		for i := range rampPoints {
-			values[i] *= float64(i+1) / rampPoints
-		}
-	})
-	require.Empty(t, Analyze(s, Model{}))
 }
 
 // routes returns one hour of request metrics, with a checkpoint from the same hour of two earlier days. The functions

@@ -2,28 +2,23 @@ package rca
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/facts/steady"
+	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/silence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // minUnalertedPoints is the evidence from which a period without an alert has a cause.
 const minUnalertedPoints = 1.5
 
-// diagnose ranks the facts of an incident, which f describes. fault has the charges of its parts, or is nil.
-func (d *Detection) diagnose(f *Finding, parts []Part, fault *owner.Fault) Diagnosis {
+// diagnose ranks the facts of an incident, which f describes. charged has the charges of its parts, or is nil.
+func (d *Detection) diagnose(f *Finding, parts []Part, charged *fault) Diagnosis {
 	w := f.Window
 	w.Fault.Start = max(w.Fault.Start, f.returnTime(parts))
 
@@ -57,14 +52,14 @@ func (d *Detection) diagnose(f *Finding, parts []Part, fault *owner.Fault) Diagn
 	c := newCollector(d.snapshot, comparison)
 
 	precision := baseline.Smoothing
-	if fault != nil {
-		c.addCharges(fault)
+	if charged != nil {
+		c.addCharges(charged)
 	}
 	if f.lead.fault != nil {
 		precision = 2 * baseline.Resolution
 	}
 
-	if f.lead.uncharged != nil {
+	if f.lead.signal != nil {
 		c.measured = d.measuredEntities()
 	}
 
@@ -75,7 +70,7 @@ func (d *Detection) diagnose(f *Finding, parts []Part, fault *owner.Fault) Diagn
 	changes := c.addChanges(whole, w.Fault.End, precision)
 
 	candidates := d.model.rank(c.Input)
-	if len(candidates) == 0 || f.Chronic && fault == nil {
+	if len(candidates) == 0 || f.Chronic && charged == nil {
 		return Diagnosis{Window: w, Verdict: result.Inconclusive, Changes: reportChanges(changes, nil)}
 	}
 
@@ -96,14 +91,14 @@ func (d *Detection) diagnose(f *Finding, parts []Part, fault *owner.Fault) Diagn
 }
 
 // diagnoseWindow ranks the facts of a period in which no alert has fired. services may be empty.
-func (d *Detection) diagnoseWindow(w symptom.Window, services []string) Diagnosis {
+func (d *Detection) diagnoseWindow(w evidence.Window, services []string) Diagnosis {
 	c := newCollector(d.snapshot, d.compare(Query{Period: w.Fault, Services: services}))
 	c.addCompared()
 
 	// Without spans, only its request metrics show that an entity is harmed.
 	for _, f := range c.Facts {
-		if f.Source == cause.Metrics && (f.Symptom == symptom.Latency || f.Symptom == symptom.Errors) && !c.Entities[f.Entity].IsTraced {
-			f.Source = cause.Detector
+		if f.Source == fact.Metrics && (f.Symptom == fact.Latency || f.Symptom == fact.Errors) && !c.Entities[f.Entity].IsTraced {
+			f.Source = fact.Detector
 			f.Harm = f.Strength
 		}
 	}
@@ -137,10 +132,16 @@ func (d *Detection) diagnoseWindow(w symptom.Window, services []string) Diagnosi
 func (d *Detection) measuredEntities() map[string]bool {
 	measured := map[string]bool{}
 
-	for i := range d.prepared {
-		if p := &d.prepared[i]; p.Peer == "" && (p.Kind == symptom.Latency || p.Kind == symptom.Errors) {
-			measured[p.Entity] = true
+	for i := range d.snapshot.Series {
+		s := &d.snapshot.Series[i]
+
+		isOfRequests := s.Signal == evidence.Latency || s.Signal == evidence.Errors
+		if s.Signal == "" {
+			m := s.MetricMeaning()
+			isOfRequests = !m.Client && (m.Class == semantics.Latency || m.Class == semantics.Errors || m.HasOutcome)
 		}
+
+		measured[s.Entity] = measured[s.Entity] || isOfRequests && s.Peer == ""
 	}
 
 	return measured
@@ -181,146 +182,59 @@ func routesOf(f *Finding) (routes []string) {
 }
 
 // steadySymptoms has the symptom of each kind of package steady.
-var steadySymptoms = map[steady.Kind]symptom.Kind{
-	steady.Stopped: symptom.TrafficDown, steady.Failing: symptom.CallErrors, steady.Silent: symptom.Silence, steady.NewLog: symptom.ErrorLogs,
+var steadySymptoms = map[steady.Kind]fact.Symptom{
+	steady.Stopped: fact.TrafficDown, steady.Failing: fact.CallErrors, steady.Silent: fact.Silence, steady.NewLog: fact.ErrorLogs,
+	steady.Skipped: fact.CodePath, steady.LostContext: fact.LostContext,
 }
 
-// addAlerts adds the harm that the other detectors have found in the parts of an incident, and the conditions of its entities.
+// addAlerts adds the harm that the other detectors have found in the parts of an incident, and the slow calls and the
+// growing memory of its entities.
 func (d *Detection) addAlerts(c *collector, f *Finding, parts []Part) {
-	var episodes []symptom.Episode
+	isOwn := map[*signal]bool{}
 
 	for _, p := range parts {
-		switch r := &d.Runs[p.Run]; {
-		case r.Detected != 0:
+		r := &d.Runs[p.Run]
+		isOwn[r.signal] = true
+
+		if r.Detected != 0 {
 			c.addSteadyHarm(r, r == f.lead)
-		case r.uncharged != nil, r.conditions != nil:
-			episodes = append(episodes, r.Episodes...)
 		}
 	}
 
-	for _, e := range d.conditionEpisodes {
-		if e.Kind == symptom.Memory && e.Range.Overlaps(f.Window.Fault) && slices.Contains(f.Impact.Entities, e.Entity) {
-			e.Evidence = true
-			episodes = append(episodes, e.Episode)
-		}
-	}
+	for _, s := range d.signals {
+		isNear := s.Range.Overlaps(f.Window.Fault) && slices.Contains(f.Impact.Entities, s.Entity)
 
-	if len(episodes) == 0 {
-		return
-	}
+		// A callee with request metrics has alerts of its own.
+		isHarm := isOwn[s] || isNear && s.isEvidence && s.Peer != "" && !c.measured[s.Peer]
 
-	observations := d.observeEpisodes(episodes, f.Window, c.measured)
-
-	for _, o := range observations {
-		isAlert := slices.ContainsFunc(episodes, func(e symptom.Episode) bool { return describes(o, e) && !e.Evidence })
-		isAlert = isAlert || !c.measured[o.Peer] && accountsFor(o, observations)
-
-		// The charges count the same requests, and know their owner.
-		if isAlert && f.lead.fault == nil {
-			c.addObservation(cause.Detector, o, harmOf(o))
-		} else {
-			c.addObservation(cause.Metrics, o, 0)
+		switch {
+		case s.isLost:
+		case isHarm && f.lead.fault == nil: // the charges count the same requests, and know their owner
+			c.addInstances(c.addDetected(fact.Detector, s.fact(), s.harm()), s)
+		case isHarm, isNear && s.Kind == fact.Memory:
+			c.addDetected(fact.Metrics, s.fact(), 0)
 		}
 	}
 }
 
 func (c *collector) addSteadyHarm(r *Run, isLead bool) {
 	e := r.Episodes[0]
-	o := symptom.Observation{Kind: steadySymptoms[steady.Kind(e.Kind)], Entity: e.Entity, Strength: 1, Statement: r.Title + ".", ErrorText: r.Log}
+	kind := steady.Kind(e.Kind)
 
-	switch steady.Kind(e.Kind) {
+	// Calls that have stopped say nothing about their peer.
+	f := newFact(steadySymptoms[kind], e.Entity, "")
+
+	switch kind {
 	case steady.Failing:
-		o.Peer = e.Peer
+		f = newFact(f.Symptom, e.Entity, e.Peer)
 	case steady.Silent:
-		o.Instances = []string{e.Operation}
+		f.Replica = e.Operation
 	}
 
-	c.addObservation(cause.Detector, o, float64(oneIf(isLead)))
-}
+	f.Text = r.Title + "."
+	f.Quote = r.Log
 
-// observeEpisodes returns one observation for each symptom, entity and peer of some episodes, and for the calls that account for them.
-// A callee with request metrics has alerts of its own.
-func (d *Detection) observeEpisodes(episodes []symptom.Episode, w symptom.Window, hasMetrics map[string]bool) (observations []symptom.Observation) {
-	s := d.snapshot
-
-	own := slices.DeleteFunc(slices.Clone(d.prepared), func(p series.Prepared) bool {
-		return !slices.ContainsFunc(episodes, func(e symptom.Episode) bool { return e.Entity == p.Entity })
-	})
-	measured := series.Observe(s, own, w)
-
-	if slices.ContainsFunc(episodes, func(e symptom.Episode) bool { return e.Kind == symptom.Silence }) {
-		measured = append(measured, silence.Observe(s, d.prepared, w)...)
-	}
-	if slices.ContainsFunc(episodes, isInTraces) {
-		measured = append(measured, flow.Observe(s, w)...)
-	}
-
-	slices.SortStableFunc(measured, func(a, b symptom.Observation) int { return cmp.Compare(b.Strength, a.Strength) })
-
-	for _, e := range episodes {
-		isOfEpisode := func(o symptom.Observation) bool { return describes(o, e) }
-		if slices.ContainsFunc(observations, isOfEpisode) {
-			continue
-		}
-
-		o := symptom.Observation{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer}
-		if at := slices.IndexFunc(measured, isOfEpisode); at >= 0 && measured[at].Strength >= 0.5 {
-			o = measured[at]
-		} else {
-			o.Statement = describeEpisode(e, d.model.knowledge())
-		}
-
-		o.Strength = 1
-		o.Onset = e.Range.Start
-		observations = append(observations, o)
-	}
-
-	for _, calls := range measured {
-		isListed := slices.ContainsFunc(episodes, func(e symptom.Episode) bool { return describes(calls, e) })
-
-		if !isListed && !hasMetrics[calls.Peer] && accountsFor(calls, observations) {
-			observations = append(observations, calls)
-		}
-	}
-
-	return observations
-}
-
-// accountsFor reports whether one call for each request has most of the added latency or errors of its caller.
-func accountsFor(calls symptom.Observation, all []symptom.Observation) bool {
-	const minShare = 0.6
-
-	for _, requests := range all {
-		isDelay := calls.Kind == symptom.CallLatency && requests.Kind == symptom.Latency
-		isFailure := calls.Kind == symptom.CallErrors && requests.Kind == symptom.Errors
-		isComparable := (isDelay || isFailure) && calls.Entity == requests.Entity && calls.Unit == requests.Unit
-
-		if isComparable && isPresent(&calls) && calls.During-calls.Before >= minShare*(requests.During-requests.Before) {
-			return true
-		}
-	}
-
-	return false
-}
-
-func isInTraces(e symptom.Episode) bool {
-	return slices.Contains([]symptom.Kind{symptom.CodePath, symptom.LostContext, symptom.ErrorLogs}, e.Kind)
-}
-
-func describes(o symptom.Observation, e symptom.Episode) bool {
-	return o.Kind == e.Kind && o.Entity == e.Entity && o.Peer == e.Peer
-}
-
-// harmOf grows with the factor by which a series has changed. That factor falls from a callee to its callers, whose usual
-// latency includes the latency of the callee.
-func harmOf(o symptom.Observation) float64 {
-	const maxFactor = 100
-
-	if o.Before <= 0 || o.During <= o.Before {
-		return 1
-	}
-
-	return 1 + math.Log(min(o.During/o.Before, maxFactor))
+	c.addDetected(fact.Detector, f, float64(oneIf(isLead)))
 }
 
 // addStateFacts adds the bad states that may explain a fault. The states of its leading run are its harm.
@@ -346,6 +260,6 @@ func (d *Detection) addStateFacts(c *collector, f *Finding, fault evidence.Range
 			p.Strength = noticeStrength
 		}
 
-		c.addObservation(cause.State, p.Observation, float64(oneIf(lead.states != nil)))
+		c.addDetected(fact.State, p.Fact, float64(oneIf(lead.states != nil)))
 	}
 }

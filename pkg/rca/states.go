@@ -9,10 +9,10 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/state"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // maxStateLead is how long before a fault a bad state may begin and still explain it. Large systems
@@ -29,13 +29,6 @@ func findStates(s *evidence.Snapshot, m Model) states {
 // in returns the bad states that overlap r.
 func (all states) in(r evidence.Range) states {
 	return slices.DeleteFunc(slices.Clone(all), func(p state.Period) bool { return p.Severity == "" || !p.Range.Overlaps(r) })
-}
-
-func (all states) observations() (observations []symptom.Observation) {
-	for _, p := range all {
-		observations = append(observations, p.Observation)
-	}
-	return observations
 }
 
 // leadingTo returns the bad states that overlap a fault and did not begin long before it.
@@ -59,7 +52,7 @@ type stateGroup struct {
 // interrupts reports whether the entity of g is the cause of an incident, and its containers run only briefly. Each
 // crash is then harm of its own.
 func (g *stateGroup) interrupts(i Incident) bool {
-	restarts := slices.ContainsFunc(g.own, func(p state.Period) bool { return state.Restarts(p.Kind) })
+	restarts := slices.ContainsFunc(g.own, func(p state.Period) bool { return state.Restarts(p.Symptom) })
 
 	return restarts && g.belongsTo(i) && causeOf(i) == g.own[0].Entity
 }
@@ -70,7 +63,7 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 	latest := map[string]*stateGroup{}
 	bad := all.in(evidence.Range{End: s.Range.End})
 	for _, p := range bad {
-		if followsStop(p.Kind) && all.wasStopped(s, p.Entity, p.Range) {
+		if followsStop(p.Symptom) && all.wasStopped(s, p.Entity, p.Range) {
 			continue
 		}
 
@@ -94,7 +87,7 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 		g.Window.Fault.End = max(g.Window.Fault.End, p.Range.End)
 		g.Ongoing = g.Ongoing || p.Ongoing
 		g.Severity = incident.MaxSeverity(g.Severity, incident.Severity(p.Severity))
-		g.Episodes = append(g.Episodes, symptom.Episode{Kind: p.Kind, Entity: p.Entity, Range: p.Range, Ongoing: p.Ongoing})
+		g.Episodes = append(g.Episodes, incident.Episode{Kind: p.Symptom, Entity: p.Entity, Range: p.Range, Ongoing: p.Ongoing})
 		g.Impact.Add(p.Entity)
 	}
 	return slices.DeleteFunc(groups, func(g *stateGroup) bool { return len(g.own) == 0 })
@@ -102,8 +95,8 @@ func (all states) group(s *evidence.Snapshot) (groups []*stateGroup) {
 
 // followsStop reports whether a state is expected of a stopped entity. A drained node may be shut down,
 // a finished pod answers no scrapes, and a suspended CronJob does not run again.
-func followsStop(kind symptom.Kind) bool {
-	return slices.Contains([]symptom.Kind{symptom.NodeNotReady, symptom.FailedScrapes, symptom.FailedJob, symptom.MissedJob}, kind)
+func followsStop(kind fact.Symptom) bool {
+	return slices.Contains([]fact.Symptom{fact.NodeNotReady, fact.FailedScrapes, fact.FailedJob, fact.MissedJob}, kind)
 }
 
 // wasStopped reports whether a state or an event shows that an entity was stopped on purpose in r or
@@ -115,14 +108,14 @@ func (all states) wasStopped(s *evidence.Snapshot, entity string, r evidence.Ran
 		return true
 	}
 
-	return all.has(entity, symptom.Stopped, r) || slices.ContainsFunc(s.Changes, func(c evidence.Change) bool {
+	return all.has(entity, fact.Stopped, r) || slices.ContainsFunc(s.Changes, func(c evidence.Change) bool {
 		grows := strings.HasPrefix(c.Description, "Scaled up") || strings.HasSuffix(c.Description, "above target")
 		return c.Entity == entity && c.Kind == evidence.Scale && c.Reason != "" && !grows && r.Contains(c.Time)
 	})
 }
 
-func (all states) has(entity string, kind symptom.Kind, r evidence.Range) bool {
-	return slices.ContainsFunc(all, func(p state.Period) bool { return p.Entity == entity && p.Kind == kind && p.Range.Overlaps(r) })
+func (all states) has(entity string, kind fact.Symptom, r evidence.Range) bool {
+	return slices.ContainsFunc(all, func(p state.Period) bool { return p.Entity == entity && p.Symptom == kind && p.Range.Overlaps(r) })
 }
 
 // failedNode returns a node of the entity of p that was not ready when p began, or "".
@@ -130,7 +123,7 @@ func (all states) failedNode(s *evidence.Snapshot, p state.Period) string {
 	onset := evidence.Range{Start: p.Range.Start, End: p.Range.Start.Add(time.Minute)}
 	for _, e := range s.Entities {
 		for _, i := range e.Instances {
-			if e.ID == p.Entity && all.has(i.Host, symptom.NodeNotReady, onset) {
+			if e.ID == p.Entity && all.has(i.Host, fact.NodeNotReady, onset) {
 				return i.Host
 			}
 		}
@@ -147,7 +140,7 @@ func (g *stateGroup) belongsTo(i Incident) bool {
 	cause, lead := i.Diagnosis.Causes[0], i.Window.Fault.Start.Sub(g.Window.Fault.Start)
 	if cause.Entity == g.own[0].Entity {
 		lacksResource := cause.Mechanism == knowledge.Disk || cause.Mechanism == knowledge.Memory
-		isDown := g.own[0].Kind == symptom.FailedScrapes && lead <= time.Minute
+		isDown := g.own[0].Symptom == fact.FailedScrapes && lead <= time.Minute
 		return lead <= maxStateLead && (g.Severity != incident.Info || lacksResource || isDown)
 	}
 	// A state that outlasts the incident is a fault of its own.

@@ -13,7 +13,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // hour builds a snapshot of one hour. Its times are in minutes.
@@ -223,7 +222,7 @@ func TestChronicStateDoesNotHideAnotherFault(t *testing.T) {
 	h := newHour()
 	h.metric("site probe_success", always(0))
 	s.Series = append(s.Series, h.Series...)
-	chronic := incident.Known{Window: symptom.Window{Fault: evidence.Range{Start: minute(0).Add(-time.Hour), End: s.Range.End}}, Ongoing: true}
+	chronic := incident.Known{Window: evidence.Window{Fault: evidence.Range{Start: minute(0).Add(-time.Hour), End: s.Range.End}}, Ongoing: true}
 	var causes []string
 	for _, i := range Analyze(s, Model{}, chronic) {
 		causes = append(causes, i.Diagnosis.Causes[0].Entity)

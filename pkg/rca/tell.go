@@ -11,9 +11,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/cohort"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 type teller struct {
 	*collector
 	base   *knowledge.Base
-	window symptom.Window
+	window evidence.Window
 	// harmed is the worst harmed entity, and impact states its harm. Both may be empty.
 	harmed, impact string
 }
@@ -78,7 +78,7 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 	if f := c.TriggerFact; f != nil {
 		out.Node = f.Node
 
-		if f.Symptom == cause.NewVersion {
+		if f.Symptom == fact.NewVersion {
 			out.Version = f.Version
 		} else {
 			out.Instances = t.replicasOf(c.Entity)
@@ -87,17 +87,17 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 
 	facts := t.evidenceOf(c)
 	for _, f := range facts {
-		out.Evidence = append(out.Evidence, observationOf(f))
+		out.Evidence = append(out.Evidence, *f)
 	}
 
 	harm := t.leadingHarm(c)
 	expand := t.placeholders(&out, c).Replace
 
-	out.ErrorText = errorTextOf(slices.Concat(c.Facts, facts, t.callsOf(c.Entity), []*cause.Fact{harm}))
+	out.ErrorText = errorTextOf(slices.Concat(c.Facts, facts, t.callsOf(c.Entity), []*fact.Fact{harm}))
 	out.Title = t.title(harm, c, out.ErrorText)
 
 	// A bad state is a fact that has a name in the knowledge base.
-	if harm.Source == cause.State && harm.Entity == c.Entity && c.Mechanism.Kind != knowledge.Unknown {
+	if harm.Source == fact.State && harm.Entity == c.Entity && c.Mechanism.Kind != knowledge.Unknown {
 		out.Title = expand(mechanismOf(c))
 	}
 
@@ -106,7 +106,7 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 
 	// A message has the facts of package diff in a section of their own.
 	for _, f := range facts {
-		if isListed := f.Source == cause.Spans || f.Source == cause.Logs || f.Key != ""; !isListed {
+		if isListed := f.Source == fact.Spans || f.Source == fact.Logs || f.Key != ""; !isListed {
 			out.Explanation += " " + f.Text
 		}
 	}
@@ -134,16 +134,16 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 }
 
 // evidenceOf returns the facts that define the fault type of a candidate, and then its most important ones.
-func (t *teller) evidenceOf(c *cause.Candidate) (distinct []*cause.Fact) {
+func (t *teller) evidenceOf(c *cause.Candidate) (distinct []*fact.Fact) {
 	// An action needs the share of the calls that fail, which only the charges have.
-	charges := slices.DeleteFunc(slices.Clone(c.Facts), func(f *cause.Fact) bool { return f.Source != cause.Ledger })
+	charges := slices.DeleteFunc(slices.Clone(c.Facts), func(f *fact.Fact) bool { return f.Source != fact.Ledger })
 
 	if harm := t.leadingHarm(c); len(charges) == 0 && harm.Caller == c.Entity {
 		charges = append(charges, harm)
 	}
 
-	for _, f := range slices.Concat([]*cause.Fact{c.TriggerFact}, c.Defining[:min(len(c.Defining), 1)], charges[:min(len(charges), 1)], c.Facts) {
-		isRepeated := f == nil || slices.ContainsFunc(distinct, func(other *cause.Fact) bool { return other.Text == f.Text })
+	for _, f := range slices.Concat([]*fact.Fact{c.TriggerFact}, c.Defining[:min(len(c.Defining), 1)], charges[:min(len(charges), 1)], c.Facts) {
+		isRepeated := f == nil || slices.ContainsFunc(distinct, func(other *fact.Fact) bool { return other.Text == f.Text })
 
 		if !isRepeated && len(distinct) < maxEvidence {
 			distinct = append(distinct, f)
@@ -153,67 +153,50 @@ func (t *teller) evidenceOf(c *cause.Candidate) (distinct []*cause.Fact) {
 	return distinct
 }
 
-func observationOf(f *cause.Fact) symptom.Observation {
-	o := symptom.Observation{
-		Kind: f.Symptom, Entity: f.Entity, Strength: f.Strength, Onset: f.Onset, Statement: f.Text, Series: f.Series,
-		ErrorText: f.Quote, During: f.FailureRatio,
-	}
-
-	if f.Caller != "" {
-		o.Entity = f.Caller
-		o.Peer = f.Entity
-	}
-	if f.TraceID != "" {
-		o.TraceIDs = []string{f.TraceID}
-	}
-
-	return o
-}
-
 // leadingHarm returns the largest harm in a candidate or its calls, or else the largest of all harm, or else its first fact.
-func (t *teller) leadingHarm(c *cause.Candidate) *cause.Fact {
-	order := func(f *cause.Fact) []float64 {
+func (t *teller) leadingHarm(c *cause.Candidate) *fact.Fact {
+	order := func(f *fact.Fact) []float64 {
 		isOwn := f.Entity == c.Entity || f.Caller == c.Entity
-		return []float64{float64(oneIf(f.Source != cause.Spans)), float64(oneIf(isOwn)), f.Harm}
+		return []float64{float64(oneIf(f.Source != fact.Spans)), float64(oneIf(isOwn)), f.Harm}
 	}
 
-	harms := slices.DeleteFunc(slices.Clone(t.Facts), func(f *cause.Fact) bool { return f.Harm == 0 })
+	harms := slices.DeleteFunc(slices.Clone(t.Facts), func(f *fact.Fact) bool { return f.Harm == 0 })
 	if len(harms) == 0 {
 		return c.Facts[0]
 	}
 
-	return slices.MaxFunc(harms, func(a, b *cause.Fact) int { return slices.Compare(order(a), order(b)) })
+	return slices.MaxFunc(harms, func(a, b *fact.Fact) int { return slices.Compare(order(a), order(b)) })
 }
 
 // callsOf returns the facts about the calls that an entity makes.
-func (t *teller) callsOf(id string) []*cause.Fact {
-	return slices.DeleteFunc(slices.Clone(t.Facts), func(f *cause.Fact) bool { return f.Caller != id })
+func (t *teller) callsOf(id string) []*fact.Fact {
+	return slices.DeleteFunc(slices.Clone(t.Facts), func(f *fact.Fact) bool { return f.Caller != id })
 }
 
 // errorTextOf returns the first quote that is more than a status, or else the first.
-func errorTextOf(facts []*cause.Fact) (text string) {
+func errorTextOf(facts []*fact.Fact) (text string) {
 	var quotes []string
 
 	for _, f := range facts {
-		if f.IsClear() && min(symptom.Specificity(f.Quote), symptom.TimeoutText) > symptom.Specificity(text) {
+		if f.IsClear() && min(fact.Specificity(f.Quote), fact.TimeoutText) > fact.Specificity(text) {
 			text = f.Quote
 		}
 
 		quotes = append(quotes, f.Quote)
 	}
 
-	return symptom.WithReason(text, quotes)
+	return fact.WithReason(text, quotes)
 }
 
 // hotspotOf returns the source of the added load of a candidate, or else the step with its largest harm, or nil.
 func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
 	for _, f := range c.Facts {
-		if f.Symptom == symptom.TrafficUp && c.Mechanism.Kind == knowledge.Overload {
+		if f.Symptom == fact.TrafficUp && c.Mechanism.Kind == knowledge.Overload {
 			return t.sourceOf(f)
 		}
 	}
 
-	at := slices.IndexFunc(c.Facts, func(f *cause.Fact) bool { return f.Source == cause.Spans && f.Harm > 0 })
+	at := slices.IndexFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Spans && f.Harm > 0 })
 	if at < 0 || c.Facts[at].Step == nil || !c.Facts[at].IsClear() {
 		return nil
 	}
@@ -228,7 +211,7 @@ func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
 }
 
 // sourceOf returns the caller that sends the added requests of a fact, or nil.
-func (t *teller) sourceOf(added *cause.Fact) *result.Hotspot {
+func (t *teller) sourceOf(added *fact.Fact) *result.Hotspot {
 	for i := range t.snapshot.Entries {
 		e := &t.snapshot.Entries[i]
 		if e.Entity != added.Entity || added.Step != nil && e.Operation != added.Step.Name {
@@ -256,7 +239,7 @@ func (t *teller) replicasOf(id string) (replicas []string) {
 }
 
 func (t *teller) hasCharges() bool {
-	return slices.ContainsFunc(t.Facts, func(f *cause.Fact) bool { return f.Source == cause.Ledger })
+	return slices.ContainsFunc(t.Facts, func(f *fact.Fact) bool { return f.Source == fact.Ledger })
 }
 
 // pathFrom returns a shortest chain of dependents from an entity to the worst harmed one. If there is none, it has just these two.
@@ -278,7 +261,7 @@ func (t *teller) pathFrom(id string) []string {
 
 	// The harmed calls show the caller, if there are several.
 	for _, f := range t.Facts {
-		if _, isReached := userOf[f.Caller]; isReached && f.Entity == id && f.Harm > 0 && f.Symptom != symptom.Lag {
+		if _, isReached := userOf[f.Caller]; isReached && f.Entity == id && f.Harm > 0 && f.Symptom != fact.Lag {
 			userOf[id] = f.Caller
 			break
 		}
@@ -324,7 +307,7 @@ func stepsOf(c *cause.Candidate) (steps []knowledge.Step) {
 	}
 
 	// The advice for an outage does not apply to a dependency that answers.
-	isAnswered := c.Symptom != nil && c.Symptom.Name == cause.FailedCalls
+	isAnswered := c.Symptom != nil && c.Symptom.Name == fact.FailedCalls
 	isCovered := c.Trigger != nil && c.Mechanism.Kind == knowledge.Unknown
 
 	if !isAnswered && !isCovered {
@@ -355,27 +338,27 @@ func (t *teller) placeholders(out *result.Cause, c *cause.Candidate) *strings.Re
 }
 
 // whyChain leads from the harm to the trigger of a candidate. Each step has a fact that no earlier step has used.
-func (t *teller) whyChain(c *cause.Candidate, harm *cause.Fact, facts []*cause.Fact, expand func(string) string) (steps []result.Step) {
+func (t *teller) whyChain(c *cause.Candidate, harm *fact.Fact, facts []*fact.Fact, expand func(string) string) (steps []result.Step) {
 	used := map[string]bool{}
 
-	add := func(question, answer string, choices ...*cause.Fact) {
+	add := func(question, answer string, choices ...*fact.Fact) {
 		for _, f := range choices {
 			if f != nil && f.Text != "" && !used[f.Text] {
 				used[f.Text] = true
-				steps = append(steps, result.Step{Question: question, Answer: answer, Entity: f.Entity, Evidence: observationOf(f)})
+				steps = append(steps, result.Step{Question: question, Answer: answer, Entity: f.Entity, Evidence: *f})
 
 				return
 			}
 		}
 	}
 
-	add("Who is harmed?", "The callers of "+entity.ServiceName(t.harmed)+".", &cause.Fact{Symptom: harm.Symptom, Entity: t.harmed, Text: t.impact})
+	add("Who is harmed?", "The callers of "+entity.ServiceName(t.harmed)+".", &fact.Fact{Symptom: harm.Symptom, Entity: t.harmed, Text: t.impact})
 
 	if harm.Harm > 0 {
 		add("Where does the harm arise?", "In "+entity.ServiceName(harm.Entity)+".", harm)
 	}
 
-	others := slices.DeleteFunc(slices.Concat(c.Defining, facts), func(f *cause.Fact) bool { return f == c.TriggerFact })
+	others := slices.DeleteFunc(slices.Concat(c.Defining, facts), func(f *fact.Fact) bool { return f == c.TriggerFact })
 	add("How does it arise?", expand(c.Mechanism.Why), others...)
 
 	if c.Trigger != nil {
@@ -413,10 +396,10 @@ func (t *teller) missingWitness(out *result.Cause, c *cause.Candidate) string {
 
 	// An exporter that cannot connect may have the fault itself.
 	own := c.OwnSignal
-	isState := own != nil && own.Source == cause.State && own.Harm > 0 && own.Symptom != symptom.Unreachable
+	isState := own != nil && own.Source == fact.State && own.Harm > 0 && own.Symptom != fact.Unreachable
 
 	switch {
-	case c.TriggerFact != nil && c.TriggerFact.Source == cause.Change && c.TriggerFact.Strength < 1:
+	case c.TriggerFact != nil && c.TriggerFact.Source == fact.Change && c.TriggerFact.Strength < 1:
 		return "Only timing connects the change with the fault. Check whether the symptoms end when it is undone."
 	case isState:
 		return ""
@@ -434,7 +417,7 @@ func (t *teller) missingWitness(out *result.Cause, c *cause.Candidate) string {
 // separatingCheck returns a check that decides between two candidates.
 func (t *teller) separatingCheck(a, b *cause.Candidate) string {
 	for _, pair := range [][2]*cause.Candidate{{a, b}, {b, a}} {
-		if f := pair[0].TriggerFact; f != nil && f.Source == cause.Change {
+		if f := pair[0].TriggerFact; f != nil && f.Source == fact.Change {
 			return fmt.Sprintf("Undo the change of %s. If the harm continues, the fault is in %s.", entity.ServiceName(pair[0].Entity), entity.ServiceName(pair[1].Entity))
 		}
 	}

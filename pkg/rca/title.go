@@ -7,45 +7,36 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/cause"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // headlines states each symptom that can be a harm. It stays true if the cause is wrong.
-var headlines = map[symptom.Kind]string{
-	symptom.OwnErrors:   "Requests fail in {entity}",
-	symptom.Errors:      "Requests to {entity} fail",
-	symptom.CallErrors:  "Calls from {caller} to {entity} fail",
-	cause.FailedCalls:   "Calls from {caller} to {entity} fail",
-	symptom.Unanswered:  "Calls from {caller} to {entity} fail",
-	symptom.SelfTime:    "Requests spend more time in {entity}",
-	symptom.Latency:     "Requests to {entity} are slow",
-	symptom.CallLatency: "Calls from {caller} to {entity} are slow",
-	symptom.Transit:     "Calls from {caller} to {entity} wait outside its spans",
-	symptom.PoolWait:    "Requests wait for a connection in {entity}",
-	symptom.Lag:         "Messages for {entity} wait",
-	cause.Unfinished:    "Requests to {entity} do not end",
-	cause.MoreCalls:     "{entity} makes more calls for each request",
-	symptom.TrafficDown: "{entity} handles fewer requests than usual",
-	symptom.Silence:     "{entity} has stopped sending telemetry",
-	symptom.ErrorLogs:   "{entity} logs new errors",
-	symptom.Memory:      "The memory usage of {entity} has grown",
-	symptom.CodePath:    "Requests take a different code path in {entity}",
+var headlines = map[fact.Symptom]string{
+	fact.OwnErrors:   "Requests fail in {entity}",
+	fact.Errors:      "Requests to {entity} fail",
+	fact.CallErrors:  "Calls from {caller} to {entity} fail",
+	fact.FailedCalls: "Calls from {caller} to {entity} fail",
+	fact.Unanswered:  "Calls from {caller} to {entity} fail",
+	fact.SelfTime:    "Requests spend more time in {entity}",
+	fact.Latency:     "Requests to {entity} are slow",
+	fact.CallLatency: "Calls from {caller} to {entity} are slow",
+	fact.Transit:     "Calls from {caller} to {entity} wait outside its spans",
+	fact.PoolWait:    "Requests wait for a connection in {entity}",
+	fact.Lag:         "Messages for {entity} wait",
+	fact.Unfinished:  "Requests to {entity} do not end",
+	fact.MoreCalls:   "{entity} makes more calls for each request",
+	fact.TrafficDown: "{entity} handles fewer requests than usual",
+	fact.Silence:     "{entity} has stopped sending telemetry",
+	fact.ErrorLogs:   "{entity} logs new errors",
+	fact.Memory:      "The memory usage of {entity} has grown",
 }
 
-// describeEpisode returns a sentence for an episode whose series cannot be compared yet.
-func describeEpisode(e symptom.Episode, base *knowledge.Base) string {
-	description := strings.ReplaceAll(string(e.Kind), "_", " ")
-	if definition := base.Symptom(e.Kind); definition != nil {
-		description = definition.Description
-	}
-
-	return entity.ServiceName(cmp.Or(e.Peer, e.Entity)) + " has " + description + "."
-}
+// failureKinds has the symptoms whose title quotes an error.
+var failureKinds = []fact.Symptom{fact.Errors, fact.CallErrors, fact.OwnErrors, fact.Unanswered, fact.FailedCalls}
 
 // title states the leading harm of a candidate, the deploy with which it began, and its error.
-func (t *teller) title(harm *cause.Fact, c *cause.Candidate, errorText string) string {
+func (t *teller) title(harm *fact.Fact, c *cause.Candidate, errorText string) string {
 	headline := headlines[harm.Symptom]
 
 	if definition := t.base.Symptom(harm.Symptom); headline == "" && definition != nil {
@@ -59,14 +50,14 @@ func (t *teller) title(harm *cause.Fact, c *cause.Candidate, errorText string) s
 	names := strings.NewReplacer("{entity}", entity.ServiceName(harm.Entity), "{caller}", entity.ServiceName(harm.Caller))
 	title := cmp.Or(names.Replace(headline), strings.TrimSuffix(harm.Text, "."))
 
-	if f := c.TriggerFact; f != nil && f.Symptom == cause.NewVersion && f.Version != "" {
+	if f := c.TriggerFact; f != nil && f.Symptom == fact.NewVersion && f.Version != "" {
 		title += " since version " + f.Version
 		if f.Entity != harm.Entity {
 			title += " of " + entity.ServiceName(f.Entity)
 		}
 	}
 
-	if isFailure := slices.Contains(failureKinds, harm.Symptom) || harm.Symptom == cause.FailedCalls; !isFailure {
+	if !slices.Contains(failureKinds, harm.Symptom) {
 		return title
 	}
 

@@ -190,7 +190,7 @@ func TestLimitPrefersRequestedAndAnomalousMetrics(t *testing.T) {
 	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "m5099"}})
 	require.NoError(t, h.s.anomalies.Flush())
 
-	in := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_METRICS, Services: []string{"cart", "pay"}, HealthMetrics: []string{"m5098"}}
+	in := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_METRICS, Services: []string{"cart", "pay"}}
 	got, _ = h.readSeries(in, 0, 1)
 
 	for _, name := range preferred {
@@ -208,39 +208,13 @@ func TestOmittedServiceHasOnlyItsStateMetrics(t *testing.T) {
 		Source: evidencev1.Source_SOURCE_METRICS, OmittedServices: []string{"pay"},
 		HealthMetrics: []string{"memory"}, StateMetrics: []string{"restarts"},
 	}
-	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay restarts"}, h.readNames(in))
+	require.Equal(t, []string{"cart items", "pay items", "pay restarts"}, h.readNames(in))
 
 	in.OmittedServices = nil
-	in.PeripheralServices = []string{"pay"}
-	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay memory", "pay restarts"}, h.readNames(in))
-}
+	require.Equal(t, []string{"cart items", "pay items", "pay memory", "pay restarts"}, h.readNames(in))
 
-func TestOptionalMetricIsReadOnlyForRequestedOrAnomalousService(t *testing.T) {
-	h := newHarness(t, nil)
-	h.deliver(metricsBatch(t, 1, gauge("widgets", windowEnd(1), 1), gauge("widgets_count", windowEnd(1), 1)))
-
-	in := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_METRICS, OptionalMetrics: []string{"widgets"}}
-	selection := func() uint64 {
-		out, err := h.evidence.ReadSeries(t.Context(), in)
-		require.NoError(t, err)
-
-		return out.GetSelection()
-	}
-
-	require.Equal(t, []string{"pay items", "pay widgets_count"}, h.readNames(in))
-
-	without := selection()
-
-	in.Services = []string{"pay"}
-	require.Contains(t, h.readNames(in), "pay widgets")
-	require.NotEqual(t, without, selection(), "the caller lacks the history of the added series")
-
-	in.Services = nil
-
-	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "widgets"}})
-	require.NoError(t, h.s.anomalies.Flush())
-	require.Contains(t, h.readNames(in), "pay widgets")
-	require.NotEqual(t, without, selection())
+	in.HealthMetrics = nil
+	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay memory", "pay other", "pay restarts"}, h.readNames(in))
 }
 
 func TestOmittedServiceHasOnlyItsCallsToOtherServices(t *testing.T) {

@@ -43,24 +43,33 @@ type Kind string
 
 // The kinds of harm.
 const (
-	Stopped Kind = "stopped_work"
-	Failing Kind = "failing_work"
-	Silent  Kind = "silent_replica"
-	NewLog  Kind = "new_error_log"
+	Stopped     Kind = "stopped_work"
+	Failing     Kind = "failing_work"
+	Silent      Kind = "silent_replica"
+	NewLog      Kind = "new_error_log"
+	Skipped     Kind = "skipped_call"
+	LostContext Kind = "lost_context"
 )
 
 // IsKnown reports whether k is one of the kinds of this package.
-func (k Kind) IsKnown() bool { return k == Stopped || k == Failing || k == Silent || k == NewLog }
+func (k Kind) IsKnown() bool {
+	return slices.Contains([]Kind{Stopped, Failing, Silent, NewLog, Skipped, LostContext}, k)
+}
 
 // Harm is a period in which a test has fired.
 type Harm struct {
 	Kind Kind
-	// Name is the name of a job or a replica of Service, or the template of its log message. Peer is set instead for calls.
+	// Name is the name of a job, an operation, a replica or a callee of Service, or the template of its log message.
+	// Peer is set instead for calls.
 	Service, Name, Peer string
-	Range               summary.Range
+	// Call is the call that the requests to the operation Name skip.
+	Call  string
+	Range summary.Range
 	// Fired is the end of the window in which the test fired.
 	Fired   int64
 	Ongoing bool
+	// IsTakenOver is true if other replicas handle the requests of a silent one. That may have shut down.
+	IsTakenOver bool
 	// Count is the number of failed calls, missing spans or log records in the windows that were read.
 	Count float64
 }
@@ -70,10 +79,16 @@ func (h Harm) Title() string {
 	service := entity.ServiceName(h.Service)
 
 	switch {
+	case h.IsTakenOver:
+		return fmt.Sprintf("Replica %s of %s is silent, and others have taken its requests", h.Name, service)
 	case h.Kind == Silent:
 		return fmt.Sprintf("Replica %s of %s is silent, and no other has taken its requests", h.Name, service)
 	case h.Kind == NewLog:
 		return service + " keeps logging a new error"
+	case h.Kind == Skipped:
+		return fmt.Sprintf("Requests to %s (%s) succeed without their usual call %s", service, h.Name, h.Call)
+	case h.Kind == LostContext:
+		return fmt.Sprintf("Calls from %s to %s start new traces", service, entity.ServiceName(h.Name))
 	case h.Kind == Failing:
 		return fmt.Sprintf("Background calls from %s to %s fail", service, entity.ServiceName(h.Peer))
 	case h.Peer != "":
@@ -94,6 +109,10 @@ func Find(windows []*Window) (found []Harm) {
 			found = append(found, findNewLogs(windows, s)...)
 		case backgroundCall:
 			found = slices.Concat(found, findSilences(windows, s, nil), findFailures(windows, s))
+		case requestCall:
+			found = append(found, findSkips(windows, s)...)
+		case answeredCall:
+			found = append(found, findLostContext(windows, s)...)
 		case replica:
 			found = append(found, findSilences(windows, s, starts[s.service])...)
 		default:
@@ -137,9 +156,13 @@ func (r *run) end(found []Harm, s subject, kind Kind, isOngoing bool) []Harm {
 	h.Service = s.service
 	h.Ongoing = isOngoing
 
-	if s.class == backgroundCall {
+	switch s.class {
+	case backgroundCall:
 		h.Peer = s.name
-	} else {
+	case requestCall:
+		h.Name = s.request
+		h.Call = s.name
+	default:
 		h.Name = s.name
 	}
 
@@ -166,7 +189,7 @@ func (u *usual) learn(spans, pooled, demand float64) {
 }
 
 // findSilences returns the periods without the spans of a steady subject, in which its service still sent other spans and
-// nothing else did its work. The work of a replica that is shut down, or of a job that is renamed, goes elsewhere.
+// nothing else did its work, as after a job is renamed. A replica is also returned if the others do its work.
 // starts has the first windows of the replicas that could replace s.
 func findSilences(windows []*Window, s subject, starts map[string]int64) (found []Harm) {
 	spans, _ := series(windows, s)
@@ -217,7 +240,17 @@ func findSilences(windows []*Window, s subject, starts map[string]int64) (found 
 
 			isLost := lacks(pooledInRun, beforeRun.pooled*float64(r.windows), r.Count)
 			isRecent := r.windows <= 2*minWindows && w.End-lastSeen <= maxDelayMillis
-			r.fireIf(beforeRun.windows >= minHistory && r.windows >= minWindows && isRecent && othersInRun > 0 && isLost)
+			isSilent := beforeRun.windows >= minHistory && r.windows >= minWindows && isRecent && othersInRun > 0
+
+			// The test fires again if the other replicas fall behind.
+			if isSilent && isLost && r.IsTakenOver {
+				r.Fired = 0
+			}
+			if r.Fired == 0 {
+				r.IsTakenOver = !isLost
+			}
+
+			r.fireIf(isSilent && (isLost || s.class == replica))
 		}
 
 		// Such work runs only at times, so its end is no harm.
@@ -249,6 +282,83 @@ func lacks(count, expected, missing float64) bool {
 	const minShare, minPoolShare, deviations = 2.0 / 3, 0.2, 3
 
 	return missing >= max(minPoolShare*expected, deviations*math.Sqrt(expected)) && expected-count >= minShare*missing
+}
+
+// findSkips returns the periods in which the requests of an operation succeed without a call that most of them have made, and
+// without another call in its place. A lasting change is the new usual behavior.
+func findSkips(windows []*Window, s subject) (found []Harm) {
+	const minCallsPerRequest, maxWindows = 0.5, 90
+
+	calls, _ := series(windows, s)
+
+	// Most calls are never absent for long.
+	if first := slices.IndexFunc(calls, func(n float64) bool { return n > 0 }); first < 0 || !slices.Contains(calls[first:], 0) {
+		return nil
+	}
+
+	requests, _ := series(windows, subject{class: successes, service: s.service, request: s.request})
+	pooled, _ := series(windows, subject{class: allRequestCalls, service: s.service, request: s.request})
+
+	var (
+		normal                     usual
+		r                          run
+		requestsInRun, pooledInRun float64
+	)
+
+	for i, w := range windows {
+		isSteady := normal.windows >= minWindows && normal.idleWindows <= maxUsualErrors*normal.windows && normal.spans >= minCallsPerRequest*normal.demand
+
+		switch {
+		case requests[i] == 0:
+		case calls[i] > 0, !isSteady:
+			found = r.end(found, s, Skipped, false)
+			requestsInRun, pooledInRun = 0, 0
+
+			normal.learn(calls[i], pooled[i], requests[i])
+		case r.windows == maxWindows:
+			return r.end(found, s, Skipped, false)
+		default:
+			requestsInRun += requests[i]
+			pooledInRun += pooled[i]
+
+			// The calls of one request are not independent.
+			r.add(w, requests[i]*normal.spans/normal.demand, requests[i]*min(1, normal.spans/normal.demand))
+			r.fireIf(lacks(pooledInRun, requestsInRun*normal.pooled/normal.demand, r.Count))
+		}
+	}
+
+	return r.end(found, s, Skipped, true)
+}
+
+// findLostContext returns the periods in which no span of a callee answers the calls of a service, and that callee starts as
+// many more traces. Spans that are late or lost start none.
+func findLostContext(windows []*Window, s subject) (found []Harm) {
+	const minShare = 2.0 / 3
+
+	answered, _ := series(windows, s)
+	roots, _ := series(windows, subject{class: allReplicas, service: s.name})
+	demand, _ := series(windows, subject{class: allSpans, service: s.service})
+
+	var (
+		normal usual
+		r      run
+	)
+
+	for i, w := range windows {
+		expected := normal.spans * demand[i] / normal.demand
+
+		switch {
+		case demand[i] == 0:
+		case answered[i] == 0 && normal.windows >= minWindows && roots[i]-normal.pooled >= minShare*expected:
+			r.add(w, expected, expected)
+			r.fireIf(r.Count >= minHistory)
+		case answered[i] > 0 || r.Fired == 0:
+			found = r.end(found, s, LostContext, false)
+			normal.learn(answered[i], roots[i], demand[i])
+		}
+	}
+
+	return r.end(found, s, LostContext, true)
 }
 
 // findFailures returns the periods in which nearly all calls of a subject fail, although they have worked.

@@ -116,6 +116,7 @@ func TestFind(t *testing.T) {
 		{
 			name:   "a replica is drained",
 			change: func(c *counts) { c.requestsOnA, c.requestsOnB = 40, 0 },
+			want:   []string{"Replica b of app is silent, and others have taken its requests" + times},
 		},
 		{
 			name:   "the work ends with the requests",
@@ -247,5 +248,81 @@ func TestRandomArrivalsCauseNoHarmInADay(t *testing.T) {
 			jobs := arrivals.Rand()
 			return counts{requestsOnA: arrivals.Rand(), requestsOnB: arrivals.Rand(), jobs: jobs, calls: jobs}
 		}), "%v per window", perWindow)
+	}
+}
+
+// checkout has the spans of one window, in which app handles 20 requests and may call its database and the service pay.
+type checkout struct {
+	failed           float64
+	inserts, updates float64
+	// payments are answered in the trace of app, and detachedPayments in traces of their own.
+	payments, detachedPayments float64
+}
+
+func (c checkout) rows() (rows []*summary.Row) {
+	add := func(key summary.Key, count float64) {
+		if count > 0 {
+			rows = append(rows, &summary.Row{Key: key, Counts: summary.Counts{Count: count}})
+		}
+	}
+
+	request := summary.Key{Step: summary.Step{Service: "app", Name: "POST /checkout"}, Role: summary.Request, Flags: summary.Entry, Measure: summary.Duration}
+	add(request, 20-c.failed)
+
+	request.Outcome = summary.Failed
+	add(request, c.failed)
+
+	call := func(name string) summary.Key {
+		return summary.Key{Step: summary.Step{Service: "app", Name: name}, Role: summary.Call, Request: "POST /checkout"}
+	}
+
+	add(call("INSERT orders"), c.inserts)
+	add(call("UPDATE orders"), c.updates)
+	add(call("POST"), 20-c.payments)
+
+	answered := call("POST")
+	answered.Callee.Service = "pay"
+	add(answered, c.payments)
+
+	add(summary.Key{Step: summary.Step{Service: "pay", Name: "POST /pay"}, Role: summary.Request, Flags: summary.Entry, Measure: summary.Duration}, c.detachedPayments)
+
+	return rows
+}
+
+func TestChangesOfSuccessfulRequests(t *testing.T) {
+	usual := checkout{inserts: 20, payments: 20}
+
+	for name, test := range map[string]struct {
+		during checkout
+		want   []string
+	}{
+		"nothing changes":                   {during: usual},
+		"a write is skipped":                {during: checkout{payments: 20}, want: []string{"Requests to app (POST /checkout) succeed without their usual call INSERT orders"}},
+		"another statement takes its place": {during: checkout{updates: 20, payments: 20}},
+		"the requests fail before it":       {during: checkout{failed: 20, payments: 20}},
+		"the callee starts new traces":      {during: checkout{inserts: 20, detachedPayments: 20}, want: []string{"Calls from app to pay start new traces"}},
+		"the spans of the callee are lost":  {during: checkout{inserts: 20}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var windows []*Window
+
+			for second := int64(10); second <= lastSecond; second += 10 {
+				c := usual
+				if second > onset && second <= recovery {
+					c = test.during
+				}
+
+				windows = append(windows, NewWindow(1000*second, c.rows()))
+			}
+
+			var titles []string
+
+			for _, h := range Find(windows) {
+				titles = append(titles, h.Title())
+				require.Equal(t, summary.Range{Start: 1000 * onset, End: 1000 * recovery}, h.Range)
+			}
+
+			require.Equal(t, test.want, titles)
+		})
 	}
 }

@@ -1,5 +1,5 @@
 // Package steady finds the harm that no entry span shows: background work that has stopped or always fails, a replica
-// that loses its requests, and a new error log.
+// that loses its requests, a call that successful requests skip, lost trace context, and a new error log.
 //
 // It reads summaries, and applies the sequential test of package detect (CUSUM; Page, "Continuous inspection schemes",
 // Biometrika 1954) with the same limits on evidence. It is pure. Times are in Unix milliseconds.
@@ -43,19 +43,30 @@ const (
 	// an old context makes these. For example, with the Java agent 2.34.0, a task of Kafka Connect 4.3.2 stays in the trace of
 	// the REST request that has restarted it.
 	detachedCall
+
+	// answeredCall is the calls that a span of one other service answers.
+	answeredCall
+
+	// requestCall is the calls with one name that the requests of one operation make, and allRequestCalls is their total.
+	requestCall
+	allRequestCalls
+	// successes is the requests of one operation that succeed.
+	successes
 )
 
 // subject is what a count is about.
 type subject struct {
 	class         class
 	service, name string
+	// request is the operation of the last three classes.
+	request string
 }
 
 // pool returns the total that includes s, and to which its work moves if it is only renamed or rebalanced.
 func (s subject) pool() subject { return subject{class: allJobs + s.class, service: s.service} }
 
 func (s subject) isTested() bool {
-	return (s.class <= replica || s.class == errorLog) && s.name != "" && s.name != summary.Overflow
+	return (s.class <= replica || s.class == errorLog || s.class == answeredCall || s.class == requestCall) && s.name != "" && s.name != summary.Overflow
 }
 
 func demandOf(service string) subject {
@@ -98,7 +109,14 @@ func NewWindow(end int64, rows []*summary.Row) *Window {
 		}
 
 		if isCall(r) && !hasEnded[[2]string{r.Service, r.Request}] {
-			w.add(subject{detachedCall, r.Service, r.Peer.ID}, r)
+			w.add(subject{class: detachedCall, service: r.Service, name: r.Peer.ID}, r)
+		}
+
+		if isCall(r) && r.Callee.Service != "" {
+			w.add(subject{class: answeredCall, service: r.Service, name: r.Callee.Service}, r)
+		}
+		if r.Flags&summary.Background == 0 {
+			w.addToRequest(r)
 		}
 
 		if s := subjectOf(r); s.service != "" {
@@ -108,6 +126,16 @@ func NewWindow(end int64, rows []*summary.Row) *Window {
 	}
 
 	return w
+}
+
+func (w *Window) addToRequest(r *summary.Row) {
+	switch {
+	case r.Measure == summary.Duration && r.Outcome < summary.Rejected:
+		w.add(subject{class: successes, service: r.Service, request: r.Name}, r)
+	case isCall(r) && r.Request != "":
+		w.add(subject{class: requestCall, service: r.Service, request: r.Request, name: r.Name}, r)
+		w.add(subject{class: allRequestCalls, service: r.Service, request: r.Request}, r)
+	}
 }
 
 func (w *Window) addErrorLogs(rows []*summary.Row) {
@@ -122,7 +150,7 @@ func (w *Window) addErrorLogs(rows []*summary.Row) {
 	slices.SortStableFunc(logs, func(a, b *summary.Row) int { return cmp.Compare(b.Count, a.Count) })
 
 	for _, r := range logs[:min(len(logs), maxMessages)] {
-		w.add(subject{errorLog, r.Service, r.Template}, r)
+		w.add(subject{class: errorLog, service: r.Service, name: r.Template}, r)
 	}
 }
 
@@ -136,11 +164,11 @@ func subjectOf(r *summary.Row) subject {
 
 	switch {
 	case isBackground && r.Measure == summary.Duration:
-		return subject{job, r.Service, r.Name}
+		return subject{class: job, service: r.Service, name: r.Name}
 	case isBackground && isCall(r):
-		return subject{backgroundCall, r.Service, r.Peer.ID}
+		return subject{class: backgroundCall, service: r.Service, name: r.Peer.ID}
 	case r.Flags&summary.Entry != 0: // the spans of a caller would show the requests that a replica loses
-		return subject{replica, r.Service, r.Replica}
+		return subject{class: replica, service: r.Service, name: r.Replica}
 	}
 
 	return subject{}
@@ -212,7 +240,7 @@ func subjects(windows []*Window) (all []subject) {
 	}
 
 	slices.SortFunc(all, func(a, b subject) int {
-		return cmp.Or(cmp.Compare(a.service, b.service), cmp.Compare(a.class, b.class), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(a.service, b.service), cmp.Compare(a.class, b.class), cmp.Compare(a.request, b.request), cmp.Compare(a.name, b.name))
 	})
 
 	return all

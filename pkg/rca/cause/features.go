@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // feature is one kind of evidence for a cause.
 type feature struct {
 	name string
-	// weight is the number of points that a score of 1 gives. The weights were set by hand, because fitted ones did no
-	// better on other applications. An entity in which all harm begins has 3 points.
+	// weight is the number of points that a score of 1 gives. The weights were set by hand.
+	// An entity in which all harm begins has 3 points.
 	weight float64
 	score  func(*facts, scores)
 }
@@ -46,21 +46,21 @@ func Features() (names []string) {
 // score is the value of one feature for one entity, from 0 to 1, with the facts that it rests on.
 type score struct {
 	value float64
-	facts []*Fact
+	facts []*fact.Fact
 }
 
 // scores is keyed by entity.
 type scores map[string]score
 
 // add increases the score of an entity.
-func (s scores) add(id string, value float64, used ...*Fact) {
+func (s scores) add(id string, value float64, used ...*fact.Fact) {
 	if value > 0 {
 		s[id] = score{min(1, s[id].value+value), append(s[id].facts, used...)}
 	}
 }
 
 // raise replaces a lower score of an entity.
-func (s scores) raise(id string, value float64, used ...*Fact) {
+func (s scores) raise(id string, value float64, used ...*fact.Fact) {
 	if value > s[id].value {
 		s[id] = score{min(1, value), used}
 	}
@@ -68,11 +68,11 @@ func (s scores) raise(id string, value float64, used ...*Fact) {
 
 // charges scores the part of the alerts' harm that arises in an entity. A wait counts half.
 func charges(fs *facts, s scores) {
-	total := fs.shareOf((*Fact).isAlert)
+	total := fs.shareOf((*fact.Fact).IsAlert)
 
-	for _, f := range fs.where((*Fact).isAlert) {
+	for _, f := range fs.where((*fact.Fact).IsAlert) {
 		share := fs.shares[f] / total
-		if f.Symptom == symptom.PoolWait || f.Symptom == Unfinished {
+		if f.Symptom == fact.PoolWait || f.Symptom == fact.Unfinished {
 			share /= 2
 		}
 
@@ -83,7 +83,7 @@ func charges(fs *facts, s scores) {
 // silence scores an entity that has stopped sending telemetry.
 func silence(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		if f.Symptom == symptom.Silence {
+		if f.Symptom == fact.Silence {
 			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
 		}
 	}
@@ -92,7 +92,7 @@ func silence(fs *facts, s scores) {
 // states scores an entity in a bad state.
 func states(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		if f.Source == State {
+		if f.Source == fact.State {
 			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
 		}
 	}
@@ -101,7 +101,7 @@ func states(fs *facts, s scores) {
 // repeatsSpans is the factor for the logs and metrics of a traced entity. These mostly show what its spans do.
 const repeatsSpans = 0.3
 
-func (fs *facts) ownSignal(f *Fact) float64 {
+func (fs *facts) ownSignal(f *fact.Fact) float64 {
 	value := f.Strength * fs.reach(f.Entity)
 	if fs.Entities[f.Entity].IsTraced {
 		value *= repeatsSpans
@@ -113,8 +113,10 @@ func (fs *facts) ownSignal(f *Fact) float64 {
 // logs scores new error logs, unless their sender blames another entity. A store also logs the errors that its callers have caused.
 func logs(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		blamesOther := func(other *Fact) bool { return other.Entity == f.Entity && other.IsClear() && len(other.Mentions) > 0 }
-		if f.Source != Logs || slices.ContainsFunc(fs.Facts, blamesOther) {
+		blamesOther := func(other *fact.Fact) bool {
+			return other.Entity == f.Entity && other.IsClear() && len(other.Mentions) > 0
+		}
+		if f.Source != fact.Logs || slices.ContainsFunc(fs.Facts, blamesOther) {
 			continue
 		}
 
@@ -130,12 +132,12 @@ func logs(fs *facts, s scores) {
 // metrics scores the metrics of an entity that have left their usual range.
 func metrics(fs *facts, s scores) {
 	// Traffic, errors and latency spread along the calls. A metric of unknown meaning may do so too.
-	factors := map[symptom.Kind]float64{
-		symptom.Metric: 0.4, symptom.Latency: 0.2, symptom.Errors: 0.2, symptom.TrafficUp: 0, symptom.TrafficDown: 0,
+	factors := map[fact.Symptom]float64{
+		fact.Metric: 0.4, fact.Latency: 0.2, fact.Errors: 0.2, fact.TrafficUp: 0, fact.TrafficDown: 0,
 	}
 
 	for _, f := range fs.Facts {
-		if f.Source != Metrics || f.Series == nil || f.Symptom == symptom.Silence {
+		if f.Source != fact.Metrics || f.Series == nil || f.Symptom == fact.Silence {
 			continue
 		}
 
@@ -151,7 +153,7 @@ func metrics(fs *facts, s scores) {
 // mentions scores an entity whose address is in the new errors of a harmed one.
 func mentions(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		share := fs.shareOf(func(harm *Fact) bool { return harm.Entity == f.Entity || harm.Caller == f.Entity })
+		share := fs.shareOf(func(harm *fact.Fact) bool { return harm.Entity == f.Entity || harm.Caller == f.Entity })
 
 		for _, id := range f.Mentions {
 			if !fs.hasHarmedCalls(cmp.Or(f.Caller, f.Entity), id) { // these have been charged
@@ -165,13 +167,13 @@ func mentions(fs *facts, s scores) {
 // often has no span.
 func stoppedCalls(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		if f.Symptom != symptom.TrafficDown || f.Caller == "" {
+		if f.Symptom != fact.TrafficDown || f.Caller == "" {
 			continue
 		}
 
 		// A caller that is down calls nothing.
-		isOfCaller := func(harm *Fact) bool {
-			return harm.Entity == f.Caller && harm.Symptom != symptom.Unanswered && harm.Symptom != symptom.Silence
+		isOfCaller := func(harm *fact.Fact) bool {
+			return harm.Entity == f.Caller && harm.Symptom != fact.Unanswered && harm.Symptom != fact.Silence
 		}
 
 		s.raise(f.Entity, f.Strength*fs.shareOf(isOfCaller), f)
@@ -187,17 +189,19 @@ func changes(fs *facts, s scores) {
 
 	for _, f := range fs.Facts {
 		switch {
-		case f.Source == Change, f.Symptom == NewAddress:
+		case f.Source == fact.Change, f.Symptom == fact.NewAddress:
 			// Calls that report success may return wrong results.
-			inCallers := fs.shareOf(func(harm *Fact) bool { return harm.Symptom == symptom.OwnErrors && fs.dependsOn(harm.Entity, f.Entity) })
+			inCallers := fs.shareOf(func(harm *fact.Fact) bool {
+				return harm.Symptom == fact.OwnErrors && fs.dependsOn(harm.Entity, f.Entity)
+			})
 			value := f.Strength * max(fs.reach(f.Entity), minReach+(1-minReach)*indirect*inCallers)
 
-			if isOnlyTiming := f.Source == Change && f.Strength < 1; isOnlyTiming {
-				value *= 1 - refusedFactor*fs.shareOf(func(harm *Fact) bool { return harm.Entity != f.Entity && harm.isRefused() })
+			if isOnlyTiming := f.Source == fact.Change && f.Strength < 1; isOnlyTiming {
+				value *= 1 - refusedFactor*fs.shareOf(func(harm *fact.Fact) bool { return harm.Entity != f.Entity && harm.IsRefused() })
 			}
 
 			s.raise(f.Entity, value, f)
-		case f.Symptom == Restart:
+		case f.Symptom == fact.Restart:
 			s.raise(f.Entity, restartFactor*f.Strength*fs.reach(f.Entity), f)
 		}
 	}
@@ -209,10 +213,10 @@ func load(fs *facts, s scores) {
 	// Failures cause retries, whereas load first causes delays.
 	const minFactor = 0.3
 
-	factor := minFactor + (1-minFactor)*fs.shareOf((*Fact).IsDelay)
+	factor := minFactor + (1-minFactor)*fs.shareOf((*fact.Fact).IsDelay)
 
 	for _, f := range fs.Facts {
-		isOfCaller := func(other *Fact) bool { return addsLoad(other) && fs.dependsOn(other.Entity, f.Entity) }
+		isOfCaller := func(other *fact.Fact) bool { return addsLoad(other) && fs.dependsOn(other.Entity, f.Entity) }
 
 		if addsLoad(f) && !slices.ContainsFunc(fs.Facts, isOfCaller) {
 			s.raise(f.Entity, factor*f.Strength*fs.reach(f.Entity), f)
@@ -220,16 +224,16 @@ func load(fs *facts, s scores) {
 	}
 }
 
-func addsLoad(f *Fact) bool {
-	return f.Symptom == symptom.TrafficUp && f.Caller == "" || f.Symptom == MoreCalls && f.Source == Spans
+func addsLoad(f *fact.Fact) bool {
+	return f.Symptom == fact.TrafficUp && f.Caller == "" || f.Symptom == fact.MoreCalls && f.Source == fact.Spans
 }
 
 // replicas scores an entity of which one replica or version has the harm, while the others work.
 func replicas(fs *facts, s scores) {
-	total := fs.shareOf(func(f *Fact) bool { return f.Source == Spans })
+	total := fs.shareOf(func(f *fact.Fact) bool { return f.Source == fact.Spans })
 
 	for _, f := range fs.Facts {
-		if f.Confined != "" && fs.shares[f] > 0 && !f.blamesOther() {
+		if f.Confined != "" && fs.shares[f] > 0 && !f.BlamesOther() {
 			s.add(f.Confined, fs.shares[f]/total, f)
 		}
 	}
@@ -238,13 +242,13 @@ func replicas(fs *facts, s scores) {
 // otherClients scores a caller whose calls are harmed while the same callee serves others.
 func otherClients(fs *facts, s scores) {
 	for _, control := range fs.Facts {
-		if control.Symptom != Working {
+		if control.Symptom != fact.Working {
 			continue
 		}
 
 		for _, caller := range fs.harmedCallers(control.Entity) {
 			if caller != control.Caller {
-				share := fs.shareOf(func(f *Fact) bool { return f.Entity == control.Entity && f.Caller == caller })
+				share := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == control.Entity && f.Caller == caller })
 				s.raise(caller, control.Strength*share, control)
 			}
 		}
@@ -270,7 +274,7 @@ func corrections(fs *facts, s scores) {
 		var found float64
 
 		for _, key := range e.Keys {
-			if !isTied[key] && slices.ContainsFunc(fs.Facts, func(f *Fact) bool { return f.Key == key }) {
+			if !isTied[key] && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool { return f.Key == key }) {
 				found++
 			}
 
@@ -280,7 +284,7 @@ func corrections(fs *facts, s scores) {
 		// One common fact does not make two incidents the same.
 		if share := found / float64(max(1, len(e.Keys))); share > 0.5 {
 			text := fmt.Sprintf("A user named this cause for %.0f of these facts in incident %s.", found, e.IncidentID)
-			s.raise(e.Entity, share, &Fact{Source: Correction, Symptom: symptom.Kind(e.Kind), Entity: e.Entity, Strength: share, Text: text})
+			s.raise(e.Entity, share, &fact.Fact{Source: fact.Correction, Symptom: fact.Symptom(e.Kind), Entity: e.Entity, Strength: share, Text: text})
 		}
 	}
 }

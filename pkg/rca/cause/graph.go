@@ -10,7 +10,7 @@ import (
 	"gonum.org/v1/gonum/graph/simple"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // The strengths of the edges of the causal graph. They are guesses.
@@ -29,8 +29,8 @@ func graph(fs *facts, s scores) {
 	g := fs.causalGraph()
 
 	for _, effect := range g.ids {
-		harms := fs.where(func(f *Fact) bool { return f.Entity == effect && fs.shares[f] > 0 })
-		share := fs.shareOf(func(f *Fact) bool { return f.Entity == effect })
+		harms := fs.where(func(f *fact.Fact) bool { return f.Entity == effect && fs.shares[f] > 0 })
+		share := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == effect })
 
 		for _, root := range g.roots(effect) {
 			if root.id == effect {
@@ -51,7 +51,7 @@ func (fs *facts) causalGraph() *causalGraph {
 			continue
 		}
 
-		part := fs.shares[f] / fs.shareOf(func(other *Fact) bool { return other.Entity == f.Entity })
+		part := fs.shares[f] / fs.shareOf(func(other *fact.Fact) bool { return other.Entity == f.Entity })
 		edges[edge{f.Entity, f.Entity}] = 0
 
 		for id, strength := range fs.causesOf(f) {
@@ -63,24 +63,24 @@ func (fs *facts) causalGraph() *causalGraph {
 }
 
 // causesOf returns the entities that may directly cause the harm of a fact, each with a strength.
-func (fs *facts) causesOf(harm *Fact) map[string]float64 {
+func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 	causes := map[string]float64{}
-	hasNoWork := harm.Symptom == symptom.TrafficDown || harm.Symptom == symptom.Silence
+	hasNoWork := harm.Symptom == fact.TrafficDown || harm.Symptom == fact.Silence
 
 	for _, f := range fs.Facts {
 		if !f.IsClear() {
 			continue
 		}
 
-		isDown := f.Symptom == symptom.Silence || f.Source == State
+		isDown := f.Symptom == fact.Silence || f.Source == fact.State
 		isHarmed := f.Harm > 0
 
 		switch {
-		case f.Symptom == NewAddress && f.Entity == harm.Caller:
+		case f.Symptom == fact.NewAddress && f.Entity == harm.Caller:
 			causes[f.Entity] = strongEdge
-		case f.Symptom == MoreCalls && f.Entity == harm.Caller && fs.servesMore(harm.Entity):
+		case f.Symptom == fact.MoreCalls && f.Entity == harm.Caller && fs.servesMore(harm.Entity):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
-		case f.Source == Change && f.Entity == harm.Caller && fs.isRefusedStatement(harm):
+		case f.Source == fact.Change && f.Entity == harm.Caller && fs.isRefusedStatement(harm):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case f.Entity == harm.Entity:
 			for _, id := range f.Mentions {
@@ -88,15 +88,15 @@ func (fs *facts) causesOf(harm *Fact) map[string]float64 {
 			}
 
 			// The ledger does not know the replicas, so the spans of the same calls decide.
-			if f.Confined != "" && f.Confined == f.Caller && f.Caller == harm.Caller && isHarmed && !f.blamesOther() {
+			if f.Confined != "" && f.Confined == f.Caller && f.Caller == harm.Caller && isHarmed && !f.BlamesOther() {
 				causes[f.Caller] = strongEdge
 			}
-		case fs.Entities[harm.Entity].IsUnnamed && fs.Entities[f.Entity].Kind == evidence.Database && !fs.isUsed[f.Entity] && f.Symptom != symptom.Metric:
+		case fs.Entities[harm.Entity].IsUnnamed && fs.Entities[f.Entity].Kind == evidence.Database && !fs.isUsed[f.Entity] && f.Symptom != fact.Metric:
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
-		case harm.Symptom == Unfinished && f.Symptom == symptom.TrafficDown && f.Caller == harm.Entity,
+		case harm.Symptom == fact.Unfinished && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity,
 			(isDown || isHarmed) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
-		case fs.dependsOn(harm.Entity, f.Entity) && fs.mayUse(harm.Entity, f.Entity) && (isDown || isHarmed && harm.isWait()):
+		case fs.dependsOn(harm.Entity, f.Entity) && fs.mayUse(harm.Entity, f.Entity) && (isDown || isHarmed && harm.IsWait()):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
 		case hasNoWork && fs.dependsOn(f.Entity, harm.Entity) && (isDown || isHarmed):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
@@ -110,15 +110,15 @@ func (fs *facts) causesOf(harm *Fact) map[string]float64 {
 func (fs *facts) servesMore(id string) bool {
 	const maxShare = 0.2
 
-	hasMore := slices.ContainsFunc(fs.Facts, func(f *Fact) bool { return f.Entity == id && f.Symptom == symptom.TrafficUp && f.IsClear() })
-	inOwnWork := fs.shareOf(func(f *Fact) bool { return f.Entity == id && f.Caller == "" || f.Caller == id })
+	hasMore := slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool { return f.Entity == id && f.Symptom == fact.TrafficUp && f.IsClear() })
+	inOwnWork := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == id && f.Caller == "" || f.Caller == id })
 
 	return hasMore && fs.Entities[id].IsTraced && inOwnWork < maxShare
 }
 
 // isRefusedStatement reports whether a store has answered the calls of a fact with an error. It then works itself.
-func (fs *facts) isRefusedStatement(f *Fact) bool {
-	hasReason := symptom.Specificity(f.Quote) == symptom.ReasonText && !symptom.IsUnprocessed(f.Quote)
+func (fs *facts) isRefusedStatement(f *fact.Fact) bool {
+	hasReason := fact.Specificity(f.Quote) == fact.ReasonText && !fact.IsUnprocessed(f.Quote)
 	return fs.Entities[f.Entity].Kind == evidence.Database && !f.IsDelay() && hasReason
 }
 

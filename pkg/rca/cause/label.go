@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/stats/bayesnet"
 )
 
@@ -27,14 +27,14 @@ type Label struct {
 	// Symptom is the symptom that defines Mechanism, or nil.
 	Symptom *knowledge.Symptom
 	// Defining has the facts that Mechanism requires, and TriggerFact the fact that Trigger requires.
-	Defining    []*Fact
-	TriggerFact *Fact
+	Defining    []*fact.Fact
+	TriggerFact *fact.Fact
 }
 
 // symptoms has the strongest fact for each symptom of an entity.
-type symptoms map[symptom.Kind]*Fact
+type symptoms map[fact.Symptom]*fact.Fact
 
-func (s symptoms) add(kind symptom.Kind, f *Fact) {
+func (s symptoms) add(kind fact.Symptom, f *fact.Fact) {
 	if s[kind] == nil || f.Strength > s[kind].Strength {
 		s[kind] = f
 	}
@@ -72,7 +72,7 @@ func (fs *facts) label(c *Candidate) Label {
 		stated := base.Fault(knowledge.Kind(f.Symptom))
 
 		// A change or a replica of the earlier incident says nothing about this one.
-		if f.Source == Correction && stated != nil && !stated.Trigger && stated.Kind != knowledge.Unknown {
+		if f.Source == fact.Correction && stated != nil && !stated.Trigger && stated.Kind != knowledge.Unknown {
 			l = Label{Mechanism: stated}
 		}
 	}
@@ -83,43 +83,33 @@ func (fs *facts) label(c *Candidate) Label {
 // symptomsOf returns the clear symptoms of a candidate, and the symptoms that the knowledge base finds in their texts and metrics.
 func (fs *facts) symptomsOf(c *Candidate) symptoms {
 	present := symptoms{}
-	ownShare := fs.shareOf(func(f *Fact) bool { return f.Entity == c.Entity })
-	callShare := fs.shareOf(func(f *Fact) bool { return f.Caller == c.Entity })
+	ownShare := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == c.Entity })
+	callShare := fs.shareOf(func(f *fact.Fact) bool { return f.Caller == c.Entity })
 
 	for _, f := range fs.Facts {
 		kind := f.Symptom
-		isSame := func(other *Fact) bool { return other.Entity == f.Entity && other.Symptom == f.Symptom }
+		isSame := func(other *fact.Fact) bool { return other.Entity == f.Entity && other.Symptom == f.Symptom }
 		isMinor := f.Harm > 0 && fs.shareOf(isSame) < minLabelShare*max(ownShare, callShare)
 
-		// A call that waits in vain is no slow answer.
-		isInVain := func(other *Fact) bool {
-			return other.Symptom == symptom.Unanswered && other.Source == f.Source && other.Entity == f.Entity && 2*other.Harm >= f.Harm
-		}
-
 		switch {
-		case !f.IsClear(), isMinor, kind == Working, kind == symptom.CallLatency && slices.ContainsFunc(fs.Facts, isInVain):
+		case !f.IsClear(), isMinor, kind == fact.Working, fs.isTimeout(f):
 			continue
 		case f.Entity == c.Entity:
 		case f.Caller == c.Entity && f.Harm > 0 && callShare > ownShare:
 			kind = asCaller(f)
 		case slices.Contains(f.Mentions, c.Entity):
-			kind = symptom.CallErrors
+			kind = fact.CallErrors
 		default:
 			continue
 		}
 
 		// Every fault has error logs, so only their texts tell its type.
-		if f.Source != Logs || f.Entity != c.Entity {
+		if f.Source != fact.Logs || f.Entity != c.Entity {
 			present.add(kind, f)
 		}
 
-		// An alert on CPU usage fires only during a shortage, in which work waits.
-		if kind == symptom.CPU && f.isAlert() {
-			present.add(symptom.Latency, f)
-		}
-
 		if f.Confined == c.Entity && f.Replica != "" {
-			present.add(SomeInstances, f)
+			present.add(fact.SomeInstances, f)
 		}
 
 		for _, s := range fs.model.Knowledge.Symptoms {
@@ -135,18 +125,25 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 	return present
 }
 
+// isTimeout reports whether f is the duration of calls that get no answer. It then shows only how long their caller waits.
+func (fs *facts) isTimeout(f *fact.Fact) bool {
+	return f.Symptom == fact.CallLatency && slices.ContainsFunc(fs.Facts, func(other *fact.Fact) bool {
+		return other.Symptom == fact.Unanswered && other.Entity == f.Entity && other.Caller == f.Caller && other.IsClear()
+	})
+}
+
 // asCaller returns the symptom that a caller has if it is the cause of its own harmed calls.
-func asCaller(f *Fact) symptom.Kind {
-	if f.Symptom == symptom.CallLatency || f.Symptom == symptom.Transit {
-		return symptom.Latency
+func asCaller(f *fact.Fact) fact.Symptom {
+	if f.Symptom == fact.CallLatency || f.Symptom == fact.Transit {
+		return fact.Latency
 	}
 
-	return symptom.Errors
+	return fact.Errors
 }
 
 // allow reports whether s has a symptom of each group that a fault type requires, and none that contradicts it.
 func (s symptoms) allow(f *knowledge.Fault) bool {
-	isPresent := func(kind symptom.Kind) bool { return s[kind] != nil }
+	isPresent := func(kind fact.Symptom) bool { return s[kind] != nil }
 
 	for _, group := range f.Required {
 		if !slices.ContainsFunc(group, isPresent) {
@@ -158,8 +155,8 @@ func (s symptoms) allow(f *knowledge.Fault) bool {
 }
 
 // defining returns the symptoms that a fault type requires and s has, in the order of the knowledge base.
-func (s symptoms) defining(f *knowledge.Fault) []symptom.Kind {
-	return slices.DeleteFunc(slices.Concat(f.Required...), func(kind symptom.Kind) bool { return s[kind] == nil })
+func (s symptoms) defining(f *knowledge.Fault) []fact.Symptom {
+	return slices.DeleteFunc(slices.Concat(f.Required...), func(kind fact.Symptom) bool { return s[kind] == nil })
 }
 
 // specificity is 0 for a fault type that only spans or general metrics define. A text, a metric name or a bad state says

@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/stats/granger"
 )
 
@@ -22,13 +23,13 @@ const (
 // precedence scores an entity whose alerting series predicts the series of another entity, while none predicts it
 // (Granger 1969). Spans need no such test, because they show who waits for whom.
 func precedence(fs *facts, s scores) {
-	var tested []*Fact
+	var tested []*fact.Fact
 
 	for _, f := range fs.Facts {
-		isTested := slices.ContainsFunc(tested, func(other *Fact) bool { return other.Entity == f.Entity })
+		isTested := slices.ContainsFunc(tested, func(other *fact.Fact) bool { return other.Entity == f.Entity })
 		hasPoints := f.Series != nil && len(f.Series.Times) >= minTestedPoints
 
-		if f.Source == Detector && hasPoints && !isTested && len(tested) < maxTestedSeries {
+		if f.Source == fact.Detector && hasPoints && !isTested && len(tested) < maxTestedSeries {
 			tested = append(tested, f)
 		}
 	}
@@ -47,13 +48,13 @@ func precedence(fs *facts, s scores) {
 		text := fmt.Sprintf("A Granger test finds the deviation of %s ahead of the deviation of %s (q = %.1g).",
 			entity.ServiceName(first), entity.ServiceName(second), l.Q)
 
-		s.raise(first, 1, &Fact{Source: Detector, Symptom: "precedence", Entity: first, Strength: 1, Text: text})
+		s.raise(first, 1, &fact.Fact{Source: fact.Detector, Symptom: "precedence", Entity: first, Strength: 1, Text: text})
 	}
 }
 
 // align resamples the series of some facts at the longest of their intervals, because a series that is sampled more often
 // would appear to lead. It returns nil if the series have too little time in common.
-func align(tested []*Fact) (columns [][]float64) {
+func align(tested []*fact.Fact) (columns [][]float64) {
 	if len(tested) < 2 {
 		return nil
 	}

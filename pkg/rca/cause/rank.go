@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/stats/bayesnet"
 )
 
@@ -85,13 +85,13 @@ type Candidate struct {
 	// Scores has the points by feature.
 	Scores map[string]float64
 	// Facts has the facts that speak for the entity, most important first. It is not empty.
-	Facts []*Fact
+	Facts []*fact.Fact
 	// Share is the part of the harm that has its root in the entity.
 	Share float64
 	Label
 	// Control and OwnSignal are further witnesses, or nil. A control works although another cause would harm it. An own
 	// signal is a state or a metric of the entity itself that defines its fault type.
-	Control, OwnSignal *Fact
+	Control, OwnSignal *fact.Fact
 }
 
 // Rank returns the most probable causes first. The result is empty if no fact speaks for any entity.
@@ -177,7 +177,7 @@ func posterior(ids []string, byFeature map[string]scores, m Model) []float64 {
 // describe sets the facts, the label and the witnesses of a candidate.
 func (fs *facts) describe(c *Candidate, byFeature map[string]scores) {
 	c.Scores = map[string]float64{}
-	importance := map[*Fact]float64{}
+	importance := map[*fact.Fact]float64{}
 
 	for _, f := range features {
 		s, isScored := byFeature[f.name][c.Entity]
@@ -196,7 +196,7 @@ func (fs *facts) describe(c *Candidate, byFeature map[string]scores) {
 		}
 	}
 
-	slices.SortStableFunc(c.Facts, func(a, b *Fact) int { return cmp.Compare(importance[b], importance[a]) })
+	slices.SortStableFunc(c.Facts, func(a, b *fact.Fact) int { return cmp.Compare(importance[b], importance[a]) })
 
 	c.Label = fs.label(c)
 	c.Control = fs.controlOf(c)
@@ -204,16 +204,16 @@ func (fs *facts) describe(c *Candidate, byFeature map[string]scores) {
 }
 
 // controlOf returns a fact that rules out the callers of a candidate, or its dependencies, or nil.
-func (fs *facts) controlOf(c *Candidate) *Fact {
+func (fs *facts) controlOf(c *Candidate) *fact.Fact {
 	callers := fs.harmedCallers(c.Entity)
 
 	// A timeout or an answer does not show whose fault it is.
-	isPlain := len(c.Defining) > 0 && (c.Defining[0].Symptom == symptom.CallLatency || symptom.IsUnreachable(c.Defining[0].Quote))
+	isPlain := len(c.Defining) > 0 && (c.Defining[0].Symptom == fact.CallLatency || fact.IsUnreachable(c.Defining[0].Quote))
 
 	for _, f := range fs.Facts {
 		// A slow replica may only share its host with the cause.
-		hasHealthyPeer := f.Confined == c.Entity && f.Harm > 0 && !f.blamesOther() && (f.Version != "" || !f.IsDelay())
-		reachesOthers := isPlain && f.Symptom == Working && f.Entity != c.Entity && slices.Contains(callers, f.Caller)
+		hasHealthyPeer := f.Confined == c.Entity && f.Harm > 0 && !f.BlamesOther() && (f.Version != "" || !f.IsDelay())
+		reachesOthers := isPlain && f.Symptom == fact.Working && f.Entity != c.Entity && slices.Contains(callers, f.Caller)
 
 		if f.IsClear() && (hasHealthyPeer || reachesOthers) {
 			return f
@@ -224,15 +224,15 @@ func (fs *facts) controlOf(c *Candidate) *Fact {
 }
 
 // ownSignalOf returns a fact in which a candidate reports its fault itself, or nil.
-func ownSignalOf(c *Candidate) *Fact {
+func ownSignalOf(c *Candidate) *fact.Fact {
 	// The fault of a dependency causes these too.
-	passedOn := []symptom.Kind{symptom.Lag, symptom.Errors, symptom.Latency, symptom.TrafficUp}
+	passedOn := []fact.Symptom{fact.Lag, fact.Errors, fact.Latency, fact.TrafficUp}
 
 	for _, f := range c.Defining {
 		// Missing telemetry has no series, and may have been lost on its way.
-		isMeasured := f.Source == Metrics && f.Series != nil && !slices.Contains(passedOn, f.Symptom)
+		isMeasured := f.Source == fact.Metrics && f.Series != nil && !slices.Contains(passedOn, f.Symptom)
 
-		if f.Entity == c.Entity && (f.Source == State || isMeasured) {
+		if f.Entity == c.Entity && (f.Source == fact.State || isMeasured) {
 			return f
 		}
 	}

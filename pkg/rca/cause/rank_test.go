@@ -12,12 +12,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // shop returns some facts of a system in which web calls orders and search, and both of these use db. Nothing is known to use cache.
-func shop(facts ...*Fact) Input {
+func shop(facts ...*fact.Fact) Input {
 	return Input{Facts: facts, Entities: map[string]Entity{
 		"web":    {Kind: evidence.Service, IsTraced: true, Dependencies: []string{"orders", "search"}},
 		"orders": {Kind: evidence.Service, IsTraced: true, Dependencies: []string{"db"}},
@@ -27,8 +27,8 @@ func shop(facts ...*Fact) Input {
 	}}
 }
 
-func fact(source Source, kind symptom.Kind, id string, harm float64, edits ...func(*Fact)) *Fact {
-	f := &Fact{Source: source, Symptom: kind, Entity: id, Harm: harm, Strength: 1, Text: fmt.Sprint(source, " ", kind, " ", id)}
+func newFact(source fact.Source, kind fact.Symptom, id string, harm float64, edits ...func(*fact.Fact)) *fact.Fact {
+	f := &fact.Fact{Source: source, Symptom: kind, Entity: id, Harm: harm, Strength: 1, Text: fmt.Sprint(source, " ", kind, " ", id)}
 
 	for _, edit := range edits {
 		edit(f)
@@ -37,19 +37,19 @@ func fact(source Source, kind symptom.Kind, id string, harm float64, edits ...fu
 	return f
 }
 
-func from(caller string) func(*Fact) { return func(f *Fact) { f.Caller = caller } }
+func from(caller string) func(*fact.Fact) { return func(f *fact.Fact) { f.Caller = caller } }
 
-func quoting(text string, mentions ...string) func(*Fact) {
-	return func(f *Fact) {
+func quoting(text string, mentions ...string) func(*fact.Fact) {
+	return func(f *fact.Fact) {
 		f.Quote = text
 		f.Mentions = mentions
 	}
 }
 
-func withSeries(f *Fact) { f.Series = &evidence.Series{Name: "metric"} }
+func withSeries(f *fact.Fact) { f.Series = &evidence.Series{Name: "metric"} }
 
-func onReplicaOf(id string) func(*Fact) {
-	return func(f *Fact) {
+func onReplicaOf(id string) func(*fact.Fact) {
+	return func(f *fact.Fact) {
 		f.Confined = id
 		f.Replica = id + "-1"
 	}
@@ -65,7 +65,7 @@ func firstOf(t *testing.T, in Input, m Model) Candidate {
 }
 
 // laggedSeries returns two alerts, of which the one of search repeats the noise of the one of orders a step later.
-func laggedSeries() []*Fact {
+func laggedSeries() []*fact.Fact {
 	random := rand.New(rand.NewPCG(1, 2))
 	leader, follower := new(evidence.Series), new(evidence.Series)
 
@@ -82,45 +82,45 @@ func laggedSeries() []*Fact {
 
 	follower.Times = leader.Times
 
-	return []*Fact{
-		fact(Detector, symptom.Latency, "orders", 1, func(f *Fact) { f.Series = leader }),
-		fact(Detector, symptom.Latency, "search", 1.1, func(f *Fact) { f.Series = follower }),
+	return []*fact.Fact{
+		newFact(fact.Detector, fact.Latency, "orders", 1, func(f *fact.Fact) { f.Series = leader }),
+		newFact(fact.Detector, fact.Latency, "search", 1.1, func(f *fact.Fact) { f.Series = follower }),
 	}
 }
 
 func TestEachFeatureDecidesACase(t *testing.T) {
-	ownErrors := fact(Ledger, symptom.OwnErrors, "orders", 100, func(f *Fact) { f.Key = "errors of orders" })
+	ownErrors := newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "errors of orders" })
 
 	// The two services have about the same harm, and search a little more.
-	tied := func(facts ...*Fact) []*Fact {
-		return append(facts, fact(Ledger, symptom.SelfTime, "orders", 50), fact(Ledger, symptom.SelfTime, "search", 51))
+	tied := func(facts ...*fact.Fact) []*fact.Fact {
+		return append(facts, newFact(fact.Ledger, fact.SelfTime, "orders", 50), newFact(fact.Ledger, fact.SelfTime, "search", 51))
 	}
 
 	cases := map[string]struct {
-		facts []*Fact
+		facts []*fact.Fact
 		want  string
 	}{
-		"charges": {[]*Fact{fact(Ledger, symptom.OwnErrors, "orders", 60), fact(Spans, symptom.OwnErrors, "search", 1000), fact(Ledger, symptom.OwnErrors, "search", 0)}, "orders"},
-		"graph":   {[]*Fact{fact(Detector, symptom.Latency, "web", 3), fact(Detector, symptom.Latency, "orders", 2)}, "orders"},
-		"silence": {tied(fact(Metrics, symptom.Silence, "orders", 0)), "orders"},
-		"states":  {tied(fact(State, "crash_loop", "orders", 0)), "orders"},
-		"logs":    {tied(fact(Logs, symptom.ErrorLogs, "orders", 0)), "orders"},
-		"metrics": {[]*Fact{fact(Ledger, symptom.SelfTime, "orders", 50), fact(Ledger, symptom.SelfTime, "search", 51), fact(Metrics, symptom.CPU, "orders", 0, withSeries)}, "orders"},
-		"mentions": {[]*Fact{
-			fact(Ledger, symptom.OwnErrors, "orders", 60, quoting("dial cache:6379", "cache"), func(f *Fact) { f.Strength = 0.8 }),
+		"charges": {[]*fact.Fact{newFact(fact.Ledger, fact.OwnErrors, "orders", 60), newFact(fact.Spans, fact.OwnErrors, "search", 1000), newFact(fact.Ledger, fact.OwnErrors, "search", 0)}, "orders"},
+		"graph":   {[]*fact.Fact{newFact(fact.Detector, fact.Latency, "web", 3), newFact(fact.Detector, fact.Latency, "orders", 2)}, "orders"},
+		"silence": {tied(newFact(fact.Metrics, fact.Silence, "orders", 0)), "orders"},
+		"states":  {tied(newFact(fact.State, "crash_loop", "orders", 0)), "orders"},
+		"logs":    {tied(newFact(fact.Logs, fact.ErrorLogs, "orders", 0)), "orders"},
+		"metrics": {[]*fact.Fact{newFact(fact.Ledger, fact.SelfTime, "orders", 50), newFact(fact.Ledger, fact.SelfTime, "search", 51), newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)}, "orders"},
+		"mentions": {[]*fact.Fact{
+			newFact(fact.Ledger, fact.OwnErrors, "orders", 60, quoting("dial cache:6379", "cache"), func(f *fact.Fact) { f.Strength = 0.8 }),
 		}, "cache"},
-		"stopped_calls": {[]*Fact{fact(Ledger, Unfinished, "orders", 60), fact(Spans, symptom.TrafficDown, "db", 0, from("orders"), func(f *Fact) { f.Strength = 0.45 }), fact(Logs, symptom.ErrorLogs, "db", 0)}, "db"},
-		"changes":       {tied(fact(Change, NewVersion, "orders", 0)), "orders"},
-		"load":          {tied(fact(Spans, symptom.TrafficUp, "orders", 0)), "orders"},
-		"replicas": {[]*Fact{
-			fact(Ledger, symptom.SelfTime, "orders", 50), fact(Ledger, symptom.SelfTime, "search", 51),
-			fact(Spans, symptom.SelfTime, "orders", 50, onReplicaOf("orders")), fact(Spans, symptom.SelfTime, "search", 51),
+		"stopped_calls": {[]*fact.Fact{newFact(fact.Ledger, fact.Unfinished, "orders", 60), newFact(fact.Spans, fact.TrafficDown, "db", 0, from("orders"), func(f *fact.Fact) { f.Strength = 0.45 }), newFact(fact.Logs, fact.ErrorLogs, "db", 0)}, "db"},
+		"changes":       {tied(newFact(fact.Change, fact.NewVersion, "orders", 0)), "orders"},
+		"load":          {tied(newFact(fact.Spans, fact.TrafficUp, "orders", 0)), "orders"},
+		"replicas": {[]*fact.Fact{
+			newFact(fact.Ledger, fact.SelfTime, "orders", 50), newFact(fact.Ledger, fact.SelfTime, "search", 51),
+			newFact(fact.Spans, fact.SelfTime, "orders", 50, onReplicaOf("orders")), newFact(fact.Spans, fact.SelfTime, "search", 51),
 		}, "orders"},
-		"other_clients": {[]*Fact{
-			fact(Ledger, symptom.CallLatency, "db", 60, from("orders")), fact(Ledger, symptom.SelfTime, "orders", 45), fact(Spans, Working, "db", 0, from("search")),
+		"other_clients": {[]*fact.Fact{
+			newFact(fact.Ledger, fact.CallLatency, "db", 60, from("orders")), newFact(fact.Ledger, fact.SelfTime, "orders", 45), newFact(fact.Spans, fact.Working, "db", 0, from("search")),
 		}, "orders"},
 		"precedence":  {laggedSeries(), "orders"},
-		"corrections": {[]*Fact{ownErrors}, "cache"},
+		"corrections": {[]*fact.Fact{ownErrors}, "cache"},
 	}
 
 	model := Model{Examples: []Example{{Entity: "cache", Kind: knowledge.Unknown, Keys: []string{ownErrors.Key}, IncidentID: "i1"}}}
@@ -145,7 +145,7 @@ func TestEachFeatureDecidesACase(t *testing.T) {
 }
 
 func TestChangeOfAnUnrelatedEntityIsNoCause(t *testing.T) {
-	in := shop(fact(Ledger, symptom.OwnErrors, "orders", 100), fact(Change, NewVersion, "search", 0))
+	in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100), newFact(fact.Change, fact.NewVersion, "search", 0))
 
 	candidates := Rank(in, Model{})
 	require.Equal(t, "orders", candidates[0].Entity)
@@ -156,8 +156,8 @@ func TestChangeOfAnUnrelatedEntityIsNoCause(t *testing.T) {
 func TestRepeatedCallsAreTheFaultOfTheCallerIfTheCalleeWorks(t *testing.T) {
 	for calleeHarm, want := range map[float64]string{1: "web", 200: "orders"} {
 		in := shop(
-			fact(Ledger, symptom.CallLatency, "orders", 100, from("web")), fact(Ledger, symptom.SelfTime, "orders", calleeHarm),
-			fact(Spans, MoreCalls, "web", 0), fact(Spans, symptom.TrafficUp, "orders", 0),
+			newFact(fact.Ledger, fact.CallLatency, "orders", 100, from("web")), newFact(fact.Ledger, fact.SelfTime, "orders", calleeHarm),
+			newFact(fact.Spans, fact.MoreCalls, "web", 0), newFact(fact.Spans, fact.TrafficUp, "orders", 0),
 		)
 
 		assert.Equal(t, want, firstOf(t, in, Model{}).Entity)
@@ -166,8 +166,8 @@ func TestRepeatedCallsAreTheFaultOfTheCallerIfTheCalleeWorks(t *testing.T) {
 
 func TestChangedCallerIsTheCauseOfRefusedStatementsButNotOfRefusedConnections(t *testing.T) {
 	for quote, want := range map[string]string{`column "venue" does not exist`: "orders", "connection refused": "db"} {
-		deploy := fact(Change, NewVersion, "orders", 0, func(f *Fact) { f.Strength = 0.8 })
-		in := shop(fact(Ledger, symptom.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy)
+		deploy := newFact(fact.Change, fact.NewVersion, "orders", 0, func(f *fact.Fact) { f.Strength = 0.8 })
+		in := shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy)
 
 		candidates := Rank(in, Model{})
 		assert.Equal(t, want, candidates[0].Entity)
@@ -177,7 +177,7 @@ func TestChangedCallerIsTheCauseOfRefusedStatementsButNotOfRefusedConnections(t 
 
 func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
 	for namespace, want := range map[string]string{"shop": "cache", "": "cache", "other": "orders"} {
-		in := shop(fact(Ledger, symptom.SelfTime, "orders", 100), fact(State, "crash_loop", "cache", 0))
+		in := shop(newFact(fact.Ledger, fact.SelfTime, "orders", 100), newFact(fact.State, "crash_loop", "cache", 0))
 		in.Entities["orders"] = Entity{Kind: evidence.Service, IsTraced: true, Namespace: "shop"}
 		in.Entities["cache"] = Entity{Kind: evidence.Database, Namespace: namespace}
 
@@ -186,14 +186,14 @@ func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
 }
 
 func TestFaultTypeComesFromTheKnowledgeBase(t *testing.T) {
-	slow := fact(Ledger, symptom.SelfTime, "orders", 100)
+	slow := newFact(fact.Ledger, fact.SelfTime, "orders", 100)
 
-	for want, facts := range map[knowledge.Kind][]*Fact{
+	for want, facts := range map[knowledge.Kind][]*fact.Fact{
 		"slow_code":       {slow},
-		"cpu":             {slow, fact(Metrics, symptom.CPU, "orders", 0, withSeries)},
-		"errors":          {fact(Ledger, symptom.OwnErrors, "orders", 100), fact(Metrics, symptom.CPU, "orders", 0, withSeries)},
-		"down":            {fact(Ledger, symptom.Unanswered, "orders", 100, from("web"))},
-		knowledge.Unknown: {fact(Detector, symptom.Metric, "orders", 1)},
+		"cpu":             {slow, newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)},
+		"errors":          {newFact(fact.Ledger, fact.OwnErrors, "orders", 100), newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)},
+		"down":            {newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web"))},
+		knowledge.Unknown: {newFact(fact.Detector, fact.Metric, "orders", 1)},
 	} {
 		assert.Equal(t, want, firstOf(t, shop(facts...), Model{}).Mechanism.Kind)
 	}
@@ -201,13 +201,13 @@ func TestFaultTypeComesFromTheKnowledgeBase(t *testing.T) {
 
 func TestOnlyARefusedCallHasAControl(t *testing.T) {
 	for quote, hasControl := range map[string]bool{"connection refused": true, "context deadline exceeded": false, "HTTP 502": false} {
-		in := shop(fact(Ledger, symptom.Unanswered, "orders", 100, from("web"), quoting(quote)), fact(Spans, Working, "search", 0, from("web")))
+		in := shop(newFact(fact.Ledger, fact.Unanswered, "orders", 100, from("web"), quoting(quote)), newFact(fact.Spans, fact.Working, "search", 0, from("web")))
 		assert.Equal(t, hasControl, firstOf(t, in, Model{}).Control != nil, quote)
 	}
 }
 
 func TestLatestCorrectionOfAFactApplies(t *testing.T) {
-	in := shop(fact(Ledger, symptom.OwnErrors, "orders", 100, func(f *Fact) { f.Key = "a" }))
+	in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "a" }))
 
 	correction := func(id string, keys ...string) Example {
 		return Example{Entity: id, Kind: knowledge.Unknown, Keys: keys, IncidentID: "i1"}
@@ -222,21 +222,21 @@ func TestEarlierIncidentsDecideOnlyATie(t *testing.T) {
 	m := Model{Examples: slices.Repeat([]Example{{Entity: "orders", Kind: "errors"}}, 50)}
 
 	for harm, want := range map[float64]string{48: "orders", 20: "search"} {
-		in := shop(fact(Ledger, symptom.OwnErrors, "orders", harm), fact(Ledger, symptom.OwnErrors, "search", 100-harm))
+		in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", harm), newFact(fact.Ledger, fact.OwnErrors, "search", 100-harm))
 		assert.Equal(t, want, firstOf(t, in, m).Entity)
 	}
 }
 
-func drawFacts(t *rapid.T) (facts []*Fact) {
+func drawFacts(t *rapid.T) (facts []*fact.Fact) {
 	ids := rapid.SampledFrom([]string{"web", "orders", "search", "db", "cache", "absent"})
-	sources := rapid.SampledFrom([]Source{Ledger, Detector, Spans, Logs, Metrics, State, Change})
-	kinds := rapid.SampledFrom([]symptom.Kind{
-		symptom.OwnErrors, symptom.Latency, symptom.CallLatency, symptom.Unanswered, symptom.Silence, symptom.TrafficDown, symptom.TrafficUp,
-		symptom.CPU, Unfinished, Working, NewVersion, NewAddress, Restart,
+	sources := rapid.SampledFrom([]fact.Source{fact.Ledger, fact.Detector, fact.Spans, fact.Logs, fact.Metrics, fact.State, fact.Change})
+	kinds := rapid.SampledFrom([]fact.Symptom{
+		fact.OwnErrors, fact.Latency, fact.CallLatency, fact.Unanswered, fact.Silence, fact.TrafficDown, fact.TrafficUp,
+		fact.CPU, fact.Unfinished, fact.Working, fact.NewVersion, fact.NewAddress, fact.Restart,
 	})
 
 	for range rapid.IntRange(0, 12).Draw(t, "facts") {
-		f := fact(sources.Draw(t, "source"), kinds.Draw(t, "symptom"), ids.Draw(t, "entity"), float64(rapid.IntRange(0, 100).Draw(t, "harm")), withSeries)
+		f := newFact(sources.Draw(t, "source"), kinds.Draw(t, "symptom"), ids.Draw(t, "entity"), float64(rapid.IntRange(0, 100).Draw(t, "harm")), withSeries)
 		f.Strength = float64(rapid.IntRange(0, 4).Draw(t, "strength")) / 4
 		f.Mentions = rapid.SliceOfN(ids, 0, 1).Draw(t, "mentions")
 
@@ -311,12 +311,12 @@ func TestStrongestPathsMatchAnExhaustiveSearch(t *testing.T) {
 }
 
 func TestValidateRejectsFactsThatCannotBeRanked(t *testing.T) {
-	for want, f := range map[string]*Fact{
+	for want, f := range map[string]*fact.Fact{
 		"has no entity":   nil,
 		"strength must":   {Entity: "a", Strength: math.NaN()},
 		"harm must":       {Entity: "a", Harm: -1},
 		"its series must": {Entity: "a", Series: &evidence.Series{Times: []evidence.Time{1}}},
 	} {
-		assert.ErrorContains(t, Input{Facts: []*Fact{f}}.Validate(), want)
+		assert.ErrorContains(t, Input{Facts: []*fact.Fact{f}}.Validate(), want)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Lookback is the age up to which a change is assessed by its timing and reported.
@@ -101,7 +101,7 @@ func Explain(s *evidence.Snapshot, d result.Diagnosis) result.Diagnosis {
 func errorsOf(c result.Cause) string {
 	texts := []string{c.ErrorText}
 	for _, o := range c.Evidence {
-		texts = append(texts, o.ErrorText)
+		texts = append(texts, o.Quote)
 	}
 	return strings.Join(texts, "\n")
 }
@@ -140,7 +140,7 @@ func (a *analysis) explainsFault(p *evidence.Problem) bool {
 	case p.Entity == a.cause.Entity:
 		return isOutage(a.cause.Mechanism)
 	}
-	return a.isAddressed(p.Entity, p.Workload) && symptom.IsUnprocessed(a.cause.ErrorText)
+	return a.isAddressed(p.Entity, p.Workload) && fact.IsUnprocessed(a.cause.ErrorText)
 }
 
 // reach returns the entities whose changes can reach the cause: itself, its hosts, its callers, its dependencies, and the

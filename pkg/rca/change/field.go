@@ -11,8 +11,8 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // effect is the usual way in which a changed field harms requests. It orders suspects, and never clears one.
@@ -215,7 +215,7 @@ func (a *analysis) fitOf(e *evidence.Edit, f kube.FieldChange, r relation) fit {
 		return min(remote, a.fitTo(mechanism, e, f))
 	case e.Workload.Target.Joined != "" && a.cause.Kind != knowledge.BadDeploy: // otherwise it is a canary
 		return remote
-	case r == addressed && symptom.IsUnprocessed(a.cause.ErrorText):
+	case r == addressed && fact.IsUnprocessed(a.cause.ErrorText):
 		// A service without spans for its calls reports the outage of a dependency as its own error.
 		mechanism = knowledge.Down
 	}
@@ -224,7 +224,7 @@ func (a *analysis) fitOf(e *evidence.Edit, f kube.FieldChange, r relation) fit {
 
 // fitTo returns the fit of a field to a mechanism in its own workload.
 func (a *analysis) fitTo(mechanism knowledge.Kind, e *evidence.Edit, f kube.FieldChange) fit {
-	waits := isDelay(mechanism) || symptom.IsTimeout(a.cause.ErrorText)
+	waits := isDelay(mechanism) || fact.IsTimeout(a.cause.ErrorText)
 
 	grade := func(isPlausible, isTypical bool) fit {
 		switch {

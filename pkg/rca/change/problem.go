@@ -9,8 +9,8 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // description is the way in which an incident presents a problem.
@@ -74,7 +74,7 @@ func describe(p *evidence.Problem) description {
 
 // isHanging reports whether the readiness probe of a running process times out. The kubelet does not restart it.
 func isHanging(p *evidence.Problem) bool {
-	return p.Reason == kube.FailingProbe && strings.HasSuffix(p.Field, "readinessProbe") && symptom.IsTimeout(p.Message)
+	return p.Reason == kube.FailingProbe && strings.HasSuffix(p.Field, "readinessProbe") && fact.IsTimeout(p.Message)
 }
 
 // stopsTraffic reports whether a problem keeps requests from processes that have served them.

@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // relation is the way in which a workload can have a part in the fault of the cause.
@@ -88,7 +88,7 @@ func (a *analysis) hasFailedLookups() bool {
 
 // failsLookups reports whether lookups fail, and may have gone to a resolver. A cache on the node forwards to any.
 func (a *analysis) failsLookups(resolver evidence.Workload) bool {
-	named, err := netip.ParseAddrPort(symptom.ResolverIn(a.errors))
+	named, err := netip.ParseAddrPort(fact.ResolverIn(a.errors))
 	isKnown := err == nil && named.Addr().IsGlobalUnicast() && len(resolver.Target.Addresses) > 0
 
 	return a.hasFailedLookups() && (!isKnown || slices.Contains(resolver.Target.Addresses, named.String()))
@@ -97,7 +97,7 @@ func (a *analysis) failsLookups(resolver evidence.Workload) bool {
 // mayWaitForLookups reports whether the calls to the cause time out before they arrive, for no known reason.
 func (a *analysis) mayWaitForLookups() bool {
 	isUnreachable := a.cause.Mechanism == knowledge.Down || a.cause.Mechanism == knowledge.UnavailableDependency
-	return isUnreachable && a.problem == nil && symptom.IsTimeout(a.cause.ErrorText) && !resolvedAddress.MatchString(a.errors)
+	return isUnreachable && a.problem == nil && fact.IsTimeout(a.cause.ErrorText) && !resolvedAddress.MatchString(a.errors)
 }
 
 var (
@@ -223,7 +223,7 @@ func (a *analysis) competes(e *evidence.Edit) bool {
 	}
 
 	isBusy := isDelay(a.cause.Mechanism) && a.cause.Mechanism != knowledge.Unknown
-	timesOut := a.cause.Mechanism != knowledge.Down && symptom.IsTimeout(a.cause.ErrorText)
+	timesOut := a.cause.Mechanism != knowledge.Down && fact.IsTimeout(a.cause.ErrorText)
 
 	return isBusy || timesOut || a.hasErrors("connection_limit", "lock_errors", "memory_limit", "rate_limit_errors")
 }
@@ -234,8 +234,7 @@ func (a *analysis) mayHaveMigrated(e *evidence.Edit) bool {
 		return false
 	}
 
-	isRefused := slices.ContainsFunc(a.cause.Evidence, func(o symptom.Observation) bool { return o.Kind == "failed_statement" })
-	if !isRefused && !symptom.IsSchemaError(a.errors) {
+	if !fact.IsSchemaError(a.errors) {
 		return false
 	}
 
@@ -254,12 +253,12 @@ func (a *analysis) isRejectedOnTheWay() bool {
 	calls := a.sampleOf(a.client())
 	isToCause := func(s *evidence.Span) bool { return s.Peer == a.cause.Entity }
 
-	rejected := count(calls.unanswered(), func(s *evidence.Span) bool { return isToCause(s) && !symptom.IsUnprocessed(s.Error) })
+	rejected := count(calls.unanswered(), func(s *evidence.Span) bool { return isToCause(s) && !fact.IsUnprocessed(s.Error) })
 	return rejected >= minSpans && 2*rejected > count(calls.failed, isToCause)
 }
 
 // hasErrors reports whether an error of the cause shows one of some symptoms.
-func (a *analysis) hasErrors(kinds ...symptom.Kind) bool {
+func (a *analysis) hasErrors(kinds ...fact.Symptom) bool {
 	for _, kind := range kinds {
 		if knowledge.Default().Symptom(kind).Text.MatchString(a.errors) {
 			return true

@@ -11,15 +11,15 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // The symptoms of the evidence that this package adds.
 const (
-	editSymptom    symptom.Kind = "new_config"
-	problemSymptom symptom.Kind = "kubernetes_problem"
+	editSymptom    fact.Symptom = "new_config"
+	problemSymptom fact.Symptom = "kubernetes_problem"
 )
 
 // maxWhySteps is the length of a 5-Why chain.
@@ -185,7 +185,7 @@ func (a *analysis) tellProblem(c *result.Cause) {
 		return
 	}
 
-	o := symptom.Observation{Kind: problemSymptom, Entity: c.Entity, Strength: 1, Onset: p.Range.Start, Statement: p.Message}
+	o := fact.Fact{Symptom: problemSymptom, Entity: c.Entity, Strength: 1, Onset: p.Range.Start, Text: p.Message}
 	c.Explanation = p.Message + " " + firstStatement(a.cause)
 	addAnswer(c, result.Step{Question: "What is wrong with " + p.Object.String() + "?", Answer: "It " + d.title + ".", Entity: c.Entity, Evidence: o})
 }
@@ -249,7 +249,7 @@ func (a *analysis) tellEdit(c *result.Cause, suspects []assessment) {
 	case !hasImage:
 		c.Kind = knowledge.BadConfig
 		c.Version = ""
-		c.Evidence = slices.DeleteFunc(slices.Clone(c.Evidence), func(o symptom.Observation) bool { return isTrigger(o.Kind) })
+		c.Evidence = slices.DeleteFunc(slices.Clone(c.Evidence), func(o fact.Fact) bool { return isTrigger(o.Symptom) })
 		answer = fmt.Sprintf("The configuration of %s.", entity.ServiceName(c.Entity))
 	case len(c.Candidates) > 0:
 		answer = fmt.Sprintf("The image and the configuration of %s.", entity.ServiceName(c.Entity))
@@ -274,7 +274,7 @@ func (a *analysis) tellEdit(c *result.Cause, suspects []assessment) {
 	c.Explanation = statement + " " + consequence
 	c.NextSteps = slices.Insert(c.NextSteps, 0, signalsStep(fix))
 
-	o := symptom.Observation{Kind: editSymptom, Entity: c.Entity, Strength: 1, Onset: e.At(), Statement: statement}
+	o := fact.Fact{Symptom: editSymptom, Entity: c.Entity, Strength: 1, Onset: e.At(), Text: statement}
 	addAnswer(c, result.Step{Question: "What changed?", Answer: answer, Entity: c.Entity, Evidence: o})
 }
 
@@ -422,25 +422,25 @@ func secretNames(suspects []assessment) string {
 // firstStatement returns the evidence that shows the mechanism of c.
 func firstStatement(c result.Cause) string {
 	for _, o := range c.Evidence {
-		if !isTrigger(o.Kind) {
-			return o.Statement
+		if !isTrigger(o.Symptom) {
+			return o.Text
 		}
 	}
 	return ""
 }
 
-func isTrigger(kind symptom.Kind) bool { return kind == editSymptom || kind == "new_version" }
+func isTrigger(kind fact.Symptom) bool { return kind == editSymptom || kind == "new_version" }
 
 // addAnswer puts a step at the end of the why-chain of c and its evidence first. It replaces an earlier guess
 // at a change. A chain that is full loses its second step, which is the nearest to the harm.
 func addAnswer(c *result.Cause, step result.Step) {
-	c.Why = slices.DeleteFunc(slices.Clone(c.Why), func(s result.Step) bool { return isTrigger(s.Evidence.Kind) })
+	c.Why = slices.DeleteFunc(slices.Clone(c.Why), func(s result.Step) bool { return isTrigger(s.Evidence.Symptom) })
 	if len(c.Why) >= maxWhySteps {
 		c.Why = slices.Delete(c.Why, 1, 2)
 	}
 
 	c.Why = append(c.Why, step)
 
-	others := slices.DeleteFunc(slices.Clone(c.Evidence), func(o symptom.Observation) bool { return o.Kind == editSymptom })
+	others := slices.DeleteFunc(slices.Clone(c.Evidence), func(o fact.Fact) bool { return o.Symptom == editSymptom })
 	c.Evidence = slices.Insert(others, 0, step.Evidence)
 }

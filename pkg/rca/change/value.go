@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 const (
@@ -272,7 +272,7 @@ func (s *sample) endAt(timeout time.Duration) string {
 
 // isAbandoned reports whether an error may be that of a client or a server that has stopped waiting.
 func isAbandoned(text string) bool {
-	return symptom.IsUnprocessed(text) && !symptom.IsUndelivered(text)
+	return fact.IsUnprocessed(text) && !fact.IsUndelivered(text)
 }
 
 var refusedStatus = wordmatch.MustCompile(`(?i)unauthori[sz]ed|unauthenticated|forbidden`)
@@ -280,7 +280,7 @@ var refusedStatus = wordmatch.MustCompile(`(?i)unauthori[sz]ed|unauthenticated|f
 // isDenied reports whether credentials are refused in most failed calls of an entity, or in those to it.
 func (a *analysis) isDenied(id string) bool {
 	isRefusal := func(text string) bool {
-		return symptom.IsDenied(text) || refusedStatus.MatchString(text) || symptom.HasStatusCode(text, "401", "403")
+		return fact.IsDenied(text) || refusedStatus.MatchString(text) || fact.HasStatusCode(text, "401", "403")
 	}
 	if id == a.cause.Entity && isRefusal(a.cause.ErrorText) {
 		return true

@@ -13,16 +13,15 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
 	// cohortSymptom is the symptom of the evidence for a cohort.
-	cohortSymptom symptom.Kind = "cohort"
+	cohortSymptom fact.Symptom = "cohort"
 	// earlierSteps is the number of questions before this one in a why-chain.
 	earlierSteps = 3
 )
@@ -35,15 +34,14 @@ var outcomes = map[harm.Kind]string{
 	harm.Slow:     "were slow",
 }
 
-// Explain returns d, the diagnosis of f, with the cohort and the flag change of its first cause. Without
-// a cohort, it gives the reason. It does not modify its arguments.
-func Explain(s *evidence.Snapshot, f *owner.Fault, d result.Diagnosis) result.Diagnosis {
-	worst := f.Harms()[0]
+// Explain returns d with the cohort and the flag change of its first cause, given its worst harm and the owners that are
+// charged for it. Without a cohort, it gives the reason. It does not modify its arguments.
+func Explain(s *evidence.Snapshot, worst harm.Harm, owners []string, d result.Diagnosis) result.Diagnosis {
 	if len(d.Causes) == 0 || outcomes[worst.Kind] == "" {
 		return d
 	}
 
-	requests := newSample(s, worst, f.Owners())
+	requests := newSample(s, worst, owners)
 	found := requests.findCohort()
 
 	d.Causes = slices.Clone(d.Causes)
@@ -72,7 +70,7 @@ func tellCohort(c *result.Cause, p *partition, h harm.Harm) {
 
 	step := result.Step{
 		Question: "Which requests?", Answer: fmt.Sprintf("Those with %s.", p.condition()), Entity: p.entity,
-		Evidence: symptom.Observation{Kind: cohortSymptom, Entity: p.entity, Strength: 1, Statement: c.Cohort.Statement},
+		Evidence: fact.Fact{Symptom: cohortSymptom, Entity: p.entity, Strength: 1, Text: c.Cohort.Statement},
 	}
 	c.Why = slices.Insert(slices.Clone(c.Why), min(earlierSteps, len(c.Why)), step)
 

@@ -9,14 +9,14 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
 	// flagSymptom is the symptom of the evidence for a flag change.
-	flagSymptom symptom.Kind = "new_config"
+	flagSymptom fact.Symptom = "new_config"
 	// maxWhySteps is the length of a 5-Why chain.
 	maxWhySteps = 5
 	// minExpected sampled requests are all absent by chance with a probability of less than 1%.
@@ -200,7 +200,7 @@ func withFlag(d result.Diagnosis, f *flagChange) result.Diagnosis {
 		statement := fmt.Sprintf("In %s, %s when the harm began.", service, change.Description)
 		c.Why = append(slices.Clone(c.Why), result.Step{
 			Question: "What changed?", Answer: fmt.Sprintf("The feature flag %s.", name), Entity: f.entity,
-			Evidence: symptom.Observation{Kind: flagSymptom, Entity: f.entity, Strength: 1, Onset: f.time, Statement: statement},
+			Evidence: fact.Fact{Symptom: flagSymptom, Entity: f.entity, Strength: 1, Onset: f.time, Text: statement},
 		})
 	}
 

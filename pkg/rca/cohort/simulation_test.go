@@ -11,9 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/owner"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -89,7 +87,7 @@ func (sc scenario) diagnose() result.Diagnosis {
 	requests := cmp.Or(sc.requests, 400)
 	h := harm.Harm{
 		Entry: entry, Kind: cmp.Or(sc.kind, harm.Failed), Requests: float64(requests),
-		Window: symptom.Window{Fault: evidence.Range{Start: onset, End: end}, Baseline: []evidence.Range{{End: onset}}},
+		Window: evidence.Window{Fault: evidence.Range{Start: onset, End: end}, Baseline: []evidence.Range{{End: onset}}},
 	}
 
 	s := &evidence.Snapshot{}
@@ -117,8 +115,7 @@ func (sc scenario) diagnose() result.Diagnosis {
 	}
 
 	cause := result.Cause{Entity: "orders", Kind: knowledge.Kind("errors"), Mechanism: knowledge.Kind("errors"), Why: make([]result.Step, 3)}
-	fault := &owner.Fault{Owner: "orders", Shares: []owner.Share{{Harm: h, Owner: "orders"}}}
-	return cohort.Explain(s, fault, result.Diagnosis{Window: h.Window, Causes: []result.Cause{cause}})
+	return cohort.Explain(s, h, []string{"orders"}, result.Diagnosis{Window: h.Window, Causes: []result.Cause{cause}})
 }
 
 func (c *call) trace(weight float64) evidence.Trace {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Source is the attribute value that most of the added requests of an entry have.
@@ -19,7 +18,7 @@ type Source struct {
 
 // FindSource returns the caller that sends most of the requests that an entry has gained in the fault of w, or nil. Only
 // an attribute that identifies a caller counts, and only if most earlier requests had another value.
-func FindSource(s *evidence.Snapshot, entry *evidence.Entry, w symptom.Window) *Source {
+func FindSource(s *evidence.Snapshot, entry *evidence.Entry, w evidence.Window) *Source {
 	var before, during []request
 
 	for i := range s.Traces {

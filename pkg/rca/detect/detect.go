@@ -16,7 +16,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/meter"
@@ -44,8 +43,6 @@ type State struct {
 	Pauses []Excursion
 	// Meter converts request metrics to entries.
 	Meter meter.State
-	// Paths judges the code paths in the sampled traces. A change of those is no harm, and raises no alert.
-	Paths flow.State
 
 	Profiles map[profile.Operation]*profile.Profile
 	// Services has those with entry operations. Each request metric counts as a service of its own.
@@ -151,8 +148,7 @@ func (s *State) Step(w Window) []Event {
 	return s.eventsSince(st.openBefore)
 }
 
-// Event is an alert that has opened, reopened, become more severe or resolved. For a changed code path that has opened
-// or ended, Alert is zero.
+// Event is an alert that has opened, reopened, become more severe or resolved.
 type Event struct {
 	// Time is the end of the window that caused the event.
 	Time evidence.Time

@@ -12,9 +12,9 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/detect"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const seeds = 5
@@ -291,7 +291,7 @@ func TestSlowdownThatHasPagedIsAdoptedOnlyAfterAUserResolvesIt(t *testing.T) {
 	require.Zero(t, periods[0].resolved)
 
 	w := l.window(4*hour + baseline.Resolution)
-	w.Dismissed = []incident.Known{{Window: symptom.Window{Fault: periods[0].Range}, Entities: []string{"web"}, Dismissed: s.Time}}
+	w.Dismissed = []incident.Known{{Window: evidence.Window{Fault: periods[0].Range}, Entities: []string{"web"}, Dismissed: s.Time}}
 
 	events := s.Step(w)
 	require.Len(t, events, 1)

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
@@ -23,14 +22,8 @@ func Resume(snapshot *evidence.Snapshot) *State {
 	return s
 }
 
-// Advance steps through the windows of a snapshot that follow s.Time and end by a time. It returns the events of
-// the code paths, and then those of the alerts. dismissed is as in Window.
+// Advance steps through the windows of a snapshot that follow s.Time and end by a time. dismissed is as in Window.
 func (s *State) Advance(snapshot *evidence.Snapshot, until evidence.Time, dismissed []incident.Known) (events []Event) {
-	for _, at := range s.Paths.Advance(snapshot, until) {
-		window := evidence.TimeOf(at.UTC().Truncate(baseline.Resolution)).Add(baseline.Resolution)
-		events = append(events, Event{Time: window, Settled: window.Add(baseline.Resolution)})
-	}
-
 	entries := make([]Entry, len(snapshot.Entries))
 
 	var times []evidence.Time

@@ -63,7 +63,7 @@ type Series struct {
 	Meaning *semantics.Meaning `json:"-"`
 	// Rate is true if Values is the increase per second of a counter.
 	Rate bool `json:"rate,omitempty"`
-	// Derived is Requests, Errors or Latency if Values has that quantity, computed from the metric
+	// Derived is Errors if Values has that quantity, computed from the metric
 	// Name. It is only for display.
 	Derived Signal `json:"-"`
 

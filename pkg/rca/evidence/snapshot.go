@@ -49,6 +49,18 @@ func (r Range) Select(times []Time) []Time {
 // Duration returns the length of r.
 func (r Range) Duration() time.Duration { return r.End.Sub(r.Start) }
 
+// Window is the time of a suspected fault and the normal time to compare it with.
+type Window struct {
+	Fault Range `json:"fault"`
+	// Baseline is sorted and excludes other incidents.
+	Baseline []Range `json:"baseline"`
+}
+
+// InBaseline reports whether t is in the baseline of w.
+func (w Window) InBaseline(t Time) bool {
+	return slices.ContainsFunc(w.Baseline, func(r Range) bool { return r.Contains(t) })
+}
+
 // History is the time with data before its range that every snapshot covers.
 const History = 15 * time.Minute
 
@@ -196,7 +208,7 @@ type Edge struct {
 	Async bool `json:"async,omitempty"`
 }
 
-// Trace is a stored trace with its log records. A trace known only from logs has no spans.
+// Trace is a stored trace.
 type Trace struct {
 	ID    string `json:"id"`
 	Start Time   `json:"start"`
@@ -207,8 +219,6 @@ type Trace struct {
 	Dropped bool `json:"dropped,omitempty"`
 	// Spans lists parents before their children.
 	Spans []Span `json:"spans,omitempty"`
-	// Logs is sorted by time.
-	Logs []Log `json:"logs,omitempty"`
 }
 
 // HasOperation reports whether t has a span of an entity with a name.
@@ -272,15 +282,6 @@ type Attribute struct {
 	Resource bool `json:"resource,omitempty"`
 }
 
-// Log is a log record of a trace.
-type Log struct {
-	// Template is an index into Snapshot.Templates.
-	Template int `json:"template"`
-	// Span is an index into Trace.Spans, or -1.
-	Span   int           `json:"span"`
-	Offset time.Duration `json:"offset"`
-}
-
 // Template is a log template of an entity. Its rate is a Series with the signal LogRecords.
 type Template struct {
 	ID     string `json:"id"`
@@ -290,8 +291,6 @@ type Template struct {
 	Severity int `json:"severity,omitempty"`
 	// Example is the text of one record.
 	Example string `json:"example,omitempty"`
-	// Excluded is true if nearly all sampled records belong to excluded spans, such as probes.
-	Excluded bool `json:"excluded,omitempty"`
 }
 
 // ChangeKind is the type of a change.

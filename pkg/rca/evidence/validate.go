@@ -2,7 +2,6 @@ package evidence
 
 import (
 	"fmt"
-	"slices"
 )
 
 // Validate returns an error that names the first field that violates the documented invariants of a
@@ -31,7 +30,7 @@ func (s *Snapshot) Validate() error {
 	}
 
 	for i := range s.Traces {
-		if err := s.Traces[i].validate(len(s.Templates)); err != nil {
+		if err := s.Traces[i].validate(); err != nil {
 			return fmt.Errorf("traces[%d].%w", i, err)
 		}
 	}
@@ -57,18 +56,12 @@ func (s *Series) validate() error {
 	return nil
 }
 
-func (t *Trace) validate(templates int) error {
+func (t *Trace) validate() error {
 	for i := range t.Spans {
 		if parent := t.Spans[i].Parent; parent < -1 || parent >= i {
 			return fmt.Errorf("spans[%d].parent: must be between -1 and %d, got %d", i, i-1, parent)
 		}
 	}
 
-	dangling := func(l Log) bool {
-		return l.Template < 0 || l.Template >= templates || l.Span < -1 || l.Span >= len(t.Spans)
-	}
-	if i := slices.IndexFunc(t.Logs, dangling); i >= 0 {
-		return fmt.Errorf("logs[%d]: template %d or span %d does not exist", i, t.Logs[i].Template, t.Logs[i].Span)
-	}
 	return nil
 }

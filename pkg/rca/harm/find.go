@@ -13,7 +13,7 @@ const ExportDelay = eventtime.ExportDelay
 // Finder measures the harm in one snapshot, and finds the requests that are absent from it.
 type Finder struct {
 	snapshot *evidence.Snapshot
-	ratios   []*evidence.Series
+	ratios   func(entity string) []*evidence.Series
 	known    func(entity string) []evidence.Range
 	senders  *baseline.Senders
 	// clock has the windows with any span or metric.
@@ -24,10 +24,9 @@ type Finder struct {
 	serves map[string]bool
 }
 
-// NewFinder returns a finder for s. ratios has the error ratios of whole services with their request
-// counts, from spans and from metrics. known gives the times of the earlier incidents of an entity, which are no
-// baseline. Only Missing calls it.
-func NewFinder(s *evidence.Snapshot, ratios []*evidence.Series, known func(entity string) []evidence.Range) *Finder {
+// NewFinder returns a finder for s. ratios gives the result of meter.ErrorRatios, and may be nil if Measure is not called. known gives the times of the earlier incidents of an
+// entity, which are no baseline. Only Missing and Silences call it.
+func NewFinder(s *evidence.Snapshot, ratios func(entity string) []*evidence.Series, known func(entity string) []evidence.Range) *Finder {
 	f := &Finder{snapshot: s, ratios: ratios, known: known, end: s.LedgerEnd(), serves: map[string]bool{}}
 	f.senders = baseline.NewSenders(s)
 	f.clock = f.senders.Windows(baseline.Sender{}, evidence.Spans, evidence.Metrics)

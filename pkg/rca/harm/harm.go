@@ -14,7 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // Kind is a way in which requests are harmed.
@@ -55,14 +55,14 @@ type Normal interface {
 }
 
 // Symptom returns the symptom of an entry that has harm of kind k.
-func (k Kind) Symptom() symptom.Kind {
+func (k Kind) Symptom() fact.Symptom {
 	switch k {
 	case Slow:
-		return symptom.Latency
+		return fact.Latency
 	case Missing:
-		return symptom.TrafficDown
+		return fact.TrafficDown
 	}
-	return symptom.Errors
+	return fact.Errors
 }
 
 // Harm is the effect of one kind on the requests of an entry during one period.
@@ -80,7 +80,7 @@ type Harm struct {
 	Metric *Metric
 	// Window has the period. Its baseline is the earlier time in which the entry was unharmed, with which metrics
 	// and sampled traces are compared.
-	Window symptom.Window
+	Window evidence.Window
 	// Ongoing is true if no later data shows a recovery.
 	Ongoing bool
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
@@ -115,12 +114,12 @@ func (h Harm) counts() []float64 {
 
 // WindowOf returns a period with its baseline: the earlier time of the entry of h outside the abnormal ranges.
 // For failures, that also omits the first requests, whose dependencies may not be ready.
-func (h Harm) WindowOf(period evidence.Range, abnormal []evidence.Range) symptom.Window {
+func (h Harm) WindowOf(period evidence.Range, abnormal []evidence.Range) evidence.Window {
 	first := h.Entry.Times[0].Add(-baseline.Resolution)
 	if h.Kind == Failed {
 		abnormal = append(slices.Clip(abnormal), evidence.Range{Start: first, End: first.Add(baseline.MinDuration)})
 	}
-	return symptom.Window{Fault: period, Baseline: baseline.Before(period, first, abnormal)}
+	return evidence.Window{Fault: period, Baseline: baseline.Before(period, first, abnormal)}
 }
 
 // Excess returns the part of h that some charges of its entry have, in the unit of Size. It is negative
@@ -227,24 +226,28 @@ func (t *tally) add(ratios *evidence.Series, r evidence.Range) {
 func (f *Finder) withUnsampledCounts(h Harm) Harm {
 	const minFactor = 2
 
-	var spans, measured tally
+	if h.Kind != Failed {
+		return h
+	}
+
+	id := h.Entry.Entity
+
+	var measured tally
+
 	byMetric := map[string]tally{}
-	for _, p := range f.ratios {
-		switch {
-		case p.Entity != h.Entry.Entity:
-		case p.Source == evidence.Spans && p.Instance == "":
-			spans.add(p, h.Window.Fault)
-		case p.Source == evidence.Metrics:
-			all := byMetric[p.Name]
-			all.add(p, h.Window.Fault)
-			byMetric[p.Name] = all
-			if all.requests > measured.requests {
-				measured = all
-			}
+
+	for _, ratios := range f.ratios(id) {
+		all := byMetric[ratios.Name]
+		all.add(ratios, h.Window.Fault)
+		byMetric[ratios.Name] = all
+
+		if all.requests > measured.requests {
+			measured = all
 		}
 	}
 
-	if h.Kind != Failed || spans.failures == 0 || measured.requests < minFactor*spans.requests {
+	spans := f.count(h.Window.Fault, func(s *evidence.Series) bool { return s.Entity == id && s.Source == evidence.Spans && s.Peer == "" })
+	if spans.failures == 0 || measured.requests < minFactor*spans.requests {
 		return h
 	}
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Metric describes the request metric from which a harm is read if the ledger does not count it.
@@ -103,7 +102,7 @@ func (h Harm) IsMeasured() bool { return len(h.Entry.Requests) > 0 }
 func (h Harm) IsCounted() bool { return h.IsMeasured() && (h.Metric == nil || h.Metric.Counted) }
 
 // In returns h with the size that it has in w.
-func (h Harm) In(w symptom.Window) Harm {
+func (h Harm) In(w evidence.Window) Harm {
 	h.Window = w
 	if !h.IsMeasured() {
 		return h

@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -71,7 +70,7 @@ func (f *Finder) Requests(service, operation string) *baseline.Activity {
 
 // Shortfall returns the harm of a service that received only a part of the expected requests in w. ok is false
 // if the snapshot lacks the service.
-func (f *Finder) Shortfall(service string, w symptom.Window, expected, missing float64) (h Harm, ok bool) {
+func (f *Finder) Shortfall(service string, w evidence.Window, expected, missing float64) (h Harm, ok bool) {
 	for i := range f.snapshot.Series {
 		if all := &f.snapshot.Series[i]; all.Entity == service && countsAllRequests(all) {
 			return Harm{Entry: entryOf(all), Kind: Missing, Window: w, Requests: expected, Harmed: missing}, true
@@ -105,7 +104,7 @@ func absent(e *evidence.Entry, g baseline.Gap) Harm {
 	expected := e.Sum(e.Requests, steady) * g.Duration().Seconds() / steady.Duration().Seconds()
 
 	return Harm{
-		Entry: e, Kind: Missing, Window: symptom.Window{Fault: g.Range, Baseline: []evidence.Range{steady}}, Ongoing: g.Ongoing,
+		Entry: e, Kind: Missing, Window: evidence.Window{Fault: g.Range, Baseline: []evidence.Range{steady}}, Ongoing: g.Ongoing,
 		Requests: expected, Harmed: expected,
 	}
 }

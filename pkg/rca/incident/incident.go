@@ -7,20 +7,20 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Incident is the period during which one fault had symptoms.
 type Incident struct {
 	// Window.Fault begins at the onset and ends at the last symptom.
-	Window symptom.Window `json:"window"`
+	Window evidence.Window `json:"window"`
 	// Ongoing is true if the data does not show a recovery yet.
 	Ongoing  bool     `json:"ongoing"`
 	Severity Severity `json:"severity"`
 	Impact   Impact   `json:"impact"`
 	// Episodes has the harms and their symptoms, most significant first. It is not empty.
-	Episodes []symptom.Episode `json:"episodes"`
+	Episodes []Episode `json:"episodes"`
 	// Title and Detected are set by the detectors that can state their harm, and know when live data shows it.
 	Title    string        `json:"-"`
 	Detected evidence.Time `json:"-"`
@@ -73,8 +73,8 @@ func (i *Incident) Harmed() []Operation {
 // Known is an incident found by an earlier analysis. Its time is no baseline for the entities that it
 // affects, and it keeps its onset when the snapshot no longer has the data of that time.
 type Known struct {
-	Window  symptom.Window `json:"window"`
-	Ongoing bool           `json:"ongoing"`
+	Window  evidence.Window `json:"window"`
+	Ongoing bool            `json:"ongoing"`
 	// Entities has the IDs of the entities with symptoms. If it is empty, the incident affects all entities.
 	Entities []string `json:"entities,omitempty"`
 	// Dismissed, if set, is the time at which a user resolved the incident. New symptoms after it form
@@ -140,4 +140,18 @@ func MaxSeverity(a, b Severity) Severity {
 		return b
 	}
 	return a
+}
+
+// Episode is a period during which a symptom was present.
+type Episode struct {
+	Kind   fact.Symptom
+	Entity string
+	Peer   string
+	// Harm, if set, is the kind of harm to the entry Operation of Entity. Peer is then its owner.
+	Harm, Operation string `json:",omitempty"`
+	Range           evidence.Range
+	// Ongoing is true if no later data shows a recovery.
+	Ongoing bool
+	// Minor is true if Harm is set and has the lowest severity.
+	Minor bool `json:",omitempty"`
 }

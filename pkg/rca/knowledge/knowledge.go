@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // Kind names a fault type. Users can add types to the built-in ones.
@@ -61,7 +61,7 @@ type Base struct {
 
 // Symptom describes how a symptom counts as evidence.
 type Symptom struct {
-	Name symptom.Kind `yaml:"name"`
+	Name fact.Symptom `yaml:"name"`
 	// Description is a noun phrase, such as "high CPU usage".
 	Description string `yaml:"description"`
 	// Weight and InducedBy are ignored. Files for earlier versions have them.
@@ -98,12 +98,12 @@ type Fault struct {
 	// Prior is the relative frequency of the type. It defaults to 1.
 	Prior float64 `yaml:"prior"`
 	// Required is the defining evidence: at least one symptom of each group must be present.
-	Required [][]symptom.Kind `yaml:"required"`
+	Required [][]fact.Symptom `yaml:"required"`
 	// Expected has the probability of each symptom given the fault. For required symptoms it
 	// defaults to 0.8.
-	Expected map[symptom.Kind]float64 `yaml:"expected"`
+	Expected map[fact.Symptom]float64 `yaml:"expected"`
 	// Contradicting lists the symptoms that rule out the type.
-	Contradicting []symptom.Kind `yaml:"contradicting"`
+	Contradicting []fact.Symptom `yaml:"contradicting"`
 	// Induces is ignored. Files for earlier versions have it.
 	Induces string `yaml:"induces"`
 	// Why is the answer with which the type ends a 5-Why chain.
@@ -149,7 +149,7 @@ func (b *Base) Fault(kind Kind) *Fault {
 }
 
 // Symptom returns the symptom of the given name, or nil.
-func (b *Base) Symptom(name symptom.Kind) *Symptom {
+func (b *Base) Symptom(name fact.Symptom) *Symptom {
 	if i := slices.IndexFunc(b.Symptoms, func(s *Symptom) bool { return s.Name == name }); i >= 0 {
 		return b.Symptoms[i]
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/triflow/triflow/internal/strictyaml"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // requiredProbability is the default probability of a required symptom.
@@ -141,7 +141,7 @@ func (f *Fault) setDefaults() {
 	f.Prior = cmp.Or(f.Prior, 1)
 	f.Why = cmp.Or(f.Why, f.Title+".")
 	if f.Expected == nil {
-		f.Expected = map[symptom.Kind]float64{}
+		f.Expected = map[fact.Symptom]float64{}
 	}
 
 	for _, name := range slices.Concat(f.Required...) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 func TestDefaultIsValidAndComplete(t *testing.T) {
@@ -13,12 +13,12 @@ func TestDefaultIsValidAndComplete(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Default(), b)
 
-	builtIn := []symptom.Kind{
-		symptom.Latency, symptom.Errors, symptom.TrafficUp, symptom.TrafficDown, symptom.Silence, symptom.SelfTime,
-		symptom.OwnErrors, symptom.CPU, symptom.Memory, symptom.Disk, symptom.Lag, symptom.Metric, symptom.ErrorLogs,
-		symptom.CriticalPath, symptom.ErrorOrigin, symptom.CodePath, symptom.Network, symptom.LostContext,
-		symptom.CallLatency, symptom.CallErrors, symptom.Transit, symptom.PoolWait, symptom.Unanswered, symptom.Retries,
-		symptom.Stopped, symptom.NodeNotReady, symptom.FailedScrapes, symptom.FailedJob, symptom.MissedJob,
+	builtIn := []fact.Symptom{
+		fact.Latency, fact.Errors, fact.TrafficUp, fact.TrafficDown, fact.Silence, fact.SelfTime,
+		fact.OwnErrors, fact.CPU, fact.Memory, fact.Disk, fact.Lag, fact.Metric, fact.ErrorLogs,
+		fact.Network,
+		fact.CallLatency, fact.CallErrors, fact.Transit, fact.PoolWait, fact.Unanswered,
+		fact.Stopped, fact.NodeNotReady, fact.FailedScrapes, fact.FailedJob, fact.MissedJob,
 	}
 	for _, kind := range builtIn {
 		require.NotNil(t, b.Symptom(kind), kind)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/triflow/triflow/internal/strictyaml"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // maxPrior keeps one definition from overriding all evidence.
@@ -34,7 +34,7 @@ func validateSymptom(node *yaml.Node, s *Symptom) error {
 }
 
 func validateFault(node *yaml.Node, f *Fault) error {
-	emptyGroup := slices.ContainsFunc(f.Required, func(group []symptom.Kind) bool { return len(group) == 0 })
+	emptyGroup := slices.ContainsFunc(f.Required, func(group []fact.Symptom) bool { return len(group) == 0 })
 	switch {
 	case !namePattern.MatchString(string(f.Kind)):
 		return strictyaml.Errorf(node, "kind", "must match %s, got %q", namePattern, f.Kind)
@@ -56,7 +56,7 @@ func validateFault(node *yaml.Node, f *Fault) error {
 }
 
 func (b *Base) validateReferences(node *yaml.Node, f *Fault) error {
-	check := func(field string, names []symptom.Kind) error {
+	check := func(field string, names []fact.Symptom) error {
 		for _, name := range names {
 			if b.Symptom(name) == nil {
 				return strictyaml.Errorf(node, field, "unknown symptom %q", name)
@@ -80,7 +80,7 @@ func (b *Base) validateReferences(node *yaml.Node, f *Fault) error {
 
 // checkState returns an error unless a bad state can have the named symptom.
 func (b *Base) checkState(name string) error {
-	if b.Symptom(symptom.Kind(name)) == nil {
+	if b.Symptom(fact.Symptom(name)) == nil {
 		return fmt.Errorf("unknown symptom %q", name)
 	}
 	return nil

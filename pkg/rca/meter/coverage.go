@@ -8,7 +8,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 // Coverage tells how much of one window of a request metric is also in spans.
@@ -34,7 +33,7 @@ type Window struct {
 func Lookback(period time.Duration) time.Duration { return 2*period + baseline.Resolution }
 
 func countsServedRequests(points *evidence.Series) bool {
-	stream, ok := series.StreamOf(points)
+	stream, ok := StreamOf(points)
 
 	return ok && !stream.Client
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -52,6 +51,36 @@ type Entry struct {
 	Periods []time.Duration
 	// Coverage has the coverage of each window. Only State.Read sets it.
 	Coverage []Coverage
+	// Stream is one of the streams of the metric. It is nil if the entry has only points of an earlier call to State.Read.
+	Stream *Stream
+}
+
+// Harm returns a harm of e without a period.
+func (e *Entry) Harm(kind harm.Kind) harm.Harm {
+	isOutgoing := e.Stream != nil && e.Stream.Client && e.Stream.Peer == ""
+
+	return harm.Harm{Entry: &e.Entry, Kind: kind, Metric: &harm.Metric{Counted: true, Unit: "s", Outgoing: isOutgoing}}
+}
+
+// ErrorRatios returns those of each operation in the well-known metrics of the requests that an entity serves. Their names
+// identify their metrics.
+func ErrorRatios(snapshot *evidence.Snapshot, entity string) (ratios []*evidence.Series) {
+	own := &evidence.Snapshot{Range: snapshot.Range}
+
+	for i := range snapshot.Series {
+		s := &snapshot.Series[i]
+		if s.Entity == entity && s.Source == evidence.Metrics && s.Signal == "" && countsServedRequests(s) && !s.MetricMeaning().Guessed() {
+			own.Series = append(own.Series, *s)
+		}
+	}
+
+	for _, e := range Entries(own, map[string]bool{entity: true}) {
+		ratio := e.Harm(harm.Failed).Series(harm.AllCharges(&e.Entry))
+		ratio.Name = e.Metric
+		ratios = append(ratios, ratio)
+	}
+
+	return ratios
 }
 
 // Read returns the windows of request metrics that end in r, sorted by metric and operation. While the ledger charges
@@ -92,6 +121,42 @@ func Entries(snapshot *evidence.Snapshot, entities map[string]bool) []Entry {
 	})
 }
 
+// Total adds up the requests that one instance of an entity has served in r, according to the metric that counts most.
+// It lacks their durations.
+func Total(snapshot *evidence.Snapshot, entity, instance string, r evidence.Range) (most Sums) {
+	own := &evidence.Snapshot{}
+
+	for _, s := range snapshot.Series {
+		if s.Entity == entity && s.Instance == instance {
+			s.Instance = "" // StreamOf reads only the totals of spans
+			own.Series = append(own.Series, s)
+		}
+	}
+
+	all := evidence.Range{End: r.End.Add(baseline.Resolution)}
+	byMetric := map[string]Sums{}
+
+	for _, e := range new(State).read(own, all, func(*evidence.Series) []evidence.Range { return []evidence.Range{all} }) {
+		if e.Stream.Client {
+			continue
+		}
+
+		c, sums := &e.Charges[0], byMetric[e.Metric]
+		sums.Requests += e.Sum(e.Requests, r)
+		sums.Failed += e.Sum(c.Failed, r)
+		sums.Seconds += e.Sum(c.Seconds, r)
+		sums.FailedSeconds += e.Sum(c.FailedSeconds, r)
+		byMetric[e.Metric] = sums
+
+		most.Requests = max(most.Requests, sums.Requests)
+		most.Failed = max(most.Failed, sums.Failed)
+		most.Seconds = max(most.Seconds, sums.Seconds)
+		most.FailedSeconds = max(most.FailedSeconds, sums.FailedSeconds)
+	}
+
+	return most
+}
+
 // read converts the points of each series whose windows end in the ranges that selected returns.
 func (s *State) read(snapshot *evidence.Snapshot, r evidence.Range, selected func(*evidence.Series) []evidence.Range) (entries []Entry) {
 	points := map[string][]point{}
@@ -103,7 +168,7 @@ func (s *State) read(snapshot *evidence.Snapshot, r evidence.Range, selected fun
 			continue
 		}
 
-		if stream, ok := series.StreamOf(&snapshot.Series[i]); ok {
+		if stream, ok := StreamOf(&snapshot.Series[i]); ok {
 			id := s.register(&stream)
 			points[id] = appendPoints(points[id], &stream, indexes)
 			hasOperations[id] = hasOperations[id] || stream.Operation != ""
@@ -129,7 +194,16 @@ func (s *State) read(snapshot *evidence.Snapshot, r evidence.Range, selected fun
 	for _, id := range due {
 		m := s.Metrics[id]
 		s.describeSender(m, points[id])
-		entries = append(entries, m.read(id, points[id], r.End)...)
+
+		var stream *Stream
+		if len(points[id]) > 0 {
+			stream = points[id][0].Stream
+		}
+
+		for _, e := range m.read(id, points[id], r.End) {
+			e.Stream = stream
+			entries = append(entries, e)
+		}
 	}
 	return entries
 }
@@ -148,7 +222,7 @@ func indexesIn(points *evidence.Series, ranges []evidence.Range) (indexes []int)
 func (s *State) IsFull() bool { return len(s.Metrics) >= MaxMetrics }
 
 // register returns the ID of the metric of a stream, which it adds if necessary.
-func (s *State) register(stream *series.Stream) string {
+func (s *State) register(stream *Stream) string {
 	id := stream.Entity + " " + stream.Metric
 	if stream.Client {
 		id += " to " + stream.Peer
@@ -187,7 +261,7 @@ func (s *State) describeSender(m *Metric, points []point) {
 			sender.FailuresSince = earliest(sender.FailuresSince, p.window)
 		}
 
-		if !m.Client && (p.Quantity == series.MeanDuration || p.Quantity == series.TotalDuration) {
+		if !m.Client && (p.Quantity == MeanDuration || p.Quantity == TotalDuration) {
 			sender.DurationsSince = earliest(sender.DurationsSince, p.window)
 		}
 	}

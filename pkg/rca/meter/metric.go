@@ -12,7 +12,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/profile"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 // keptDistances is the number of distances between exports from which the interval is estimated.
@@ -53,13 +52,13 @@ type Sums struct {
 
 // point is one point of a stream.
 type point struct {
-	*series.Stream
+	*Stream
 	id     uint64
 	index  int
 	window evidence.Time
 }
 
-func appendPoints(points []point, stream *series.Stream, indexes []int) []point {
+func appendPoints(points []point, stream *Stream, indexes []int) []point {
 	hash := fnv.New64a()
 	hash.Write([]byte(stream.Instance + "\x00" + stream.Name + "\x00" + stream.Route))
 
@@ -167,12 +166,12 @@ func (m *Metric) add(p point) {
 	var add Sums
 
 	switch value := p.Values[p.index]; {
-	case p.Quantity == series.TotalDuration:
+	case p.Quantity == TotalDuration:
 		add.Seconds = m.increase(p) * p.Seconds
 	case len(p.Counts) == 0:
 		add.Requests = m.increase(p)
 	case p.MayBeGauge && p.Counts[p.index] == 1:
-	case p.Quantity == series.ErrorRatio:
+	case p.Quantity == ErrorRatio:
 		add.Requests = p.Counts[p.index]
 		add.Failed = value * add.Requests
 	default:
@@ -196,10 +195,10 @@ func (m *Metric) add(p point) {
 	case p.Failed:
 		sums.Failed += add.Requests
 		sums.FailedSeconds += add.Seconds
-	case p.Quantity == series.MeanDuration:
+	case p.Quantity == MeanDuration:
 		sums.Seconds += add.Seconds
 		sums.addDurations(p)
-	case p.Quantity == series.TotalDuration:
+	case p.Quantity == TotalDuration:
 		sums.Seconds += add.Seconds
 	default:
 		sums.Failed += add.Failed

@@ -1,4 +1,4 @@
-// Package profile learns what is normal for an operation: its durations, its errors, its calls and its code paths.
+// Package profile learns what is normal for an operation: its durations, its errors and its calls.
 //
 // A profile is small, and is kept for weeks. It is usable after half a minute. Its memory grows with its age, up
 // to a few days. Its fields are exported so that it can be stored, and it is not safe for concurrent use.
@@ -21,7 +21,7 @@ const (
 	minMemory, maxMemory = time.Minute, 72 * time.Hour
 	// minRetained is the number of requests below which a profile forgets nothing.
 	minRetained = 500
-	// minWeight is the number of requests below which a charge or a path is forgotten.
+	// minWeight is the number of requests below which a charge is forgotten.
 	minWeight = 0.01
 	// refreshGrowth is the share of new requests after which Profile.Latency is computed again.
 	refreshGrowth = 0.02
@@ -436,4 +436,15 @@ func totalSeconds(e *evidence.Entry, window int) (seconds float64) {
 		seconds += e.Charges[i].Seconds[window]
 	}
 	return seconds
+}
+
+// keptShare returns the weight that the requests of a profile of some age have left after a time.
+func keptShare(requests float64, age, elapsed time.Duration) float64 {
+	if requests <= minRetained {
+		return 1
+	}
+
+	memory := min(max(age/2, minMemory), maxMemory)
+
+	return max(math.Exp(-elapsed.Seconds()/memory.Seconds()), minRetained/requests)
 }

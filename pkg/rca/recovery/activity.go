@@ -1,21 +1,14 @@
 package recovery
 
 import (
-	"slices"
-	"time"
-
-	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // isSilence reports whether s is the absence of telemetry or of requests.
-func (s Subject) isSilence() bool { return s.Kind == symptom.Silence || s.Harm == harm.Missing }
+func (s Subject) isSilence() bool { return s.Kind == fact.Silence || s.Harm == harm.Missing }
 
 // inActivity checks the subjects that are silences.
 func (c *checker) inActivity() (signals []Signal) {
@@ -91,43 +84,4 @@ func (c *checker) endOfSilence(a *baseline.Activity) evidence.Time {
 		}
 	}
 	return 0
-}
-
-// errorLogs returns the rate of each error template of an entity, and their sum.
-func (c *checker) errorLogs(entity string) (all []*measure) {
-	isError := map[string]bool{}
-	for i := range c.Snapshot.Templates {
-		t := &c.Snapshot.Templates[i]
-		isError[t.ID] = t.Entity == entity && flow.IsFailure(t)
-	}
-	var rates []*evidence.Series
-	grid := c.logWindows(entity)
-	for i := range c.Snapshot.Series {
-		if s := &c.Snapshot.Series[i]; s.Signal == evidence.LogRecords && s.Entity == entity && isError[s.Name] {
-			rates = append(rates, s)
-			all = append(all, logRate(entity, grid, s))
-		}
-	}
-	// The sum is first, so that it wins a tie and a different error is not a recovery.
-	return slices.Insert(all, 0, logRate(entity, grid, rates...))
-}
-
-// logWindows returns the windows in which an error of an entity would have been logged. It uses the
-// narrowest telemetry that was regular before the fault.
-func (c *checker) logWindows(entity string) []evidence.Time {
-	const maxInterval = 15 * time.Second
-	for _, times := range [][]evidence.Time{c.Snapshot.Windows(entity, evidence.Logs), c.Snapshot.Windows(entity, "")} {
-		if n, _ := slices.BinarySearch(times, c.Window.Fault.Start); n > baseline.MinPoints && baseline.Interval(times[:n]) <= maxInterval {
-			return times
-		}
-	}
-	return c.Snapshot.Windows("", "")
-}
-
-func logRate(entity string, grid []evidence.Time, rates ...*evidence.Series) *measure {
-	m := &measure{step: eventtime.Step, counted: true}
-	m.Series = evidence.Series{Entity: entity, Source: evidence.Logs, Name: "error logs", Unit: "1/s"}
-	m.Class = semantics.Errors
-	m.add(episode.LogTrack(grid, rates))
-	return m
 }

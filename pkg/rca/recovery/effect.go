@@ -52,7 +52,7 @@ func (r reference) excessOf(before, after, period points) excess {
 	e := excess{before: max(0, r.levelBefore(before)-r.baseline), after: max(0, current-r.baseline)}
 
 	switch {
-	case r.counted && r.Ratio:
+	case r.counted && r.IsRatio:
 		e.unit = failuresPerSecond
 	case r.counted && r.Class == semantics.Latency && r.Unit == "s":
 		e.unit = delayPerSecond

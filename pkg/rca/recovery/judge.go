@@ -101,7 +101,7 @@ func byClarity(a, b reference) int {
 // forRegression returns r with limits that do not depend on the fault.
 func (r reference) forRegression() reference {
 	r.normal = r.baseline + regressionFactor*r.effect + r.noise
-	if r.Ratio {
+	if r.IsRatio {
 		r.normal = min(r.normal, (1+r.baseline)/2)
 	}
 
@@ -112,7 +112,7 @@ func (r reference) forRegression() reference {
 }
 
 func (c *checker) judge(s Subject, r reference) Signal {
-	signal := Signal{Subject: s, Series: &r.Series, Baseline: r.original(r.baseline), During: r.original(r.during)}
+	signal := Signal{Subject: s, Series: &r.Series, Baseline: r.Original(r.baseline), During: r.Original(r.during)}
 	// A point covers the preceding step, which must not begin before the period.
 	recent := r.sample(evidence.Range{Start: c.after.Start.Add(r.step) - 1, End: c.after.End})
 	if len(recent) == 0 || c.isStale(recent[len(recent)-1].time, r.step) {
@@ -121,11 +121,11 @@ func (c *checker) judge(s Subject, r reference) Signal {
 
 	period := r.latest(recent, c.StableFor)
 	before := r.sample(evidence.Range{Start: c.Window.Fault.Start, End: c.after.Start})
-	signal.Current = r.original(period.mean())
+	signal.Current = r.Original(period.mean())
 
 	// After a prompt action, the fault of the reference includes the time after it.
 	if len(before) > 0 {
-		signal.During = r.original(before.mean())
+		signal.During = r.Original(before.mean())
 	}
 
 	switch covered := period.extent(r.step); {
@@ -202,7 +202,7 @@ func (r reference) hasWorsened(before, after points, change evidence.Time) bool 
 	}
 
 	limit := r.baseline + worsenedFactor*(worst-r.baseline)
-	if r.Ratio {
+	if r.IsRatio {
 		limit = min(limit, 1-(1-worst)/worsenedFactor)
 	}
 	return last.above(limit+r.strayError(last)) == len(last)

@@ -9,9 +9,9 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/gauge"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/profile"
-	"github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -110,12 +110,12 @@ func (c *checker) normal(e *evidence.Entry) harm.Normal {
 
 // ledgerReference compares the harm of h in some charges with the profile. ok is false if the entry has no requests.
 func (c *checker) ledgerReference(h harm.Harm, charges []*evidence.Charge) (r reference, ok bool) {
-	prepared := series.Prepare(&evidence.Snapshot{Series: []evidence.Series{c.settledSeries(h, charges)}})
-	if len(prepared) == 0 {
+	settled := c.settledSeries(h, charges)
+	if len(settled.Times) == 0 {
 		return r, false
 	}
 
-	m := pool([]*series.Prepared{&prepared[0]}, func(p *series.Prepared) []float64 { return p.Values })
+	m := newMeasure(gauge.OfRequests(&settled))
 	during := m.sample(c.Window.Fault)
 	periodRequests := during.weight() / float64(max(1, len(during))) * max(1, c.StableFor.Seconds()/m.step.Seconds())
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
+	"github.com/triflow/triflow/pkg/rca/gauge"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/series"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // State is the result of a check. Greater values take precedence when signals disagree.
@@ -34,7 +34,7 @@ const (
 
 // Subject is a symptom of an entity, or of its calls to Peer.
 type Subject struct {
-	Kind         symptom.Kind
+	Kind         fact.Symptom
 	Entity, Peer string
 	// Harm, if set, is the kind of harm to the entry Operation of Entity. Peer is then its owner.
 	Harm      harm.Kind
@@ -45,7 +45,7 @@ type Subject struct {
 type Input struct {
 	// Snapshot covers Window. The checked period ends with its range.
 	Snapshot *evidence.Snapshot
-	Window   symptom.Window
+	Window   evidence.Window
 	// Subjects has the symptoms of the incident, most significant first.
 	Subjects []Subject
 	// Cause is the entity at fault, if known.
@@ -97,8 +97,8 @@ func (r Result) Worsened() bool {
 // checker holds the state of one call to Check.
 type checker struct {
 	Input
-	prepared map[Subject][]*series.Prepared
-	harms    *harm.Finder
+	gauges map[Subject][]*gauge.Gauge
+	harms  *harm.Finder
 	// detection returns the profiles and the alerts at the end of the snapshot.
 	detection func() *detect.State
 	// after is the time from Since to the end of the data.
@@ -116,10 +116,10 @@ func Check(in Input) Result {
 	}
 
 	c := newChecker(in)
-	signals := slices.Concat(c.inSeries(isImpact), c.inActivity(), c.inTraces())
+	signals := slices.Concat(c.inSeries(isImpact), c.inActivity())
 	if len(signals) == 0 {
 		// Resource usage counts only here, because a successful restart or scaling also changes it.
-		signals = c.inSeries(func(k symptom.Kind) bool { return !isImpact(k) })
+		signals = c.inSeries(func(k fact.Symptom) bool { return !isImpact(k) })
 	}
 	if len(signals) == 0 {
 		return Result{}
@@ -141,20 +141,13 @@ func Check(in Input) Result {
 }
 
 func newChecker(in Input) *checker {
-	c := &checker{Input: in, prepared: map[Subject][]*series.Prepared{}, lastSymptom: in.Window.Fault.End}
+	c := &checker{Input: in, gauges: gaugesOf(in.Snapshot, in.Subjects), lastSymptom: in.Window.Fault.End}
 	c.after = evidence.Range{Start: max(in.Since, in.Window.Fault.Start), End: in.Snapshot.Range.End}
 	if in.Since.Sub(in.Window.Fault.Start) >= time.Minute { // enough to measure the fault before the action
 		c.Window.Fault.End = min(in.Window.Fault.End, in.Since)
 	}
 
-	prepared := series.Prepare(in.Snapshot)
-	for i := range prepared {
-		p := &prepared[i]
-		s := Subject{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer}
-		c.prepared[s] = append(c.prepared[s], p)
-	}
-
-	c.harms = harm.NewFinder(in.Snapshot, series.ErrorRatios(prepared), nil)
+	c.harms = harm.NewFinder(in.Snapshot, nil, nil)
 	c.detection = sync.OnceValue(func() *detect.State {
 		state := detect.Resume(in.Snapshot)
 		state.Advance(in.Snapshot, in.Snapshot.Range.End, nil)
@@ -163,14 +156,14 @@ func newChecker(in Input) *checker {
 	return c
 }
 
-func isImpact(k symptom.Kind) bool {
-	return !slices.Contains([]symptom.Kind{symptom.CPU, symptom.Memory, symptom.Disk, symptom.Network, symptom.Metric}, k)
+func isImpact(k fact.Symptom) bool {
+	return k != fact.CPU && k != fact.Memory
 }
 
 // distance is lowest for the subjects that show the fault most directly.
 func (c *checker) distance(s Subject) int {
 	switch {
-	case s.Kind == symptom.PoolWait, s.Kind == symptom.ErrorLogs: // a healthy service may have no data
+	case s.Kind == fact.PoolWait: // a healthy service may have no data
 		return 2
 	case s.Entity != c.Cause && s.Peer != c.Cause:
 		return 1
@@ -179,7 +172,7 @@ func (c *checker) distance(s Subject) int {
 }
 
 // inSeries checks each selected subject on the measure that shows its fault most clearly.
-func (c *checker) inSeries(selected func(symptom.Kind) bool) (signals []Signal) {
+func (c *checker) inSeries(selected func(fact.Symptom) bool) (signals []Signal) {
 	for _, s := range c.Subjects {
 		if !selected(s.Kind) {
 			continue
@@ -216,7 +209,7 @@ func (c *checker) regressions(signals []Signal) (found []Signal) {
 			continue
 		}
 
-		for _, s.Kind = range []symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.Latency} {
+		for _, s.Kind = range []fact.Symptom{fact.Errors, fact.CallErrors, fact.Latency} {
 			if checked[s] {
 				continue
 			}
@@ -250,7 +243,7 @@ func (c *checker) hasTraffic(entity string, ref reference, r evidence.Range) boo
 	var usual, faulty, current float64
 	baseline := c.Window.Baseline[len(c.Window.Baseline)-1]
 
-	for _, p := range c.prepared[Subject{Kind: symptom.TrafficUp, Entity: entity}] {
+	for _, p := range c.gauges[Subject{Kind: fact.TrafficUp, Entity: entity}] {
 		// Sources have different export intervals, so another one may have no point in r.
 		if !p.Client && (p.Source == ref.Source || p.Source == evidence.Spans) {
 			usual += meanRate(p, baseline)
@@ -262,7 +255,7 @@ func (c *checker) hasTraffic(entity string, ref reference, r evidence.Range) boo
 }
 
 // meanRate returns the mean of a rate over r, where missing points count as 0.
-func meanRate(p *series.Prepared, r evidence.Range) (rate float64) {
+func meanRate(p *gauge.Gauge, r evidence.Range) (rate float64) {
 	from, to := p.Bounds(r)
 	for _, v := range p.Values[from:to] {
 		rate += v

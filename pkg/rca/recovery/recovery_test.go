@@ -8,9 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // The times of a test, in seconds.
@@ -54,66 +53,42 @@ func spans(signal evidence.Signal, c curve) evidence.Series {
 	return fill(evidence.Series{Source: evidence.Spans, Signal: signal}, 5, 20, c)
 }
 
-func input(kind symptom.Kind, all ...evidence.Series) Input {
+func input(kind fact.Symptom, all ...evidence.Series) Input {
 	return Input{
 		Snapshot: &evidence.Snapshot{
 			Range: evidence.Range{Start: at(0), End: at(end)}, Complete: at(end), Series: all,
-			Templates: []evidence.Template{{ID: "e", Entity: "pay", Text: "charge failed", Severity: 17}},
 		},
-		Window:   symptom.Window{Fault: evidence.Range{Start: at(onset), End: at(action)}, Baseline: []evidence.Range{{Start: at(0), End: at(onset)}}},
-		Subjects: []Subject{{Kind: symptom.CPU, Entity: "pay"}, {Kind: kind, Entity: "pay"}},
+		Window:   evidence.Window{Fault: evidence.Range{Start: at(onset), End: at(action)}, Baseline: []evidence.Range{{Start: at(0), End: at(onset)}}},
+		Subjects: []Subject{{Kind: fact.CPU, Entity: "pay"}, {Kind: kind, Entity: "pay"}},
 		Cause:    "pay", Since: at(action), StableFor: 30 * time.Second,
 	}
 }
 
 func slow(c curve, more ...evidence.Series) Input {
-	return input(symptom.Latency, append(more, spans(evidence.Latency, c))...)
+	return input(fact.Latency, append(more, spans(evidence.Latency, c))...)
 }
 
 func failing(c curve, more ...evidence.Series) Input {
-	return input(symptom.Errors, append(more, spans(evidence.Errors, c))...)
+	return input(fact.Errors, append(more, spans(evidence.Errors, c))...)
 }
 
-// gauge returns a metric of one pod with the default export interval.
-func gauge(name, pod string, c curve) evidence.Series {
+// podMetric returns a metric of one pod with the default export interval.
+func podMetric(name, pod string, c curve) evidence.Series {
 	return fill(evidence.Series{Source: evidence.Metrics, Name: name, Instance: pod, Attributes: map[string]string{"pod": pod}}, 60, 0, c)
 }
 
-func replaced(kind symptom.Kind, name string, after float64, more ...evidence.Series) Input {
+func replaced(kind fact.Symptom, name string, after float64, more ...evidence.Series) Input {
 	unit := 1.0
-	if kind == symptom.Memory {
+	if kind == fact.Memory {
 		unit = 1 << 20
 	}
-	return input(kind, append(more, gauge(name, "old", levels(100*unit, 900*unit, absent)), gauge(name, "new", levels(absent, absent, after*unit)))...)
-}
-
-func logged(errors, items curve) Input {
-	return input(symptom.ErrorLogs, spans(evidence.Items, levels(4, 4, 4)),
-		fill(evidence.Series{Source: evidence.Logs, Signal: evidence.LogRecords, Name: "e"}, 5, 10, errors),
-		fill(evidence.Series{Source: evidence.Logs, Signal: evidence.Items}, 5, 20, items))
+	return input(kind, append(more, podMetric(name, "old", levels(100*unit, 900*unit, absent)), podMetric(name, "new", levels(absent, absent, after*unit)))...)
 }
 
 func silent(own, others curve) Input {
 	other := spans(evidence.Items, others)
 	other.Entity = "web"
-	return input(symptom.Silence, spans(evidence.Items, own), other)
-}
-
-// traced returns an incident that only traces show. A request skips its query where c is 1.
-func traced(c curve) Input {
-	in := input(symptom.CodePath)
-
-	for t := 2; t <= end; t += 2 {
-		all := []evidence.Span{{Parent: -1, Entity: "pay", Name: "charge", Kind: int(otlp.KindServer), Duration: 2 * time.Millisecond}}
-		if c(t) != 1 {
-			all = append(all, evidence.Span{Entity: "pay", Name: "INSERT", Kind: int(otlp.KindClient), Peer: "db", Duration: time.Millisecond})
-		}
-
-		if c(t) != absent {
-			in.Snapshot.Traces = append(in.Snapshot.Traces, evidence.Trace{Start: at(t), Weight: 1, Spans: all})
-		}
-	}
-	return in
+	return input(fact.Silence, spans(evidence.Items, own), other)
 }
 
 func TestWorsened(t *testing.T) {
@@ -163,14 +138,12 @@ func TestCheck(t *testing.T) {
 			"another fault":       shared,
 			"one spike":           slow(fixed.with(2, end-15, end-10)),
 			"after warm-up":       slow(fixed.with(0.2, action, action+60)),
-			"residual CPU":        slow(fixed, gauge("process.cpu.utilization", "a", levels(0.2, 0.97, 0.6))),
+			"residual CPU":        slow(fixed, podMetric("process.cpu.utilization", "a", levels(0.2, 0.97, 0.6))),
 			"usual errors":        failing(levels(0.15, 0.8, 0.17)),
 			"one stray error":     failing(levels(0, 0.5, 0).with(0.05, end-5, end)),
-			"metric of a new pod": replaced(symptom.Latency, "request_latency_ms", 110),
-			"memory":              replaced(symptom.Memory, "process.memory.usage", 80),
-			"logs":                logged(levels(absent, 2, absent), steady),
+			"metric of a new pod": replaced(fact.Latency, "request_latency_ms", 110),
+			"memory":              replaced(fact.Memory, "process.memory.usage", 80),
 			"silence":             silent(levels(4, absent, 4), steady),
-			"traces":              traced(levels(0, 1, 0)),
 		},
 		NotRecovered: {
 			"latency":             slow(unfixed),
@@ -181,11 +154,9 @@ func TestCheck(t *testing.T) {
 			"fast failures":       slow(fixed, spans(evidence.Errors, levels(0, 0, 0.5))),
 			"slow successes":      failing(levels(0, 0.5, 0), spans(evidence.Latency, levels(0.02, 0.02, 3))),
 			"fewer errors":        failing(levels(0, 0.8, 0.2)),
-			"metric of a new pod": replaced(symptom.Latency, "request_latency_ms", 800),
-			"logs":                logged(levels(absent, 2, 2), steady),
+			"metric of a new pod": replaced(fact.Latency, "request_latency_ms", 800),
 			"silence":             silent(levels(4, absent, absent), steady),
 			"crashed again":       silent(levels(4, absent, 4).with(absent, end-40, end), steady),
-			"traces":              traced(levels(0, 1, 1)),
 		},
 		Unstable: {
 			"too soon":         early,
@@ -194,17 +165,15 @@ func TestCheck(t *testing.T) {
 			"small residual":   slow(levels(0.02, 0.6, 0.06)),
 		},
 		NoData: {
-			"no series":                 input(symptom.Latency),
+			"no series":                 input(fact.Latency),
 			"traffic stopped":           slow(levels(0.02, 0.6, absent)),
 			"traffic stopped later":     slow(fixed.with(absent, action+60, end)),
 			"only health checks remain": slow(fixed, spans(evidence.Requests, levels(100, 100, 4))),
 			"operation stopped":         failing(levels(0, 0.2, 0), operation),
 			"rare errors":               failing(levels(0, 0.008, 0)),
 			"telemetry stopped":         idle,
-			"idle process":              replaced(symptom.Memory, "process.memory.usage", 80, spans(evidence.Requests, levels(4, 4, absent))),
-			"logs stopped":              logged(levels(absent, 2, absent), levels(4, 4, absent)),
+			"idle process":              replaced(fact.Memory, "process.memory.usage", 80, spans(evidence.Requests, levels(4, 4, absent))),
 			"all services silent":       silent(levels(4, absent, absent), levels(4, 4, absent)),
-			"traces stopped":            traced(levels(0, 1, absent)),
 		},
 	} {
 		for name, in := range cases {
@@ -239,7 +208,7 @@ func withCaller(in Input, c curve) Input {
 	s.Entity = "web"
 
 	in.Snapshot.Series = append(in.Snapshot.Series, s)
-	in.Subjects = append(in.Subjects, Subject{Kind: symptom.Latency, Entity: "web"})
+	in.Subjects = append(in.Subjects, Subject{Kind: fact.Latency, Entity: "web"})
 	return in
 }
 
@@ -276,7 +245,6 @@ func TestUnrelatedFall(t *testing.T) {
 		"errors end, latency later":  {in: slowToo, lastSymptom: action + 75},
 		"another symptom remained":   {in: failing(errors.with(0, action-25, action)), lastSymptom: action},
 		"silence ends at once":       {in: silent(levels(4, absent, 4), steady), lastSymptom: action},
-		"traces recover at once":     {in: traced(levels(0, 1, 0)), lastSymptom: action},
 
 		"errors continue": {in: failing(errors.with(0.2, action, action+75)), lastSymptom: action + 75, want: at(action + 75)},
 		"errors return":   {in: failing(errors.with(0.2, action+25, action+75)), lastSymptom: action + 75, want: at(action + 75)},
@@ -298,8 +266,6 @@ func TestUnrelatedFall(t *testing.T) {
 	improved := checkEffect(failing(errors.with(0.2, action, action+75), spans(evidence.Latency, levels(0.02, 0.02, 3))), action+75)
 	require.True(t, improved.Improved())
 	require.Equal(t, at(action+75), improved.UnrelatedFall)
-
-	require.InDelta(t, int64(at(action+70)), int64(checkEffect(traced(levels(0, 1, 0).with(1, action, action+70)), action+70).UnrelatedFall), 5000)
 }
 
 // Each of the 20 requests in a window fails at random, and latency varies by 40%.

@@ -8,8 +8,8 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 
 // Diagnosis explains the symptoms of one window. Entities are identified by their IDs.
 type Diagnosis struct {
-	Window  symptom.Window
+	Window  evidence.Window
 	Verdict Verdict
 	// Title, if set, says what is known although there are no causes.
 	Title string `json:",omitempty"`
@@ -109,7 +109,7 @@ type Cause struct {
 	// Title states the harm, as in "Calls from web to payment fail". Explanation gives the fault type and the main evidence.
 	Title, Explanation string
 	// Evidence has a few observations of distinct kinds, the defining ones first.
-	Evidence []symptom.Observation
+	Evidence []fact.Fact
 	// ErrorText is a typical error message, if there is one.
 	ErrorText string
 	// Why leads from the most visible symptom to the cause in at most five steps.
@@ -214,7 +214,7 @@ type Cohort struct {
 type Step struct {
 	Question, Answer string
 	Entity           string
-	Evidence         symptom.Observation
+	Evidence         fact.Fact
 }
 
 // Rejection is an alternative cause with the reason why it was rejected.

@@ -8,7 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // minHeartbeatGap is the time after which a missing heartbeat is a state. The states of pg_up and
@@ -72,7 +72,7 @@ func (e *exporter) add(metric *evidence.Series) {
 	}
 }
 
-func isUnreachable(s *semantics.State) bool { return symptom.Kind(s.Symptom) == symptom.Unreachable }
+func isUnreachable(s *semantics.State) bool { return fact.Symptom(s.Symptom) == fact.Unreachable }
 
 // periods returns the periods without a subject. end is the time up to which the data is complete.
 func (e *exporter) periods(end evidence.Time) (periods []Period) {
@@ -103,12 +103,12 @@ func (e *exporter) periods(end evidence.Time) (periods []Period) {
 		}
 
 		p := Period{Range: r, Ongoing: r.End == last && end.Sub(last) <= missedExports*interval}
-		p.Observation = symptom.Observation{
-			Kind: symptom.Unreachable, Entity: e.up.Entity, Series: e.heartbeats[0],
-			Statement: fmt.Sprintf("Scrapes of the exporter succeed, but %s is stale.", e.heartbeats[0].Name),
+		p.Fact = fact.Fact{
+			Symptom: fact.Unreachable, Entity: e.up.Entity, Series: e.heartbeats[0],
+			Text: fmt.Sprintf("Scrapes of the exporter succeed, but %s is stale.", e.heartbeats[0].Name),
 		}
 		if e.up.Instance != "" {
-			p.Instances = []string{e.up.Instance}
+			p.Replica = e.up.Instance
 		}
 
 		periods = append(periods, p)

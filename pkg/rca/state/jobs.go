@@ -24,7 +24,7 @@ func untilLaterJob(periods []Period, successes []*evidence.Series, end evidence.
 			continue
 		}
 
-		p.Instances = nil
+		p.Replica = ""
 		if p.Range.End == p.Series.Times[len(p.Series.Times)-1] {
 			p.Range.End = max(p.Range.End, min(end, p.Range.End.Add(deletedJobDuration)))
 			p.Ongoing = p.Range.End >= end

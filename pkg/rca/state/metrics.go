@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 const (
@@ -166,13 +166,13 @@ func (t test) periods(end evidence.Time) (periods []Period) {
 		}
 
 		r.Start = start - 1
-		p := Period{Range: r, during: symptom.Kind(t.During)}
+		p := Period{Range: r, during: fact.Symptom(t.During)}
 		p.Ongoing = r.End == last && end.Sub(last) <= missedExports*baseline.Interval(t.metric.Times)
-		p.Observation = symptom.Observation{
-			Kind: symptom.Kind(t.Symptom), Entity: t.metric.Entity, Series: t.metric, Statement: t.statement(t.index(r.End)),
+		p.Fact = fact.Fact{
+			Symptom: fact.Symptom(t.Symptom), Entity: t.metric.Entity, Series: t.metric, Text: t.statement(t.index(r.End)),
 		}
 		if t.metric.Instance != "" {
-			p.Instances = []string{t.metric.Instance}
+			p.Replica = t.metric.Instance
 		}
 
 		periods = append(periods, p)

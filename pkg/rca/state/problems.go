@@ -5,24 +5,24 @@ import (
 
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // The states of pods, which the watcher, Kubernetes events and metrics all show.
 const (
-	crashLoop       symptom.Kind = "crash_loop"
-	oomKill         symptom.Kind = "oom_kill"
-	oomKills        symptom.Kind = "oom_kills"
-	imagePull       symptom.Kind = "image_pull"
-	unschedulable   symptom.Kind = "unschedulable"
-	pendingPods     symptom.Kind = "pending_pods"
-	failedProbes    symptom.Kind = "failed_probes"
-	missingReplicas symptom.Kind = "missing_replicas"
-	unroutable      symptom.Kind = "unroutable"
+	crashLoop       fact.Symptom = "crash_loop"
+	oomKill         fact.Symptom = "oom_kill"
+	oomKills        fact.Symptom = "oom_kills"
+	imagePull       fact.Symptom = "image_pull"
+	unschedulable   fact.Symptom = "unschedulable"
+	pendingPods     fact.Symptom = "pending_pods"
+	failedProbes    fact.Symptom = "failed_probes"
+	missingReplicas fact.Symptom = "missing_replicas"
+	unroutable      fact.Symptom = "unroutable"
 )
 
 // kindOf returns the state that a problem shows, or "".
-func kindOf(p *evidence.Problem) symptom.Kind {
+func kindOf(p *evidence.Problem) fact.Symptom {
 	switch {
 	case p.Reason == kube.OOMKilled && !p.Established:
 		return oomKill
@@ -44,13 +44,13 @@ func kindOf(p *evidence.Problem) symptom.Kind {
 	case kube.NoMatchingPods, kube.UnservedPort, kube.MissingBackend:
 		return unroutable
 	case kube.NodeNotReady:
-		return symptom.NodeNotReady
+		return fact.NodeNotReady
 	}
 	return missingReplicas
 }
 
 // Restarts reports whether the containers of an entity in a state stop and start again. Their harm then pauses.
-func Restarts(kind symptom.Kind) bool {
+func Restarts(kind fact.Symptom) bool {
 	return kind == crashLoop || kind == oomKills || kind == failedProbes
 }
 
@@ -59,8 +59,8 @@ func inProblems(s *evidence.Snapshot) (periods []Period) {
 	for i := range s.Problems {
 		p := &s.Problems[i]
 		if kind := kindOf(p); kind != "" {
-			o := symptom.Observation{Kind: kind, Entity: p.Entity, Statement: p.Message}
-			periods = append(periods, Period{Observation: o, Range: p.Range, Ongoing: p.Ongoing, Resolved: p.Resolved})
+			o := fact.Fact{Symptom: kind, Entity: p.Entity, Text: p.Message}
+			periods = append(periods, Period{Fact: o, Range: p.Range, Ongoing: p.Ongoing, Resolved: p.Resolved})
 		}
 	}
 	return periods
@@ -69,11 +69,11 @@ func inProblems(s *evidence.Snapshot) (periods []Period) {
 // withoutWatched omits the states of pods that the watcher reports too. It sees their end at once, whereas events
 // and counters show them for minutes more.
 func withoutWatched(s *evidence.Snapshot, periods []Period) []Period {
-	ofPods := []symptom.Kind{crashLoop, oomKill, oomKills, imagePull, unschedulable, pendingPods, failedProbes, missingReplicas}
+	ofPods := []fact.Symptom{crashLoop, oomKill, oomKills, imagePull, unschedulable, pendingPods, failedProbes, missingReplicas}
 
 	return slices.DeleteFunc(periods, func(period Period) bool {
 		for _, p := range s.Problems {
-			if p.Entity == period.Entity && p.Range.Overlaps(period.Range) && slices.Contains(ofPods, period.Kind) {
+			if p.Entity == period.Entity && p.Range.Overlaps(period.Range) && slices.Contains(ofPods, period.Symptom) {
 				return true
 			}
 		}

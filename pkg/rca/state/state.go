@@ -10,17 +10,17 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // MaxPause is the longest time between two signs of one state. Kubernetes restarts a container and
 // repeats an event at least every five minutes.
 const MaxPause = 6 * time.Minute
 
-// Period is the time in which an entity had a state. Its Observation is certain.
+// Period is the time in which an entity had a state. Its Fact is certain.
 type Period struct {
-	symptom.Observation
+	fact.Fact
 	Range evidence.Range
 	// Ongoing is true if no later data shows the end of the state.
 	Ongoing bool
@@ -29,7 +29,7 @@ type Period struct {
 	// Severity is that of the symptom. It is empty for a state that only qualifies others.
 	Severity string
 
-	during symptom.Kind // a state that must overlap this one
+	during fact.Symptom // a state that must overlap this one
 }
 
 // Find returns the periods of all states in s, sorted by start. It is safe for concurrent use.
@@ -39,18 +39,15 @@ func Find(s *evidence.Snapshot, base *knowledge.Base) []Period {
 
 	var periods []Period
 	for _, p := range append(all, inProblems(s)...) {
-		// The score is that of a clear symptom, since a state has no magnitude.
-		const score = 30
-		definition := base.Symptom(p.Kind)
+		definition := base.Symptom(p.Symptom)
 		p.Severity = definition.Severity
 		p.Strength = 1
-		p.Score = score
 		p.Onset = p.Range.Start
-		p.Statement = fmt.Sprintf("%s has %s. %s", entity.ServiceName(p.Entity), definition.Description, p.Statement)
+		p.Text = fmt.Sprintf("%s has %s. %s", entity.ServiceName(p.Entity), definition.Description, p.Text)
 		periods = append(periods, p)
 	}
 	slices.SortStableFunc(periods, func(a, b Period) int {
-		return cmp.Or(cmp.Compare(a.Range.Start, b.Range.Start), cmp.Compare(a.Statement, b.Statement))
+		return cmp.Or(cmp.Compare(a.Range.Start, b.Range.Start), cmp.Compare(a.Text, b.Text))
 	})
 	return periods
 }
@@ -79,10 +76,10 @@ func qualified(all []Period) (periods []Period) {
 }
 
 func (p Period) isQualifiedBy(o Period) bool {
-	if o.Kind != p.during || o.Entity != p.Entity || !o.Range.Overlaps(p.Range) {
+	if o.Symptom != p.during || o.Entity != p.Entity || !o.Range.Overlaps(p.Range) {
 		return false
 	}
-	return slices.Equal(o.Instances, p.Instances) && o.container() == p.container()
+	return o.Replica == p.Replica && o.container() == p.container()
 }
 
 // container returns the container that the labels of the metric of p name, or "".
@@ -100,12 +97,14 @@ func lasting(all []Period, base *knowledge.Base) (periods []Period) {
 
 	var joined []Period
 	for _, p := range all {
-		if definition := base.Symptom(p.Kind); definition.Text != nil || definition.For == 0 {
+		if definition := base.Symptom(p.Symptom); definition.Text != nil || definition.For == 0 {
 			periods = append(periods, p)
 			continue
 		}
 
-		i := slices.IndexFunc(joined, func(o Period) bool { return o.Kind == p.Kind && o.Entity == p.Entity && o.Range.Overlaps(p.Range) })
+		i := slices.IndexFunc(joined, func(o Period) bool {
+			return o.Symptom == p.Symptom && o.Entity == p.Entity && o.Range.Overlaps(p.Range)
+		})
 		if i < 0 {
 			joined = append(joined, p)
 			continue
@@ -115,12 +114,12 @@ func lasting(all []Period, base *knowledge.Base) (periods []Period) {
 		earlier.Ongoing = earlier.Ongoing || p.Ongoing
 		if p.Range.End >= earlier.Range.End {
 			earlier.Range.End = p.Range.End
-			earlier.Observation = p.Observation
+			earlier.Fact = p.Fact
 		}
 	}
 
 	for _, p := range joined {
-		if p.Range.Duration() >= base.Symptom(p.Kind).For {
+		if p.Range.Duration() >= base.Symptom(p.Symptom).For {
 			periods = append(periods, p)
 		}
 	}
@@ -158,7 +157,7 @@ func inTexts(s *evidence.Snapshot, base *knowledge.Base) (periods []Period) {
 					continue
 				}
 
-				p := Period{Observation: m.Observation, Range: r, Ongoing: s.Range.End.Sub(r.End) <= MaxPause}
+				p := Period{Fact: m.Fact, Range: r, Ongoing: s.Range.End.Sub(r.End) <= MaxPause}
 				if p.Ongoing {
 					p.Range.End = max(r.End, s.Range.End)
 				}
@@ -172,7 +171,7 @@ func inTexts(s *evidence.Snapshot, base *knowledge.Base) (periods []Period) {
 
 // match has the times at which the text of a symptom occurred in one instance or template.
 type match struct {
-	symptom.Observation
+	fact.Fact
 	times  []evidence.Time
 	counts map[evidence.Time]int64 // Change.Count
 }
@@ -193,13 +192,13 @@ func matches(s *evidence.Snapshot, definition *knowledge.Symptom) (found []*matc
 
 		key := [2]string{c.Entity, c.Instance}
 		if byInstance[key] == nil {
-			byInstance[key] = &match{Observation: symptom.Observation{Kind: definition.Name, Entity: c.Entity}, counts: map[evidence.Time]int64{}}
+			byInstance[key] = &match{Fact: fact.Fact{Symptom: definition.Name, Entity: c.Entity}, counts: map[evidence.Time]int64{}}
 			found = append(found, byInstance[key])
 		}
 
 		m := byInstance[key]
-		m.Statement = "Kubernetes repeats the event " + c.Reason + "."
-		m.ErrorText = c.Description
+		m.Text = "Kubernetes repeats the event " + c.Reason + "."
+		m.Quote = c.Description
 		m.times = append(m.times, c.Time)
 		m.counts[c.Time] = c.Count
 	}
@@ -211,8 +210,8 @@ func matches(s *evidence.Snapshot, definition *knowledge.Symptom) (found []*matc
 			continue
 		}
 
-		m := &match{Observation: symptom.Observation{
-			Kind: definition.Name, Entity: t.Entity, Template: t, ErrorText: text, Statement: "Its logs report it.",
+		m := &match{Fact: fact.Fact{
+			Symptom: definition.Name, Entity: t.Entity, Quote: text, Text: "Its logs report it.",
 		}}
 		for j := range s.Series {
 			if rate := &s.Series[j]; rate.Signal == evidence.LogRecords && rate.Name == t.ID && rate.Entity == t.Entity {

@@ -133,15 +133,15 @@ func (s *Store) Descriptors(ctx context.Context) []*translate.Descriptor {
 	return slices.Collect(maps.Values(t.descriptors))
 }
 
-// ExceptMetrics returns a matcher for the series of all OTLP metrics but those with some names.
-func (s *Store) ExceptMetrics(ctx context.Context, names []string) *labels.Matcher {
+// OnlyMetrics returns a matcher for the series of the OTLP metrics with some names.
+func (s *Store) OnlyMetrics(ctx context.Context, names []string) *labels.Matcher {
 	names = slices.Sorted(slices.Values(names))
 
-	// The TSDB would evaluate a negation by visiting all series. It looks up alternative literals in a map.
+	// The TSDB looks up alternative literals in a map.
 	var literals []string
 
 	for _, d := range s.Descriptors(ctx) {
-		if _, isNamed := slices.BinarySearch(names, d.Name); isNamed {
+		if _, isNamed := slices.BinarySearch(names, d.Name); !isNamed {
 			continue
 		}
 

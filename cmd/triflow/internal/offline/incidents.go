@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -28,7 +29,8 @@ func AwaitAnalysis(ctx context.Context, client *http.Client, progress *Progress)
 	var reached time.Time
 
 	isDone := func() (bool, error) {
-		page, err := diagnosis.ListIncidents(ctx, connect.NewRequest(&diagnosisv1.ListIncidentsRequest{PageSize: 1}))
+		// A range without incidents returns only the progress.
+		page, err := diagnosis.ListIncidents(ctx, connect.NewRequest(&diagnosisv1.ListIncidentsRequest{EndTime: timestamppb.New(time.Unix(1, 0))}))
 		if err != nil {
 			return false, err
 		}

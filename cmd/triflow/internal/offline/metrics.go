@@ -12,9 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/meter"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 	"github.com/triflow/triflow/services/diagnosis"
@@ -61,25 +60,25 @@ func readEvidence(ctx context.Context, client diagnosisv1connect.EvidenceService
 func countRequests(snapshot *evidence.Snapshot) map[metricOperation]requestCounts {
 	counts := map[metricOperation]requestCounts{}
 
-	for _, p := range series.Prepare(snapshot) {
-		isErrorRatio := p.Source == evidence.Metrics && p.Class == semantics.Errors && p.Ratio
-		if !isErrorRatio || p.Guessed() {
+	entities := map[string]bool{}
+	for _, e := range snapshot.Entities {
+		entities[e.ID] = true
+	}
+
+	for _, e := range meter.Entries(snapshot, entities) {
+		stream := e.Stream
+		if stream.Source != evidence.Metrics || stream.MetricMeaning().Guessed() || stream.Client && stream.Peer == "" {
 			continue
 		}
 
-		key := metricOperation{service: p.Entity, operation: cmp.Or(p.Operation, allRequests), metric: p.Name}
-		if p.Client {
-			if p.Peer == "" || p.Operation != "" {
-				continue
-			}
-
-			key.service = p.Peer
-			key.operation = "calls from " + cli.ServiceLabel(p.Entity)
+		key := metricOperation{service: e.Entity, operation: cmp.Or(e.Operation, allRequests), metric: e.Metric}
+		if stream.Client {
+			key.operation = "calls from " + cli.ServiceLabel(stream.Entity)
 		}
 
 		sum := counts[key]
-		for i, requests := range p.Counts {
-			sum.failed += p.Values[i] * requests
+		for i, requests := range e.Requests {
+			sum.failed += e.Charges[0].Failed[i]
 			sum.total += requests
 		}
 

@@ -91,7 +91,6 @@ func spanFamilies(hasKinds map[string]bool) []family {
 		inferred(byService, ""),
 		inferred(byInstance, "instances"),
 		inferred(byOperation, "operations"),
-		{matchers: included(spanseries.SelfTime), subject: byService, ratio: evidence.OwnErrors, mean: evidence.SelfTime},
 		{matchers: included(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit, detail: "edges"},
 		{matchers: included(spanseries.EdgeConnect), subject: byEdge, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait, detail: "edges"},
 		itemsFamily(entity.Traces),

@@ -23,13 +23,8 @@ const (
 // reportLimit records in the response that a limit was reached. preferred has the IDs that determined
 // which series were read.
 func (r *reader) reportLimit(warning string, preferred []string) {
-	r.reportSelection(warning, preferred)
+	r.out.Selection = xxhash.Sum64(fmt.Append(nil, r.out.GetSelection(), warning, slices.Sorted(slices.Values(preferred))))
 	r.out.Warnings = append(r.out.Warnings, warning)
-}
-
-// reportSelection records in the response that its series depend on some IDs.
-func (r *reader) reportSelection(reason string, ids []string) {
-	r.out.Selection = xxhash.Sum64(fmt.Append(nil, r.out.GetSelection(), reason, slices.Sorted(slices.Values(ids))))
 }
 
 // limitDetail removes the groups of other than the preferred services if more than maxSubjects are active in

@@ -45,6 +45,13 @@ func (r *reader) stateSelector(ctx context.Context) (states selector) {
 // streamSelector selects the streams that the request needs, most important first. It also returns the IDs
 // of the anomalies that determined the order.
 func (r *reader) streamSelector(ctx context.Context) (all selector, anomalyIDs []string, err error) {
+	services := r.in.GetServices()
+	others := exceptServices(r.in.GetOmittedServices())
+
+	if names := r.in.GetHealthMetrics(); len(names) > 0 {
+		return selector{{r.store.OnlyMetrics(ctx, names)}}.and(slices.Concat(ofServices(services), others)), nil, nil
+	}
+
 	anomalies, err := r.strongestAnomalies(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -56,39 +63,12 @@ func (r *reader) streamSelector(ctx context.Context) (all selector, anomalyIDs [
 		// An anomaly of one instance is compared with the same stream of the others.
 		all = append(all, r.store.MetricMatchers(ctx, entity.ServiceName(a.GetServiceId()), metricNames(a), a.GetSeries().GetLabels())...)
 		anomalyIDs = append(anomalyIDs, a.GetId())
-
-		if r.needsAllMetrics(a.GetServiceId()) {
-			anomalous = append(anomalous, a.GetServiceId())
-		}
+		anomalous = append(anomalous, a.GetServiceId())
 	}
 
-	health := selector(r.store.MetricMatchers(ctx, "", r.in.GetHealthMetrics(), nil))
-	slices.SortFunc(health, func(a, b []*labels.Matcher) int { return cmp.Compare(a[0].Value, b[0].Value) })
+	anyMetric := selector{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
 
-	var central []string
-
-	for _, id := range r.in.GetServices() {
-		if !slices.Contains(r.in.GetPeripheralServices(), id) {
-			central = append(central, id)
-		}
-	}
-
-	required := selector{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
-
-	if optional := r.in.GetOptionalMetrics(); len(optional) > 0 {
-		required = selector{{r.store.ExceptMetrics(ctx, optional)}}
-		r.reportSelection("optional metrics", slices.Concat(central, anomalyIDs))
-	}
-
-	return slices.Concat(
-		all,
-		ofServices(central[:min(1, len(central))]),
-		health.and(ofServices(r.in.GetServices())),
-		ofServices(central),
-		ofServices(anomalous),
-		health.and(exceptServices(r.in.GetOmittedServices())),
-		required.and(exceptServices(slices.Concat(r.in.GetOmittedServices(), r.in.GetPeripheralServices()))),
-	), anomalyIDs, nil
+	return slices.Concat(all, ofServices(services[:min(1, len(services))]), ofServices(services), ofServices(anomalous), anyMetric.and(others)), anomalyIDs, nil
 }
 
 // strongestAnomalies returns the strongest anomalies in the range of the OTLP metrics that the request needs.
@@ -101,17 +81,13 @@ func (r *reader) strongestAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, 
 	var needed []*anomalyv1.Anomaly
 
 	for _, a := range inRange {
-		if r.needsAllMetrics(a.GetServiceId()) && !derive.IsReserved(a.GetSeries().GetName()) {
+		if !r.omitted[a.GetServiceId()] && !derive.IsReserved(a.GetSeries().GetName()) {
 			needed = append(needed, a)
 		}
 	}
 
 	slices.SortStableFunc(needed, func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
 	return needed[:min(len(needed), maxPreferredAnomalies)], err
-}
-
-func (r *reader) needsAllMetrics(service string) bool {
-	return !r.omitted[service] && !slices.Contains(r.in.GetPeripheralServices(), service)
 }
 
 // metricNames returns the possible names of the metric of an anomaly. The series of histograms have a suffix.

@@ -33,6 +33,7 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 	}
 
 	resp := &evidencev1.SampleTracesResponse{More: sample.hasMore}
+	converter := tracesample.NewConverter(srv.facts)
 	attributes := tracesample.NewAttributeReader()
 	isAdded := map[id.Trace]bool{}
 
@@ -46,7 +47,7 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 			return
 		}
 
-		converted := tracesample.Convert(trace, weight, tv, srv.facts)
+		converted := converter.Convert(trace, weight, tv)
 		converted.Dropped = isDropped
 
 		if req.GetWithAttributes() {

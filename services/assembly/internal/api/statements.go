@@ -42,10 +42,11 @@ func (srv *Server) ListStatements(ctx context.Context, req *assemblyv1.ListState
 
 	resp := &assemblyv1.ListStatementsResponse{Traces: new(assemblyv1.TraceSet)}
 	byText := statements{}
+	converter := tracesample.NewConverter(srv.facts)
 
 	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
 		t := found.Traces[i]
-		byText.add(tracesample.Convert(t.ID, t.Weight, tv, srv.facts), req.GetDependency())
+		byText.add(converter.Convert(t.ID, t.Weight, tv), req.GetDependency())
 
 		resp.Traces.Traces++
 		resp.Traces.AdjustedCount += t.Weight

@@ -23,7 +23,7 @@ func attributesOf(t *testing.T, spans ...*tracev1.Span) (bySpan [][]string) {
 	tv, err := model.ParseView([]model.Spans{{Request: EncodeRequest(t, service)}})
 	require.NoError(t, err)
 
-	trace := Convert(TraceID(1), 1, tv, noFacts{})
+	trace := NewConverter(noFacts{}).Convert(TraceID(1), 1, tv)
 	NewAttributeReader().AddTo(trace, tv)
 
 	for _, s := range trace.GetSpans() {

@@ -52,9 +52,23 @@ func (h *history) Awaits(request, call int32) bool {
 	return h.facts.Awaits(tv.Tenant(), tv.ServiceID(request), tv.Operation(request), tv.Operation(call), tv.Tree.Spans[request].End)
 }
 
+// Converter converts the traces of one sample. It is not safe for concurrent use.
+type Converter struct {
+	facts Facts
+	// statements has the results of statement.Normalize, which takes most of the time of a conversion.
+	statements map[query]string
+}
+
+type query struct{ system, text string }
+
+// NewConverter returns a Converter.
+func NewConverter(facts Facts) *Converter {
+	return &Converter{facts: facts, statements: map[query]string{}}
+}
+
 // Convert returns the evidence of a trace, with its spans in breadth-first order. An entry has the name of its
 // operation in the request ledger. Jobs and the calls that start them have their inferred kinds, also in tv.Tree.
-func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *evidencev1.Trace {
+func (c *Converter) Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Trace {
 	t := tv.Tree
 	out := &evidencev1.Trace{Id: trace[:], Start: int64(t.Start) / int64(time.Millisecond), Weight: weight}
 	position := make([]int32, len(t.Spans))
@@ -68,10 +82,10 @@ func Convert(trace id.Trace, weight float64, tv *model.TraceView, facts Facts) *
 		request, span := tv.Span(i)
 		nodes[i].GraphQL = string(spanclass.AppendGraphQL(nil, request, span, uint8(t.Spans[i].Kind)))
 	}
-	spanclass.Mark(t, topDown, nodes, &history{facts: facts, view: tv, classes: classes})
+	spanclass.Mark(t, topDown, nodes, &history{facts: c.facts, view: tv, classes: classes})
 
 	for _, i := range topDown {
-		span := convertSpan(tv, i, &classes[i], &nodes[i])
+		span := c.convertSpan(tv, i, &classes[i], &nodes[i])
 		route, graphQL := spanclass.EntryOperation(t, nodes, i)
 		span.Name = spanclass.EntryName(truncate.Valid(route, maxTextBytes), graphQL)
 
@@ -103,7 +117,7 @@ func breadthFirst(t *tree.Tree) []int32 {
 	return order
 }
 
-func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spanclass.Node) *evidencev1.Span {
+func (c *Converter) convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spanclass.Node) *evidencev1.Span {
 	s := &tv.Tree.Spans[i]
 	resource := tv.Resource(i)
 	isClientCall := s.Kind == tree.Client && class.Role == spanclass.Call
@@ -117,7 +131,7 @@ func convertSpan(tv *model.TraceView, i int32, class *spanclass.Class, node *spa
 	if class.Role != spanclass.Request {
 		out.Address = resource.ResolvePeer(class.Peer).ID()
 		out.Callee = callee(tv, i)
-		out.Query = queryText(tv, i)
+		out.Query = c.queryText(tv, i)
 	}
 
 	if isClientCall {

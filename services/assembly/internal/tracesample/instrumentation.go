@@ -20,7 +20,7 @@ import (
 // excludes, and does not set IsStored.
 func InstrumentationSpans(trace id.Trace, tv *model.TraceView, facts Facts) (spans []*instrumentation.Span) {
 	t := tv.Tree
-	converted := Convert(trace, 1, tv, facts).GetSpans()
+	converted := NewConverter(facts).Convert(trace, 1, tv).GetSpans()
 	hasCallee := make([]bool, len(t.Spans))
 	calleePath := make([]string, len(t.Spans))
 

@@ -12,7 +12,7 @@ import (
 
 const (
 	// spansPerTrace is the mean trace size above which a sample has fewer traces than its limit.
-	spansPerTrace = 64
+	spansPerTrace = 16
 	// maxTraceSpans is the size above which a trace is never selected.
 	maxTraceSpans = 5000
 	// One in rareShare traces of a sample is reserved for rare operations and errors.

@@ -20,12 +20,15 @@ var jobClassKeys = []string{"bullmq.job.name", "celery.task_name", "messaging.si
 
 // queryText returns the SQL statement of span i without its literals. For other query languages, it returns the
 // summary, or the operation and its collection, or "".
-func queryText(tv *model.TraceView, i int32) string {
+func (c *Converter) queryText(tv *model.TraceView, i int32) string {
 	system := tv.AttrText(i, semconv.DBSystem.Keys()...)
 
-	var text string
-	if query := tv.AttrText(i, semconv.DBQueryText.Keys()...); query != "" {
-		text = statement.Normalize(system, query)
+	q := query{system, tv.AttrText(i, semconv.DBQueryText.Keys()...)}
+
+	text, isKnown := c.statements[q]
+	if !isKnown && q.text != "" {
+		text = statement.Normalize(system, q.text)
+		c.statements[query{strings.Clone(system), strings.Clone(q.text)}] = text
 	}
 
 	if text == "" && system != "" {

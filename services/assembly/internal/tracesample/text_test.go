@@ -30,7 +30,7 @@ func (noFacts) Awaits(_, _, _, _ string, _ uint64) bool { return false }
 func evidenceOf(t *testing.T, spans ...*tracev1.Span) (*model.TraceView, []*evidencev1.Span) {
 	tv, err := model.ParseView([]model.Spans{{Request: EncodeRequest(t, ServiceSpans("api", spans...))}})
 	require.NoError(t, err)
-	return tv, Convert(TraceID(1), 1, tv, noFacts{}).GetSpans()
+	return tv, NewConverter(noFacts{}).Convert(TraceID(1), 1, tv).GetSpans()
 }
 
 func withEvent(s *tracev1.Span, name string, pairs ...string) *tracev1.Span {

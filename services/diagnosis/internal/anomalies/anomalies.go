@@ -16,8 +16,8 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -38,18 +38,17 @@ type Client interface {
 }
 
 // seriesNames has the series of the detector that corresponds to a symptom; see anomaly.proto.
-var seriesNames = map[symptom.Kind]string{
-	symptom.Latency:     "service.latency.p90",
-	symptom.Errors:      "service.error.ratio",
-	symptom.SelfTime:    "service.self_time.p90",
-	symptom.OwnErrors:   "service.own_error.ratio",
-	symptom.TrafficUp:   "service.request.rate",
-	symptom.TrafficDown: "service.request.rate",
-	symptom.CallLatency: "edge.latency.p90",
-	symptom.CallErrors:  "edge.error.ratio",
-	symptom.Transit:     "edge.transit.p90",
-	symptom.PoolWait:    "edge.connect.p90",
-	symptom.Retries:     "edge.fanout",
+var seriesNames = map[fact.Symptom]string{
+	fact.Latency:     "service.latency.p90",
+	fact.Errors:      "service.error.ratio",
+	fact.SelfTime:    "service.self_time.p90",
+	fact.OwnErrors:   "service.own_error.ratio",
+	fact.TrafficUp:   "service.request.rate",
+	fact.TrafficDown: "service.request.rate",
+	fact.CallLatency: "edge.latency.p90",
+	fact.CallErrors:  "edge.error.ratio",
+	fact.Transit:     "edge.transit.p90",
+	fact.PoolWait:    "edge.connect.p90",
 }
 
 // Refresh updates the anomalies of an incident of the context's tenant. It keeps those that the
@@ -180,7 +179,7 @@ func Link(i *diagnosisv1.Incident) {
 			lead := i.GetStartTime().AsTime().Sub(a.GetStartTime().AsTime())
 			if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_MULTIVARIATE && a.GetServiceId() == c.GetServiceId() && lead <= maxLead {
 				c.Evidence = append(c.Evidence, &diagnosisv1.Evidence{
-					Statement: a.GetDescription(), Series: a, Symptom: string(symptom.Metric), Service: c.GetService(), ServiceId: c.GetServiceId(),
+					Statement: a.GetDescription(), Series: a, Symptom: string(fact.Metric), Service: c.GetService(), ServiceId: c.GetServiceId(),
 				})
 				break // the other instances of the service would repeat it
 			}
@@ -189,7 +188,7 @@ func Link(i *diagnosisv1.Incident) {
 }
 
 func describes(a *anomalyv1.Anomaly, e *diagnosisv1.Evidence) bool {
-	if a.GetSeries().GetName() != seriesNames[symptom.Kind(e.GetSymptom())] {
+	if a.GetSeries().GetName() != seriesNames[fact.Symptom(e.GetSymptom())] {
 		return false
 	}
 

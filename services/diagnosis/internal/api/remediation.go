@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/recovery"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -91,7 +91,7 @@ func ownSubjects(record *diagnosisv1.IncidentRecord, shared []string) (subjects 
 		involvesCause := s.GetEntity() == cause || s.GetPeer() == cause || s.GetHarm() != ""
 		if cause == "" || involvesCause || !slices.Contains(shared, s.GetEntity()) {
 			subjects = append(subjects, recovery.Subject{
-				Kind: symptom.Kind(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer(), Harm: harm.Kind(s.GetHarm()), Operation: s.GetOperation(),
+				Kind: fact.Symptom(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer(), Harm: harm.Kind(s.GetHarm()), Operation: s.GetOperation(),
 			})
 		}
 	}

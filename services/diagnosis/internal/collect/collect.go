@@ -55,9 +55,8 @@ func New(clients Clients, base *knowledge.Base, now func() time.Time, maxCacheBy
 // AllTraces is the value of Request.AttributesSince that precedes all traces.
 const AllTraces evidence.Time = 1
 
-// FirstBaseline is the time before a harm that Request.AttributesSince should include in its first diagnosis. Reading
-// all traces would delay the notification by seconds. The next diagnosis does.
-const FirstBaseline = 3 * time.Minute
+// HarmBaseline is the time before a harm that Request.AttributesSince should include.
+const HarmBaseline = 2 * time.Minute
 
 // Request selects the contents of a snapshot.
 type Request struct {
@@ -99,8 +98,6 @@ type collection struct {
 	near []string
 	// preferred has the IDs of the entities that are read first if a limit is reached.
 	preferred []string
-	// peripheral has the sorted services of a neighborhood that are not adjacent to a cause.
-	peripheral []string
 	// traced has the entities whose traces are needed if services are omitted.
 	traced []string
 	// reachesHarm tells for each entry whether its traces are needed. If it is nil, all are.
@@ -140,12 +137,11 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 		return nil, err
 	}
 
-	withLogs := run.activeStrata(evidence.Logs)
 	if !run.isIdle() {
-		run.readTraces(ctx, withLogs)
+		run.readTraces(ctx)
 	}
 
-	run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
+	run.warn("Kubernetes events", run.readEvents(ctx, run.activeStrata(evidence.Logs)))
 
 	return run.finish(ctx)
 }

@@ -28,6 +28,7 @@ import (
 // each write.
 type fakeStores struct {
 	evidencev1.SeriesEvidenceServiceClient
+	evidencev1.LogEvidenceServiceClient
 	values    map[evidencev1.Source]map[int64]float64
 	written   []*evidencev1.Update
 	watermark int64
@@ -151,14 +152,6 @@ func (f *fakeStores) SampleTraces(ctx context.Context, in *evidencev1.SampleTrac
 		}
 
 		out.Traces = append(out.Traces, trace)
-	}
-	return out, nil
-}
-
-func (f *fakeStores) ReadTraceLogs(_ context.Context, in *evidencev1.ReadTraceLogsRequest, _ ...grpc.CallOption) (*evidencev1.ReadTraceLogsResponse, error) {
-	out := new(evidencev1.ReadTraceLogsResponse)
-	for _, t := range f.times(logs, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
-		out.Traces = append(out.Traces, &evidencev1.TraceLogs{TraceId: fmt.Append(nil, t), Logs: []*evidencev1.Log{{TimeUnixNano: t*1e6 + int64(f.values[logs][t])}}})
 	}
 	return out, nil
 }
@@ -334,4 +327,18 @@ func TestAttributesAreReadOnRequestAndPerTenant(t *testing.T) {
 	read := f.strata
 	attributes("a", Request{AttributesSince: AllTraces})
 	require.Equal(t, read, f.strata, "attributes are cached")
+}
+
+func TestLongRangeKeepsItsStrataAsItGrows(t *testing.T) {
+	f, c := newFakeStores()
+	for n := range 1001 {
+		f.write(n, spans, traces)
+	}
+
+	collectFor(t, c, "a", Request{Range: windows(0, 990)})
+	require.LessOrEqual(t, f.strata, maxStrata)
+
+	f.strata = 0
+	collectFor(t, c, "a", Request{Range: windows(0, 1000)})
+	require.LessOrEqual(t, f.strata, 2)
 }

@@ -131,11 +131,6 @@ func (c *collection) selectServices() {
 		for _, id := range slices.Sorted(maps.Keys(g.services)) {
 			if !isNear[id] {
 				c.Omitted = append(c.Omitted, id)
-				continue
-			}
-
-			if !slices.Contains(c.traced, id) && !slices.Contains(adjacent, id) {
-				c.peripheral = append(c.peripheral, id)
 			}
 		}
 	}

@@ -2,13 +2,11 @@ package collect
 
 import (
 	"fmt"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -66,8 +64,6 @@ func TestNeighborhoodDoesNotGrowWithTheSystem(t *testing.T) {
 		for i := n - 4; i < n; i++ {
 			require.NotContains(t, s.Omitted, serviceID(i))
 		}
-
-		require.Len(t, f.requests[1].GetPeripheralServices(), neighborhoodSize-3)
 
 		for _, in := range f.requests {
 			require.Equal(t, s.Omitted, in.GetOmittedServices())
@@ -329,25 +325,17 @@ func TestLargeSystemHasTracesOfRecentHistoryAndOfBaselines(t *testing.T) {
 	require.Equal(t, window(59), sampled[2].Start)
 }
 
-func TestOnlyUnknownMetricsOfLargeSystemAreOptional(t *testing.T) {
-	for services, want := range map[int][]string{neighborhoodSize: nil, 100: {"app.widgets"}} {
-		f, c := newFakeStores()
-		f.setChains(services)
-		f.metrics = []*evidencev1.Metric{
-			{Name: "app.widgets", AttributeKeys: []string{"shard"}},
-			{Name: "app.payments", AttributeKeys: []string{"status"}},
-			{Name: "app.gadgets"},
-			{Name: "container.cpu.usage"},
-			{Name: "system.network.io"},
-			{Name: "otel.sdk.exporter.span.exported"},
-		}
-
-		c.knowledge = &knowledge.Base{
-			Metrics:  c.knowledge.Metrics,
-			Symptoms: []*knowledge.Symptom{{Metric: regexp.MustCompile("gadgets")}},
-		}
-
-		collectFor(t, c, "a", liveRequest())
-		require.Equal(t, want, f.requests[1].GetOptionalMetrics())
+func TestOnlyTheMetricsOfDetectorsAreRead(t *testing.T) {
+	f, c := newFakeStores()
+	f.metrics = []*evidencev1.Metric{
+		{Name: "app.widgets", AttributeKeys: []string{"shard"}},
+		{Name: "app.payments", AttributeKeys: []string{"status"}},
+		{Name: "container.cpu.usage"},
+		{Name: "system.cpu.time"},
+		{Name: "system.network.io"},
+		{Name: "otel.sdk.exporter.span.exported"},
 	}
+
+	collectFor(t, c, "a", liveRequest())
+	require.Equal(t, []string{"up", "app.payments", "container.cpu.usage", "otel.sdk.exporter.span.exported"}, f.requests[1].GetHealthMetrics())
 }

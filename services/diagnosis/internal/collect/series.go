@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/gauge"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
 )
@@ -20,17 +22,15 @@ const startAlignment = 5 * time.Minute
 type seriesSet struct {
 	series []*snapshot.Series // immutable, and sorted by ID
 	end    evidence.Time
-	// omitted, peripheral and exclusive are the services of the request.
-	omitted, peripheral, exclusive []string
-	selection                      uint64
-	warnings                       []string
-	sizeBytes                      int
+	// omitted and exclusive are the services of the request.
+	omitted, exclusive []string
+	selection          uint64
+	warnings           []string
+	sizeBytes          int
 }
 
 func (s *seriesSet) hasServicesOf(req *evidencev1.ReadSeriesRequest) bool {
-	return slices.Equal(s.omitted, req.GetOmittedServices()) &&
-		slices.Equal(s.peripheral, req.GetPeripheralServices()) &&
-		slices.Equal(s.exclusive, exclusiveServices(req))
+	return slices.Equal(s.omitted, req.GetOmittedServices()) && slices.Equal(s.exclusive, exclusiveServices(req))
 }
 
 func exclusiveServices(req *evidencev1.ReadSeriesRequest) []string {
@@ -77,7 +77,7 @@ func (c *collection) readSeries(ctx context.Context, withHistory bool) error {
 	return nil
 }
 
-// newMetricsRequest returns a request that has the tenant's metrics by their use. The anomaly service cannot tell
+// newMetricsRequest returns a request that names the metrics that the detectors read. The anomaly service cannot tell
 // that, because it does not have the users' tables.
 func (c *collection) newMetricsRequest(ctx context.Context) (*evidencev1.ReadSeriesRequest, error) {
 	out, err := call(ctx, "list metrics", c.clients.Series.ListMetrics, &evidencev1.ListMetricsRequest{})
@@ -85,20 +85,16 @@ func (c *collection) newMetricsRequest(ctx context.Context) (*evidencev1.ReadSer
 		return nil, err
 	}
 
-	req := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_METRICS, PeripheralServices: c.peripheral}
+	// An empty list would select all metrics.
+	req := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_METRICS, HealthMetrics: []string{"up"}}
 
 	var names []string
 
 	for _, m := range out.GetMetrics() {
 		names = append(names, m.GetName())
 
-		meaning := c.knowledge.Metrics.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()})
-		if !slices.Contains([]semantics.Class{semantics.Unknown, semantics.Ignored, semantics.Network}, meaning.Class) {
+		if c.isDetected(m) {
 			req.HealthMetrics = append(req.HealthMetrics, m.GetName())
-		}
-
-		if len(c.Omitted) > 0 && c.isUnknown(m, meaning) {
-			req.OptionalMetrics = append(req.OptionalMetrics, m.GetName())
 		}
 	}
 
@@ -107,18 +103,18 @@ func (c *collection) newMetricsRequest(ctx context.Context) (*evidencev1.ReadSer
 	return req, nil
 }
 
-// isUnknown reports whether no series of a metric can have a class or a symptom. meaning is that of its name.
-func (c *collection) isUnknown(m *evidencev1.Metric, meaning *semantics.Meaning) bool {
-	if meaning.Class != semantics.Unknown || !meaning.Guessed() {
-		return false
+// isDetected reports whether a detector may read a metric. The facts of an incident compare all metrics.
+func (c *collection) isDetected(m *evidencev1.Metric) bool {
+	meaning := c.knowledge.Metrics.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()})
+
+	switch {
+	case meaning.Exporter != "", meaning.InProgress, strings.HasPrefix(m.GetName(), "otel"): // the last show dropped spans
+		return true
+	case meaning.Class == semantics.Unknown:
+		return meaning.Guessed() && slices.ContainsFunc(m.GetAttributeKeys(), c.knowledge.Metrics.IsQualifier)
 	}
 
-	for _, s := range c.knowledge.Symptoms {
-		if s.Metric != nil && s.Metric.MatchString(m.GetName()) {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(m.GetAttributeKeys(), c.knowledge.Metrics.IsQualifier)
+	return gauge.IsRead(meaning) && meaning.Scope == ""
 }
 
 // readUntil returns the series that req selects in the range up to a time and in the baselines, sorted by ID.
@@ -261,7 +257,7 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 
 	set := seriesSet{
 		series: overlay(read, kept), end: evidence.Time(req.GetRange().GetEnd()),
-		omitted: req.GetOmittedServices(), peripheral: req.GetPeripheralServices(), exclusive: exclusiveServices(req),
+		omitted: req.GetOmittedServices(), exclusive: exclusiveServices(req),
 		selection: out.GetSelection(), warnings: out.GetWarnings(),
 	}
 	return set, nil

@@ -17,28 +17,22 @@ const (
 	// Traces are sampled and cached in strata of this length, aligned to the Unix epoch.
 	stratumLength = 10 * time.Second
 	strataKind    = "traces"
-	// maxTraces is divided equally among the strata that have data.
-	maxTraces = 6144
-	// A range of at least longRange has only longTraces, unless it has harmed requests to explain.
-	longRange, longTraces = 35 * time.Minute, maxTraces / 4
-	// The quota of a stratum is a power of two, so that it rarely changes. If minQuota would exceed
-	// maxTraces, strata are skipped.
-	minQuota, maxQuota = 8, 256
+	// A stratum has up to baseQuota traces, which show who answers at an address and whether requests hang. Around harm
+	// it has up to harmQuota, with their attributes, for examples and cohorts.
+	baseQuota, harmQuota = 16, 64
+	// maxStrata limits the strata of each quota. Beyond it, strata are skipped.
+	maxStrata = 128
 	// historyStrata is the history of a large system. Its traces are read only after it has a suspect, and each
 	// stratum then delays a diagnosis.
 	historyStrata = int(5 * time.Minute / stratumLength)
-	// logMargin allows for clock skew and for the unknown duration of a trace without spans.
-	logMargin = 5 * time.Second
 )
 
 // stratum is the sample of one stratum.
 type stratum struct {
 	traces []snapshot.Trace
 	quota  int
-	// validUntil, if set, is the latest time at which the spans and logs that were omitted did not exist yet.
-	validUntil evidence.Time
-	// logRange is the range that was searched for the logs of the traces.
-	logRange evidence.Range
+	// end is the latest end of a span. validUntil, if set, is the latest time at which the spans that were omitted did not exist yet.
+	end, validUntil evidence.Time
 }
 
 // activeStrata returns the starts of the strata in which a source has data. Spans are counted when
@@ -52,17 +46,22 @@ func (c *collection) activeStrata(source evidence.Source) map[evidence.Time]bool
 	return starts
 }
 
-// planSample returns the strata to read and the number of traces for each, for a total of at most limit.
-func planSample(active map[evidence.Time]bool, limit int) (starts []evidence.Time, quota int) {
-	stride := max(0, len(active)-1)/(limit/minQuota) + 1
-	for group := range slices.Chunk(slices.Sorted(maps.Keys(active)), stride) {
-		starts = append(starts, group[len(group)-1])
+// planSample returns at most maxStrata of some sorted starts. It selects them by their time, so that a range that slides
+// or grows keeps its strata.
+func planSample(starts []evidence.Time) []evidence.Time {
+	for stride := 2 * stratumLength; len(starts) > maxStrata; stride *= 2 {
+		var kept []evidence.Time
+
+		for i, start := range starts {
+			if i == 0 || floor(start, stride) != floor(starts[i-1], stride) {
+				kept = append(kept, start)
+			}
+		}
+
+		starts = kept
 	}
 
-	for quota = maxQuota; quota*len(starts) > limit; {
-		quota /= 2
-	}
-	return starts, quota
+	return starts
 }
 
 // isValidAt reports whether st has the spans that had ended at a time. The time 0 stands for all spans.
@@ -70,34 +69,30 @@ func (st stratum) isValidAt(t evidence.Time) bool {
 	if t == 0 {
 		return st.validUntil == 0
 	}
-	return st.logRange.End <= t && (st.validUntil == 0 || t <= st.validUntil)
+	return st.end <= t && (st.validUntil == 0 || t <= st.validUntil)
 }
 
-// sampler reads strata. It stops calling a service after its first error.
+// sampler reads strata. It stops calling the service after its first error.
 type sampler struct {
 	*collection
-	quota int
 	// until, if set, omits the spans that end later.
-	until            evidence.Time
-	traceErr, logErr error
+	until evidence.Time
+	err   error
 }
 
-func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]bool) {
+func (c *collection) readTraces(ctx context.Context) {
 	active := c.activeStrata(evidence.Spans)
-	maps.Copy(active, withLogs)
 
 	if len(c.Omitted) > 0 {
 		c.reachesHarm = entriesReaching(c.input.Ledger, c.traced)
 		c.limitHistory(active)
 	}
 
-	limit := maxTraces
-	if c.Range.Duration() >= longRange && c.AttributesSince == 0 {
-		limit = longTraces
-	}
+	s := sampler{collection: c}
 
-	starts, quota := planSample(active, limit)
-	s := sampler{collection: c, quota: quota}
+	starts := slices.Sorted(maps.Keys(active))
+	healthy := len(slices.DeleteFunc(slices.Clone(starts), func(start evidence.Time) bool { return s.needsAttributes(stratumRange(start)) }))
+	starts = slices.Concat(planSample(starts[:healthy]), planSample(starts[healthy:]))
 
 	if c.Replay {
 		s.until = c.Range.End
@@ -125,8 +120,7 @@ func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]
 		}
 	}
 
-	c.warn("Traces", s.traceErr)
-	c.warn("The logs of traces", s.logErr)
+	c.warn("Traces", s.err)
 }
 
 // limitHistory removes the strata before the range, except for the last historyStrata and those of the baselines.
@@ -141,7 +135,7 @@ func (c *collection) limitHistory(active map[evidence.Time]bool) {
 	}
 }
 
-// isDeferred reports whether the stratum with a start is left to the next diagnosis; see FirstBaseline.
+// isDeferred reports whether the stratum with a start precedes the baseline of the harm in a large system.
 func (s *sampler) isDeferred(start evidence.Time) bool {
 	return len(s.Omitted) > 0 && stratumRange(start).End <= s.AttributesSince
 }
@@ -155,8 +149,8 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 	r := stratumRange(entry.key.start)
 	st, _ := entry.value.(stratum)
 
-	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) || s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision)
-	isRead := st.quota != s.quota || hasChanged || !st.isValidAt(s.until)
+	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision)
+	isRead := st.quota < s.quotaOf(r) || hasChanged || !st.isValidAt(s.until)
 
 	if isRead {
 		st = s.read(ctx, r)
@@ -164,12 +158,12 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 
 	st.traces = s.summarizeOthers(st.traces)
 
-	if s.traceErr == nil {
+	if s.err == nil {
 		st.traces = s.completeRelevant(ctx, r, st.traces)
 	}
 
 	// A trace that has changed without an update is sampled again.
-	if !isRead && s.traceErr == nil && s.lacksSpans(st.traces) {
+	if !isRead && s.err == nil && s.lacksSpans(st.traces) {
 		return s.update(ctx, cacheEntry{key: entry.key, created: entry.created})
 	}
 
@@ -179,7 +173,7 @@ func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace
 		sizeBytes += st.traces[i].SizeBytes()
 	}
 
-	if isIncomplete := isRead && (s.traceErr != nil || s.logErr != nil); !isIncomplete {
+	if isIncomplete := isRead && s.err != nil; !isIncomplete {
 		s.cache.put(entry, st, sizeBytes, s.updates.GetRevision())
 	}
 
@@ -205,7 +199,7 @@ func (s *sampler) summarizeOthers(traces []snapshot.Trace) []snapshot.Trace {
 // completeRelevant returns the traces of a stratum, or a copy in which the relevant ones have their spans and, if the
 // request needs them, their attributes.
 func (s *sampler) completeRelevant(ctx context.Context, stratum evidence.Range, traces []snapshot.Trace) []snapshot.Trace {
-	req := &evidencev1.SampleTracesRequest{Limit: int32(s.quota), WithAttributes: s.needsAttributes(stratum), Until: int64(s.until)}
+	req := &evidencev1.SampleTracesRequest{Limit: harmQuota, WithAttributes: s.needsAttributes(stratum), Until: int64(s.until)}
 
 	for i := range traces {
 		t := &traces[i]
@@ -223,7 +217,7 @@ func (s *sampler) completeRelevant(ctx context.Context, stratum evidence.Range, 
 
 	var out *evidencev1.SampleTracesResponse
 
-	out, s.traceErr = call(ctx, "read sampled traces", s.clients.Traces.SampleTraces, req)
+	out, s.err = call(ctx, "read sampled traces", s.clients.Traces.SampleTraces, req)
 	traces = slices.Clone(traces)
 	snapshot.SetSpans(traces, req, out.GetTraces())
 
@@ -263,45 +257,41 @@ func (s *sampler) needsAttributes(stratum evidence.Range) bool {
 	return s.AttributesSince != 0 && stratum.End > s.AttributesSince
 }
 
-// read samples the stored traces, and fills the rest of the quota with traces known only from logs.
+func (s *sampler) quotaOf(stratum evidence.Range) int {
+	if s.needsAttributes(stratum) {
+		return harmQuota
+	}
+
+	return baseQuota
+}
+
+// read samples the stored traces.
 func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	// If only some traces are relevant, it is cheaper to read those again.
 	withAttributes := s.needsAttributes(r) && s.reachesHarm == nil
 
+	st := stratum{quota: s.quotaOf(r), end: r.End}
+
 	var sample *evidencev1.SampleTracesResponse
-	if s.traceErr == nil {
-		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota), WithAttributes: withAttributes, Until: int64(s.until)}
-		sample, s.traceErr = call(ctx, "sample traces", s.clients.Traces.SampleTraces, req)
+	if s.err == nil {
+		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(st.quota), WithAttributes: withAttributes, Until: int64(s.until)}
+		sample, s.err = call(ctx, "sample traces", s.clients.Traces.SampleTraces, req)
 	}
 
-	req, end := &evidencev1.ReadTraceLogsRequest{OthersRange: toProto(r)}, r.End
-	for _, t := range sample.GetTraces() {
-		req.TraceIds = append(req.TraceIds, t.GetId())
-		for _, span := range t.GetSpans() {
-			end = max(end, evidence.Time(t.GetStart()).Add(time.Duration(span.GetOffset()+span.GetDuration())))
+	st.traces = snapshot.NewTraces(sample.GetTraces(), withAttributes)
+	st.validUntil = evidence.Time(sample.GetNextEnd())
+
+	for i := range st.traces {
+		for j := range st.traces[i].Spans {
+			st.end = max(st.end, st.traces[i].End(&st.traces[i].Spans[j]))
 		}
 	}
-	if !sample.GetMore() {
-		req.MaxOthers = int32(s.quota - len(sample.GetTraces()))
+
+	// Traces that have yet to begin are omitted too.
+	if s.until != 0 && r.End > s.until {
+		st.validUntil = s.until
+		st.end = s.until
 	}
 
-	logRange := evidence.Range{Start: r.Start.Add(-logMargin), End: end.Add(logMargin)}
-
-	validUntil := evidence.Time(sample.GetNextEnd())
-	if s.until != 0 && logRange.End > s.until {
-		validUntil = s.until
-		logRange.End = max(logRange.Start+1, s.until)
-	}
-
-	req.Range = toProto(logRange)
-	var logs *evidencev1.ReadTraceLogsResponse
-	if hasLogs := s.changed(evidencev1.Source_SOURCE_LOGS, logRange, 0); hasLogs && s.logErr == nil {
-		logs, s.logErr = call(ctx, "read trace logs", s.clients.Logs.ReadTraceLogs, req)
-	}
-
-	traces := snapshot.NewTraces(sample.GetTraces(), logs)
-	for i := range traces {
-		traces[i].HasAttributes = withAttributes
-	}
-	return stratum{traces: traces, quota: s.quota, validUntil: validUntil, logRange: logRange}
+	return st
 }

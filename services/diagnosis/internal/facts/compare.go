@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/security/redact"
 )
 
@@ -25,7 +25,7 @@ const maxRanked = 200
 func (r *Reader) Compare(ctx context.Context, q rca.Query, until time.Time) (out *rca.Comparison, err error) {
 	req := Request{
 		Start: q.Period.Start.UTC(), End: q.Period.End.UTC(), Scope: diff.Scope{Services: q.Services, Routes: q.Routes},
-		mayWiden: true, until: until,
+		mayWiden: true, isForRanking: true, until: until,
 	}
 
 	err = r.run(ctx, func(ctx context.Context, in *reading) error {
@@ -113,9 +113,9 @@ func (in *reading) instancesByReplica() map[string]string {
 	return instances
 }
 
-func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *cause.Fact {
-	out := &cause.Fact{
-		Source: cause.Spans, Symptom: symptom.Kind(s.Name), Entity: s.Entity.ID(), Caller: idOf(s.Caller), Key: s.Key(),
+func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.Fact {
+	out := &fact.Fact{
+		Source: fact.Spans, Symptom: fact.Symptom(s.Name), Entity: s.Entity.ID(), Caller: idOf(s.Caller), Key: s.Key(),
 		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset),
 		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(s.Quote),
 		Confined: idOf(s.Confined), Version: s.Version, Versions: s.Versions,
@@ -138,11 +138,11 @@ func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *cause
 
 	switch f.Kind {
 	case diff.KindLog:
-		out.Source = cause.Logs
+		out.Source = fact.Logs
 	case diff.KindReplica:
-		out.Source = cause.Metrics
+		out.Source = fact.Metrics
 	case diff.KindMetric:
-		out.Source = cause.Metrics
+		out.Source = fact.Metrics
 		out.Series = toSeries(out.Entity, s.Metric)
 		out.Symptom = metricSymptom(s)
 		out.IsGuessed = s.Metric.Meaning.Guessed()
@@ -161,30 +161,30 @@ func idOf(e *identity.Entity) string {
 }
 
 // metricSymptoms has the symptom of each class of metrics with a meaning for a fault type.
-var metricSymptoms = map[string]symptom.Kind{
-	string(semantics.Latency): symptom.Latency, string(semantics.Errors): symptom.Errors, string(semantics.Availability): symptom.Errors,
-	string(semantics.Traffic): symptom.TrafficUp, string(semantics.CPU): symptom.CPU, string(semantics.Memory): symptom.Memory,
-	string(semantics.Disk): symptom.Disk, string(semantics.Network): symptom.Network, string(semantics.Pool): symptom.PoolWait,
-	string(semantics.Lag): symptom.Lag, diff.HeldLocks: diff.HeldLocks, diff.InProgress: diff.InProgress,
+var metricSymptoms = map[string]fact.Symptom{
+	string(semantics.Latency): fact.Latency, string(semantics.Errors): fact.Errors, string(semantics.Availability): fact.Errors,
+	string(semantics.Traffic): fact.TrafficUp, string(semantics.CPU): fact.CPU, string(semantics.Memory): fact.Memory,
+	string(semantics.Disk): fact.Disk, string(semantics.Network): fact.Network, string(semantics.Pool): fact.PoolWait,
+	string(semantics.Lag): fact.Lag, diff.HeldLocks: diff.HeldLocks, diff.InProgress: diff.InProgress,
 }
 
-func metricSymptom(s *diff.Symptom) symptom.Kind {
+func metricSymptom(s *diff.Symptom) fact.Symptom {
 	// An entity that does not answer its exporter is as silent as one that stops sending.
-	if state := symptom.Kind(s.Name); s.IsState && (state == symptom.Unreachable || state == symptom.FailedScrapes) {
-		return symptom.Silence
+	if state := fact.Symptom(s.Name); s.IsState && (state == fact.Unreachable || state == fact.FailedScrapes) {
+		return fact.Silence
 	}
 
 	isOfCallee := s.Metric.Meaning.Client && s.Name != string(semantics.Pool)
 	repeatsSpans := s.Entity.IsTraced && s.Name == string(semantics.Traffic)
 
 	if isOfCallee || repeatsSpans {
-		return symptom.Metric
+		return fact.Metric
 	}
 	if s.IsState {
-		return symptom.Kind(s.Name)
+		return fact.Symptom(s.Name)
 	}
 
-	return cmp.Or(metricSymptoms[s.Name], symptom.Metric)
+	return cmp.Or(metricSymptoms[s.Name], fact.Metric)
 }
 
 func toSeries(id string, m *diff.Metric) *evidence.Series {

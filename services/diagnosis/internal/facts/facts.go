@@ -82,6 +82,8 @@ type Request struct {
 	Remember bool
 
 	mayWiden bool
+	// isForRanking omits the metrics that a ranking gives almost no weight.
+	isForRanking bool
 	// until, if set, hides the later telemetry from a replay.
 	until time.Time
 }
@@ -100,6 +102,8 @@ type reading struct {
 	*Deps
 	diff.Input
 	tenant string
+	// isForRanking is as in Request.
+	isForRanking bool
 	// endsEarly is true if the telemetry ends well before the requested period does.
 	endsEarly bool
 	// counted has the times with spans or logs, in any order.
@@ -159,6 +163,7 @@ func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *ide
 	}
 
 	in.Scope = req.Scope
+	in.isForRanking = req.isForRanking
 
 	if err := in.chooseBaseline(ctx, stored); err != nil {
 		return nil, nil, err

@@ -217,6 +217,7 @@ func (in *reading) readMetrics(ctx context.Context) error {
 	out, err := in.Series.ReadSeries(ctx, &evidencev1.ReadSeriesRequest{
 		Source: evidencev1.Source_SOURCE_METRICS, Range: &evidencev1.Range{Start: in.whole().Start, End: in.Period.End},
 		Services: in.preferredSenders(), StateMetrics: in.Meanings.StateMetrics(names), OmitTelemetryRates: true,
+		HealthMetrics: in.rankedMetrics(listed.GetMetrics()),
 	})
 
 	meanings := map[string]*semantics.Meaning{}
@@ -238,6 +239,30 @@ func (in *reading) readMetrics(ctx context.Context) error {
 	}
 
 	return err
+}
+
+// rankedMetrics returns the names of the metrics to read for a ranking, and otherwise nil, which selects all. SDKs repeat the
+// metrics of their machine in each process. These can be most of all series, and say little about a traced service.
+func (in *reading) rankedMetrics(all []*evidencev1.Metric) (names []string) {
+	isTraced := map[entity.Service]bool{}
+	for _, s := range in.Senders {
+		isTraced[s.Service] = isTraced[s.Service] || s.Signal == entity.Traces
+	}
+
+	isAgent := func(s diff.Sender) bool { return s.Signal == entity.Metrics && s.Target == "" && !isTraced[s.Service] }
+	if !in.isForRanking || slices.ContainsFunc(in.Senders, isAgent) {
+		return nil
+	}
+
+	for _, m := range all {
+		meaning := in.Meanings.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()})
+
+		if meaning.Scope == "" || meaning.Exporter != "" {
+			names = append(names, m.GetName())
+		}
+	}
+
+	return names
 }
 
 // preferredSenders returns the services whose metrics are read first: the selected ones, and the scrape targets.

@@ -8,16 +8,16 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 func TestConcurrentFaultsWithACommonSymptomAreTwoIncidents(t *testing.T) {
 	inMetrics := func(f rca.Incident) rca.Incident {
-		f.Episodes = []symptom.Episode{
-			{Kind: symptom.Errors, Entity: "web", Range: f.Window.Fault},
-			{Kind: symptom.Errors, Entity: f.Diagnosis.Causes[0].Entity, Range: f.Window.Fault},
+		f.Episodes = []incident.Episode{
+			{Kind: fact.Errors, Entity: "web", Range: f.Window.Fault},
+			{Kind: fact.Errors, Entity: f.Diagnosis.Causes[0].Entity, Range: f.Window.Fault},
 		}
 
 		return f
@@ -61,11 +61,11 @@ func TestChronicIncidentDoesNotKeepAnotherOpen(t *testing.T) {
 	require.Equal(t, []string{"150 opened: a", "320 opened, 345 resolved: a"}, got)
 }
 
-func TestChangedCodePathDoesNotReopenAPage(t *testing.T) {
-	codePath := withSeverity(incident.Info, ongoing("web", 110, 600))
-	codePath.Episodes = []symptom.Episode{{Kind: symptom.CodePath, Entity: "web", Range: codePath.Window.Fault}}
+func TestMinorSymptomDoesNotReopenAPage(t *testing.T) {
+	memory := withSeverity(incident.Info, ongoing("web", 110, 600))
+	memory.Episodes = []incident.Episode{{Kind: fact.Memory, Entity: "web", Range: memory.Window.Fault}}
 
-	later := live(800, codePath)
+	later := live(800, memory)
 	later.Snapshot.Range = seconds(500, 800)
 
 	got := apply(live(125, ongoing("a", 100, 125)), live(220, ended("a", 100, 190)), later)
@@ -75,7 +75,7 @@ func TestChangedCodePathDoesNotReopenAPage(t *testing.T) {
 func TestWorkloadThatGetsTheNameOfADependencyOpensOnce(t *testing.T) {
 	crashing := func(id string, to int) rca.Incident {
 		f := ongoing(id, 100, to)
-		f.Episodes = []symptom.Episode{{Kind: "crash_loop", Entity: id, Range: f.Window.Fault}}
+		f.Episodes = []incident.Episode{{Kind: "crash_loop", Entity: id, Range: f.Window.Fault}}
 		f.Diagnosis.Causes[0].Object = kube.Object{Kind: "Deployment", Namespace: "shop", Name: "redis"}
 		f.Diagnosis.Causes[0].Problem = kube.CrashLoop
 

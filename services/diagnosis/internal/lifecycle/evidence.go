@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -93,13 +92,7 @@ func (st *step) showsRecovery(old *diagnosisv1.IncidentRecord, a *alert.Alert) b
 // awaitsHealth reports whether the test of an alert has not ended, although its last harm precedes the snapshot. Its
 // operation is then rarely used, or its harm is expected to return.
 func (st *step) awaitsHealth(a *alert.Alert) bool {
-	state := st.Detection.State
-
-	if kind := symptom.Kind(a.Kind); kind == symptom.CodePath || kind == symptom.LostContext {
-		return !a.Pages() && state.Paths.MayContinue(a.Service, a.Range)
-	}
-
-	return slices.ContainsFunc(state.Alerts, func(run *detect.Alert) bool {
+	return slices.ContainsFunc(st.Detection.State.Alerts, func(run *detect.Alert) bool {
 		isEarlier := run.Range.End <= st.Snapshot.Range.Start && run.Range.Overlaps(a.Range)
 		return run.Status != detect.Resolved && isEarlier && run.Owner == a.Owner && string(run.Kind) == a.Kind
 	})

@@ -13,11 +13,11 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -32,7 +32,7 @@ func ongoing(cause string, from, to int) (f rca.Incident) {
 	f.Ongoing = true
 	f.Severity = incident.Warning
 	f.Impact.Entities = []string{"web"}
-	f.Episodes = []symptom.Episode{{Entity: "web", Operation: "GET /", Harm: "failed", Peer: cause, Range: f.Window.Fault}}
+	f.Episodes = []incident.Episode{{Entity: "web", Operation: "GET /", Harm: "failed", Peer: cause, Range: f.Window.Fault}}
 
 	return explainedBy(cause, f)
 }
@@ -170,7 +170,7 @@ func TestStep(t *testing.T) {
 	otherOperation.Episodes[0].Operation = "POST /checkout"
 
 	inMetrics := ongoing("a", 90, 120)
-	inMetrics.Episodes = []symptom.Episode{{Kind: symptom.Errors, Entity: "a", Range: inMetrics.Window.Fault}}
+	inMetrics.Episodes = []incident.Episode{{Kind: fact.Errors, Entity: "a", Range: inMetrics.Window.Fault}}
 
 	for name, tc := range map[string]struct {
 		passes []Pass
@@ -314,7 +314,7 @@ func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
 
 func TestRiseOfChronicFailuresInAMetricIsAnotherIncident(t *testing.T) {
 	inMetric := func(f rca.Incident) rca.Incident {
-		f.Episodes = []symptom.Episode{{Kind: symptom.Errors, Entity: "web", Range: f.Window.Fault}}
+		f.Episodes = []incident.Episode{{Kind: fact.Errors, Entity: "web", Range: f.Window.Fault}}
 		return f
 	}
 	chronic := func(now int) rca.Incident {

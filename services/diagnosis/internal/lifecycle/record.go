@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -24,7 +23,7 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 	record.Symptoms = map[string]*diagnosisv1.IncidentRecord_Symptoms{}
 
 	for _, e := range f.Episodes {
-		if e.Evidence || len(record.GetSignals()) == maxSignals {
+		if len(record.GetSignals()) == maxSignals {
 			continue
 		}
 
@@ -57,7 +56,7 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 
 // Known returns what later analyses need to know about a stored incident.
 func Known(record *diagnosisv1.IncidentRecord) incident.Known {
-	k := incident.Known{Window: symptom.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident()), Dismissed: evidence.Time(record.GetManualEnd())}
+	k := incident.Known{Window: evidence.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident()), Dismissed: evidence.Time(record.GetManualEnd())}
 	k.Entities = record.GetIncident().GetServiceIds()
 
 	if marked := record.GetAtDisposition(); marked != nil && k.Dismissed == 0 {
@@ -75,12 +74,12 @@ func measureSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.Inciden
 	for i := range s.Series {
 		from, to := s.Series[i].Bounds(r)
 		support.Points += int64(to - from)
+		support.Logs = support.GetLogs() || from < to && s.Series[i].Source == evidence.Logs
 	}
 
 	for _, t := range s.Traces {
 		if r.Contains(t.Start) {
 			support.Spans = support.GetSpans() || len(t.Spans) > 0
-			support.Logs = support.GetLogs() || len(t.Logs) > 0
 		}
 	}
 	return support

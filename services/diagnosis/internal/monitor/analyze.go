@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,17 +185,12 @@ func (t *taskRun) step(ctx context.Context, f findings) (_ findings, err error) 
 	state := t.state
 
 	// An analysis that finds harmed requests is repeated with attributes, so that a new incident has its cohort.
-	if hasHarmedRequests(f.detection.Runs) && f.Snapshot.AttributesSince == 0 {
-		state.attributesSince = collect.AllTraces
+	state.attributesSince = attributesStart(f.detection.Runs)
 
+	if state.attributesSince != 0 && f.Snapshot.AttributesSince == 0 {
 		if f, err = t.find(ctx); err != nil {
 			return f, err
 		}
-	}
-
-	state.attributesSince = 0
-	if hasHarmedRequests(f.detection.Runs) {
-		state.attributesSince = collect.AllTraces
 	}
 
 	return f, t.apply(ctx, f, t.explainer(ctx, f.detection))
@@ -244,7 +240,7 @@ func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Ou
 
 	healthDue := hasChanged || !task.Provisional || t.deps.Now().Sub(state.assessed) >= healthInterval
 	if healthDue {
-		t.assess(task.Tenant, state, f)
+		t.assess(state, f)
 	}
 
 	deferred := t.decisionDue != 0
@@ -292,16 +288,15 @@ func hasActiveIncident(runs []rca.Run) bool {
 	return false
 }
 
-// hasHarmedRequests reports whether the request ledger shows harm in any run.
-func hasHarmedRequests(runs []rca.Run) bool {
-	for _, i := range runs {
-		for _, e := range i.Episodes {
-			if e.Harm != "" && e.Peer != "" {
-				return true
-			}
+// attributesStart returns the start of the baseline of the earliest harm in the request ledger, or 0 if there is none.
+func attributesStart(runs []rca.Run) (start evidence.Time) {
+	for _, r := range runs {
+		if own := r.Window.Fault.Start.Add(-collect.HarmBaseline); r.Episodes[0].Harm != "" {
+			start = min(cmp.Or(start, own), own)
 		}
 	}
-	return false
+
+	return start
 }
 
 // prepare returns the state of a tenant, after discarding what it holds of deleted telemetry.
@@ -334,13 +329,13 @@ func mostPoints(s *evidence.Snapshot, r evidence.Range) (most int) {
 }
 
 // assess updates the service states if f has the latest telemetry, not counting future timestamps.
-func (m *Monitor) assess(name string, state *tenantState, f findings) {
+func (m *Monitor) assess(state *tenantState, f findings) {
 	s, now := f.Whole, m.deps.Now()
 	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
 		return
 	}
 
-	assessment := assessHealth(s, f.model, m.deps.Store.View(name).Known(), now)
+	assessment := assessHealth(s, f.detection, now)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -8,9 +8,8 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -34,44 +33,21 @@ type HealthReport struct {
 	outdated bool
 }
 
-// assessHealth compares the end of a snapshot with the earlier time outside the given incidents.
-func assessHealth(s *evidence.Snapshot, model rca.Model, known []incident.Known, now time.Time) HealthReport {
+// assessHealth returns the states at the end of a snapshot.
+func assessHealth(s *evidence.Snapshot, detection *rca.Detection, now time.Time) HealthReport {
 	r := evidence.Range{Start: s.Range.End.Add(-window), End: s.Range.End}
-	anyOngoing := slices.ContainsFunc(known, func(k incident.Known) bool { return k.Ongoing })
 
 	hosts := map[string]bool{}
 	for _, e := range s.Entities {
 		hosts[e.ID] = e.Kind == evidence.Host
 	}
 
-	if !anyOngoing {
-		s = withoutDetail(s)
-	}
-
-	health := rca.Health(s, r, model, known...)
+	health := detection.Health(s, r)
 	services := slices.DeleteFunc(health, func(h result.Health) bool { return hosts[h.Entity] })
 	return HealthReport{
 		Services: services,
 		Time:     now, Expiry: now.Add(max(window, missedExports*shortestInterval(s))), Partial: s.Partial,
 	}
-}
-
-// withoutDetail omits the traces and the series of single operations and instances that are derived
-// from spans. They cost the most to assess, and a fault that only they show opens an incident.
-func withoutDetail(s *evidence.Snapshot) *evidence.Snapshot {
-	summary := *s
-	summary.Traces = nil
-	summary.Series = make([]evidence.Series, 0, len(s.Series))
-	for _, series := range s.Series {
-		isDerived := series.Source == evidence.Spans && series.Signal != evidence.Items
-		isDetail := series.Operation != "" || series.Instance != ""
-		if isDerived && isDetail {
-			continue
-		}
-
-		summary.Series = append(summary.Series, series)
-	}
-	return &summary
 }
 
 // shortestInterval returns the least time between the last two points of a series, or 0.
@@ -166,7 +142,7 @@ func harming(open []*diagnosisv1.IncidentRecord, service string) *diagnosisv1.In
 		}
 
 		for _, s := range record.GetSignals() {
-			isRequestHarm := s.GetHarm() != "" || s.GetKind() == string(symptom.Latency) || s.GetKind() == string(symptom.Errors)
+			isRequestHarm := s.GetHarm() != "" || s.GetKind() == string(fact.Latency) || s.GetKind() == string(fact.Errors)
 			if s.GetEntity() == service && isRequestHarm {
 				return record
 			}

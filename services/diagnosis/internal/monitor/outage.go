@@ -6,8 +6,8 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -60,10 +60,10 @@ func (m *Monitor) isRunning(tenant string) bool {
 
 func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time.Time) error {
 	name, silent := tenant.FromContext(ctx), evidence.Range{Start: evidence.TimeOf(state.written), End: evidence.TimeOf(now)}
-	outage := incident.Incident{Window: symptom.Window{Fault: silent}, Ongoing: true, Severity: incident.Warning, TelemetryLost: true}
+	outage := incident.Incident{Window: evidence.Window{Fault: silent}, Ongoing: true, Severity: incident.Warning, TelemetryLost: true}
 	for _, h := range state.health.Services {
 		outage.Impact.Entities = append(outage.Impact.Entities, h.Entity)
-		outage.Episodes = append(outage.Episodes, symptom.Episode{Kind: symptom.Silence, Entity: h.Entity, Range: silent, Ongoing: true})
+		outage.Episodes = append(outage.Episodes, incident.Episode{Kind: fact.Silence, Entity: h.Entity, Range: silent, Ongoing: true})
 	}
 
 	view := m.deps.Store.View(name)

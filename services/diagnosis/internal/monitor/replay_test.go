@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -28,7 +27,7 @@ func TestOnlyItsOwnIncidentSkipsTheStopOfAnEvent(t *testing.T) {
 }
 
 func TestInfoIncidentDoesNotSkipTheStopsForAPage(t *testing.T) {
-	backlog := incident.Incident{Severity: incident.Warning, Ongoing: true, Episodes: []symptom.Episode{{Entity: "worker"}}}
+	backlog := incident.Incident{Severity: incident.Warning, Ongoing: true, Episodes: []incident.Episode{{Entity: "worker"}}}
 	backlog.Window.Fault = evidence.Range{Start: 100_000, End: 900_000}
 
 	recorded := []store.Entry{{Services: []string{"worker"}, Severity: diagnosisv1.Severity_SEVERITY_INFO}}

@@ -13,9 +13,10 @@ import (
 	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -47,14 +48,18 @@ func (t *taskRun) findSteadyHarm(ctx context.Context, f findings) (runs []rca.Ru
 		isCurrent := run.Ongoing || run.Window.Fault.Overlaps(s.Range)
 		isShutdown := (h.Kind == steady.Silent || h.Kind == steady.Stopped) && f.detection.WasStopped(h.Service, run.Window.Fault.Start)
 
-		if !isCurrent || isShutdown {
+		if !isCurrent || isShutdown || h.IsTakenOver && !outlivesItsSpans(s, h) {
 			continue
 		}
 
-		run.Severity = incident.Warning
-		if h.Kind == steady.NewLog {
+		switch {
+		case h.Kind == steady.NewLog:
 			run.Severity = logSeverity(s, t.view.Rules, h)
 			run.Log = h.Name
+		case h.Kind == steady.Skipped, h.Kind == steady.LostContext, h.IsTakenOver: // no request is known to be harmed
+			run.Severity = incident.Info
+		default:
+			run.Severity = incident.Warning
 		}
 
 		run.Operations[0].Severity = run.Severity
@@ -62,6 +67,23 @@ func (t *taskRun) findSteadyHarm(ctx context.Context, f findings) (runs []rca.Ru
 	}
 
 	return runs, nil
+}
+
+// outlivesItsSpans reports whether a silent replica still sends other telemetry, and so has not shut down. It is false if
+// the replica is named after neither its instance nor its host.
+func outlivesItsSpans(s *evidence.Snapshot, h steady.Harm) bool {
+	// A replica may drain for a minute, and metrics are sent once a minute by default.
+	since := max(evidence.Time(h.Range.Start).Add(baseline.Smoothing), evidence.Time(h.Range.End).Add(-2*baseline.Smoothing))
+
+	for _, e := range s.Entities {
+		for _, i := range e.Instances {
+			if e.ID == h.Service && (i.ID == h.Name || i.Host == h.Name) && i.Seen.End > since {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 // logSeverity applies the rules to a new error log. Package grade cannot do that, because a deletion of logs removes its message from incidents.
@@ -161,9 +183,9 @@ func steadyRun(h steady.Harm) incident.Incident {
 	}
 
 	run := incident.Incident{
-		Window: symptom.Window{Fault: r}, Ongoing: h.Ongoing,
+		Window: evidence.Window{Fault: r}, Ongoing: h.Ongoing,
 		Title: h.Title(), Detected: evidence.Time(h.Fired).Add(eventtime.ExportDelay),
-		Episodes:   []symptom.Episode{{Kind: symptom.Kind(h.Kind), Entity: h.Service, Operation: operation, Peer: h.Peer, Range: r, Ongoing: h.Ongoing}},
+		Episodes:   []incident.Episode{{Kind: fact.Symptom(h.Kind), Entity: h.Service, Operation: operation, Peer: h.Peer, Range: r, Ongoing: h.Ongoing}},
 		Operations: []incident.Operation{{Entity: h.Service, Name: operation}},
 	}
 	run.Impact.Add(h.Service)

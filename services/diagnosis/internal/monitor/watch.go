@@ -98,7 +98,7 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 		"start", news.Range.Start.UTC(), "data_end", written.End.UTC(), "duration", cost)
 
 	if state.attributesSince == 0 {
-		state.attributesSince = news.Range.Start.Add(-collect.FirstBaseline)
+		state.attributesSince = news.Range.Start.Add(-collect.HarmBaseline)
 	}
 
 	return true

@@ -235,10 +235,6 @@ func metricTitle(s *evidence.Series) string {
 	switch {
 	case s.Derived == evidence.Errors:
 		return "error ratio from " + s.Name
-	case s.Derived == evidence.Latency:
-		return "mean latency from " + s.Name
-	case s.Derived == evidence.Requests:
-		return "request rate from " + s.Name
 	case s.Rate:
 		return "rate of " + s.Name
 	}

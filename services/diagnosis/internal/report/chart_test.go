@@ -6,27 +6,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/fact"
+	"github.com/triflow/triflow/pkg/rca/gauge"
 )
 
 func TestChartOfDerivedSeriesNamesItsQuantity(t *testing.T) {
-	const duration = "http.server.request.duration"
-
 	tests := []struct {
 		metric evidence.Series
 		units  map[string]string // by title
 	}{
-		{
-			metric: evidence.Series{
-				Name: duration, Unit: "ms", Counts: []float64{10, 10},
-				Attributes: map[string]string{"http.response.status_code": "500"},
-			},
-			units: map[string]string{
-				"web: error ratio from " + duration:  "1",
-				"web: mean latency from " + duration: "s",
-				"web: request rate from " + duration: "1/s",
-			},
-		},
 		{
 			metric: evidence.Series{Name: "availability", Unit: "%"},
 			units:  map[string]string{"web: error ratio from availability": "1"},
@@ -48,7 +36,7 @@ func TestChartOfDerivedSeriesNamesItsQuantity(t *testing.T) {
 		s.Values = []float64{90, 50}
 
 		units := map[string]string{}
-		for _, p := range series.Prepare(&evidence.Snapshot{Series: []evidence.Series{s}}) {
+		for _, p := range gauge.All(&evidence.Snapshot{Series: []evidence.Series{s}}, func(string, fact.Symptom) bool { return true }) {
 			units[chartTitle(&p.Series)] = chartUnit(&p.Series)
 		}
 

@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -54,7 +54,7 @@ func TestErrorsOfOtherRoutesAreOmitted(t *testing.T) {
 	var in rca.Incident
 	in.Window.Fault = evidence.Range{Start: 1, End: 5}
 	in.Impact.Worst = &harm.Harm{Entry: &s.Entries[0]}
-	in.Episodes = []symptom.Episode{{Entity: "web", Operation: "POST /checkout", Harm: "failed"}}
+	in.Episodes = []incident.Episode{{Entity: "web", Operation: "POST /checkout", Harm: "failed"}}
 	in.Diagnosis.Causes = []result.Cause{{Entity: "web"}}
 
 	groups := errorGroups(s, in)
@@ -71,7 +71,7 @@ func TestOtherOperationsAreNamedOnlyIfHarmed(t *testing.T) {
 	var in rca.Incident
 	in.Window.Fault = evidence.Range{Start: 1, End: 5}
 	in.Impact.Worst = &harm.Harm{Entry: &s.Entries[2]}
-	in.Episodes = []symptom.Episode{{Entity: "web", Operation: "POST /refund", Harm: "failed"}}
+	in.Episodes = []incident.Episode{{Entity: "web", Operation: "POST /refund", Harm: "failed"}}
 
 	require.Equal(t, "Also harmed: web (POST /refund).", otherOperations(s, in))
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/silence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/trace/statement"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -54,7 +54,12 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out.Impact.OtherOperations = text(otherOperations(s, in))
 	out.Impact.Errors = errorGroups(s, in)
 	setWorstOperation(out.GetImpact(), s, in)
-	out.Warnings = append(out.Warnings, silence.Warnings(s, in.Impact.Entities, fault)...)
+
+	for _, id := range in.Impact.Entities {
+		if s.DropTime(id, fault) > 0 {
+			out.Warnings = append(out.Warnings, "The SDK of "+entity.ServiceName(id)+" dropped spans, so more requests may be affected than were counted.")
+		}
+	}
 
 	if c := FirstCause(out); c != nil {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
@@ -227,39 +232,36 @@ func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 	}
 
 	for _, o := range c.Evidence {
-		out.Evidence = append(out.Evidence, v.observation(o))
+		out.Evidence = append(out.Evidence, v.fact(o))
 	}
 
 	for _, step := range c.Why {
 		out.WhyChain = append(out.WhyChain, &diagnosisv1.WhyStep{
 			Question: text(step.Question), Answer: text(step.Answer), Service: entity.ServiceName(step.Entity), ServiceId: step.Entity,
-			Evidence: v.observation(step.Evidence),
+			Evidence: v.fact(step.Evidence),
 		})
 	}
 	return out
 }
 
-func (v converter) observation(o symptom.Observation) *diagnosisv1.Evidence {
-	out := &diagnosisv1.Evidence{Statement: text(o.Statement), Symptom: string(o.Kind), Service: entity.ServiceName(o.Entity), ServiceId: o.Entity, ErrorText: errorText(o.ErrorText)}
-	if o.Peer != "" {
-		out.Edge = &diagnosisv1.EdgeEvidence{Client: entity.ServiceName(o.Entity), ClientId: o.Entity, Server: entity.ServiceName(o.Peer), ServerId: o.Peer}
+// fact converts a fact. The service of a fact about calls is the caller.
+func (v converter) fact(f fact.Fact) *diagnosisv1.Evidence {
+	id := cmp.Or(f.Caller, f.Entity)
+	out := &diagnosisv1.Evidence{Statement: text(f.Text), Symptom: string(f.Symptom), Service: entity.ServiceName(id), ServiceId: id, ErrorText: errorText(f.Quote)}
+
+	if f.Caller != "" {
+		out.Edge = &diagnosisv1.EdgeEvidence{Client: entity.ServiceName(f.Caller), ClientId: f.Caller, Server: entity.ServiceName(f.Entity), ServerId: f.Entity}
+	}
+	if f.Symptom == fact.CallErrors || f.Symptom == fact.Unanswered {
+		out.FailureRatio = f.FailureRatio
+	}
+	if f.TraceID != "" {
+		out.Trace = &diagnosisv1.TraceEvidence{TraceId: f.TraceID}
+	}
+	if f.Series != nil {
+		out.Chart = v.chart(f.Series)
 	}
 
-	hasRateSeries := o.Series != nil && o.Series.Rate
-	isRate := o.During > 1 || hasRateSeries
-	if (o.Kind == symptom.CallErrors || o.Kind == symptom.Unanswered) && !isRate {
-		out.FailureRatio = o.During
-	}
-
-	if len(o.TraceIDs) > 0 {
-		out.Trace = &diagnosisv1.TraceEvidence{TraceId: o.TraceIDs[0]}
-	}
-	if o.Template != nil {
-		out.LogTemplate = &diagnosisv1.LogTemplateEvidence{TemplateId: o.Template.ID, Template: text(o.Template.Text)}
-	}
-	if o.Series != nil {
-		out.Chart = v.chart(o.Series)
-	}
 	return out
 }
 
@@ -311,7 +313,7 @@ func setWorstOperation(impact *diagnosisv1.Impact, s *evidence.Snapshot, in rca.
 }
 
 // failureRatio returns the share of the requests of an episode that failed, or 0 if the ledger has none.
-func failureRatio(s *evidence.Snapshot, e symptom.Episode) float64 {
+func failureRatio(s *evidence.Snapshot, e incident.Episode) float64 {
 	var failed, requests float64
 	for i := range s.Entries {
 		entry := &s.Entries[i]
@@ -398,7 +400,7 @@ func KeepDetails(after, before *diagnosisv1.Incident) {
 	isSameEntity := is.GetServiceId() == was.GetServiceId()
 	isOnPath := slices.Contains(is.GetPropagationPath(), was.GetServiceId()) || slices.Contains(was.GetPropagationPath(), is.GetServiceId())
 
-	if (isSameEntity || isOnPath) && symptom.Specificity(is.GetErrorText()) < symptom.Specificity(was.GetErrorText()) {
+	if (isSameEntity || isOnPath) && fact.Specificity(is.GetErrorText()) < fact.Specificity(was.GetErrorText()) {
 		is.ErrorText = was.GetErrorText()
 	}
 

@@ -8,11 +8,11 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/result"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -78,7 +78,7 @@ func TestFailureRatioCoversFailedRequestsOfWorstOperation(t *testing.T) {
 	} {
 		var in rca.Incident
 		in.Impact.Series = &evidence.Series{Entity: "web", Operation: operation, Signal: test.worst}
-		in.Episodes = []symptom.Episode{
+		in.Episodes = []incident.Episode{
 			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{End: 5}},
 			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{Start: 5, End: 15}},
 		}
@@ -119,8 +119,8 @@ func TestEditKeepsHarmlessURLParameters(t *testing.T) {
 
 func TestAdoptedLevelIsNoRecovery(t *testing.T) {
 	in := rca.Incident{Incident: incident.Incident{
-		Window: symptom.Window{Fault: evidence.Range{Start: 1000, End: 9000}}, Adopted: true,
-		Episodes: []symptom.Episode{{Kind: symptom.Latency, Entity: "web"}},
+		Window: evidence.Window{Fault: evidence.Range{Start: 1000, End: 9000}}, Adopted: true,
+		Episodes: []incident.Episode{{Kind: fact.Latency, Entity: "web"}},
 	}}
 
 	out := Incident(new(evidence.Snapshot), in)

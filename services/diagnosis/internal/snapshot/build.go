@@ -84,7 +84,7 @@ func Build(in *Input) *evidence.Snapshot {
 		Range: in.Range, Complete: in.Complete, Series: limitOperations(mergeSeries(withEarlierZeros(in.Series))),
 		Drops: drops, Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))), Partial: in.Partial,
 	}
-	out.Traces, out.Edges = buildTraces(in, entities, templates)
+	out.Traces, out.Edges = buildTraces(in, entities)
 	out.Edges = edges(in.Series, entities, out.Edges)
 
 	revisions := findRevisions(in.Ledger)

@@ -6,14 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/trace/spanclass"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
@@ -303,16 +301,12 @@ func TestTracesResolvePeersAndMergedTemplates(t *testing.T) {
 	rate := func(template string, first, last int64) Series {
 		return series(evidencev1.Source_SOURCE_LOGS, &evidencev1.Series{Resource: &resource{ServiceId: "web"}, Signal: "log_records", Name: template}, first, last, 5)
 	}
-	logs := []*evidencev1.Log{{TemplateId: "old", SpanId: 7, TimeUnixNano: 3e6}, {TemplateId: "evicted", TimeUnixNano: 4e6}}
-	traces := NewTraces([]*evidencev1.Trace{call(1, ""), call(2, "cart")},
-		&evidencev1.ReadTraceLogsResponse{Traces: []*evidencev1.TraceLogs{{TraceId: []byte{1}, Logs: logs}, {TraceId: []byte{3}, Logs: logs}}})
+	traces := NewTraces([]*evidencev1.Trace{call(1, ""), call(2, "cart")}, false)
 	s := build(t, Input{
 		Series: []Series{rate("old", 5, 10), rate("new", 10, 15)}, Traces: traces, Templates: []*logsv1.LogTemplate{{Id: "unused"}, {Id: "new", MergedIds: []string{"old"}}},
 	})
 	require.Equal(t, "cart", s.Traces[0].Spans[0].Peer)
 	require.Equal(t, "lb:80", traces[0].Spans[0].Peer, "the input is cached")
-	require.Equal(t, []evidence.Log{{Offset: 2 * time.Millisecond}}, s.Traces[0].Logs)
-	require.Equal(t, []evidence.Log{{Span: -1}}, s.Traces[2].Logs)
 	require.Equal(t, []evidence.Template{{ID: "new"}}, s.Templates)
 	require.Equal(t, []float64{1, 2, 1}, s.Series[0].Values)
 }
@@ -326,21 +320,11 @@ func TestCallWithoutPeerIsUnidentifiedDependency(t *testing.T) {
 		trace(1, &evidencev1.Span{Name: "mongo_profile", Unidentified: true}),
 		trace(2, &evidencev1.Span{Name: "GetCart", Callee: cartID}),
 		trace(3, &evidencev1.Span{Name: "GetCart", Unidentified: true}),
-	}, nil)})
+	}, false)})
 	const want = "unidentified mongo dependency of web"
 	require.Equal(t, []evidence.Edge{{Caller: "web", Callee: want}}, s.Edges)
 	require.Equal(t, want, s.Traces[0].Spans[1].Peer)
 	require.Empty(t, s.Traces[2].Spans[1].Peer)
-}
-
-func TestTemplatesOfExcludedSpansAreExcluded(t *testing.T) {
-	trace := evidence.Trace{
-		Spans: []evidence.Span{{Marks: spanclass.Excluded}, {}},
-		Logs:  []evidence.Log{{Template: 0, Span: 0}, {Template: 1, Span: 0}, {Template: 1, Span: 1}, {Template: 3, Span: -1}},
-	}
-	templates := make([]evidence.Template, 4)
-	markExcludedTemplates([]evidence.Trace{trace}, templates)
-	require.Equal(t, []evidence.Template{{Excluded: true}, {}, {}, {Excluded: true}}, templates)
 }
 
 func TestServiceGraphNamesAServiceInMixedCase(t *testing.T) {

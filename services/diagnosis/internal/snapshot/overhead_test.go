@@ -48,7 +48,7 @@ func TestMetricsOfExportsAndLongPollsAreNotEvidence(t *testing.T) {
 		"received exports": {series: []Series{metric(web, "rpc.server.duration", attrs{"rpc.service": otlpService})}, kept: true},
 	} {
 		tested := c.series[0].Name
-		s := build(t, Input{Series: c.series, Traces: NewTraces([]*evidencev1.Trace{{Id: []byte{1}, Spans: c.spans}}, nil)})
+		s := build(t, Input{Series: c.series, Traces: NewTraces([]*evidencev1.Trace{{Id: []byte{1}, Spans: c.spans}}, false)})
 
 		kept := slices.ContainsFunc(s.Series, func(s evidence.Series) bool { return s.Name == tested })
 		require.Equal(t, c.kept, kept, name)

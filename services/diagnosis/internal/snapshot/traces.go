@@ -12,15 +12,13 @@ import (
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
-// Trace is an immutable trace whose templates and unanswered calls are not resolved yet.
+// Trace is an immutable trace whose unanswered calls are not resolved yet.
 type Trace struct {
 	evidence.Trace
 	// HasAttributes is true if the attributes of the spans were read.
 	HasAttributes bool
 	// omittedSpans is the number of spans that Summarize has removed.
 	omittedSpans int
-	// templates holds the template ID of each element of Logs.
-	templates []string
 	// responses lists the services that responded to the calls of the trace.
 	responses []response
 	// unidentified lists the calls that have neither an address nor a response.
@@ -37,9 +35,9 @@ type response struct {
 
 // SizeBytes estimates the memory that t uses.
 func (t *Trace) SizeBytes() int {
-	const traceBytes, spanBytes, attributeBytes, logBytes, responseBytes = 192, 200, 48, 40, 48
+	const traceBytes, spanBytes, attributeBytes, responseBytes = 192, 200, 48, 48
 
-	size := traceBytes + spanBytes*len(t.Spans) + logBytes*len(t.Logs) + responseBytes*len(t.responses)
+	size := traceBytes + spanBytes*len(t.Spans) + responseBytes*len(t.responses)
 	for i := range t.Spans {
 		size += attributeBytes * len(t.Spans[i].Attributes)
 	}
@@ -85,26 +83,20 @@ func (in interner) intern(s string) string {
 	return s
 }
 
-// NewTraces joins stored traces with their logs, which may be nil and may include further traces.
-func NewTraces(stored []*evidencev1.Trace, logs *evidencev1.ReadTraceLogsResponse) (out []Trace) {
-	texts, byTrace := interner{}, map[string][]*evidencev1.Log{}
-	for _, t := range logs.GetTraces() {
-		byTrace[string(t.GetTraceId())] = t.GetLogs()
-	}
+// NewTraces converts stored traces.
+func NewTraces(stored []*evidencev1.Trace, hasAttributes bool) (out []Trace) {
+	texts := interner{}
 
 	for _, t := range stored {
-		out = append(out, newTrace(t, byTrace[string(t.GetId())], texts))
-		delete(byTrace, string(t.GetId()))
+		converted := newTrace(t, texts)
+		converted.HasAttributes = hasAttributes
+		out = append(out, converted)
 	}
 
-	for id, records := range byTrace {
-		start := records[0].GetTimeUnixNano() / int64(time.Millisecond)
-		out = append(out, newTrace(&evidencev1.Trace{Id: []byte(id), Start: start, Weight: logs.GetOthersWeight()}, records, texts))
-	}
 	return out
 }
 
-func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trace {
+func newTrace(in *evidencev1.Trace, texts interner) Trace {
 	t := Trace{Trace: evidence.Trace{ID: hex.EncodeToString(in.GetId()), Start: evidence.Time(in.GetStart()), Weight: in.GetWeight(), Dropped: in.GetDropped()}}
 	t.Spans = slices.Grow(t.Spans, len(in.GetSpans()))
 	for _, s := range in.GetSpans() {
@@ -131,13 +123,6 @@ func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trac
 		}
 	}
 
-	for _, l := range logs {
-		t.templates = append(t.templates, texts.intern(l.GetTemplateId()))
-		t.Logs = append(t.Logs, evidence.Log{
-			Span:   spanIndex(in, l.GetSpanId()),
-			Offset: time.Unix(0, l.GetTimeUnixNano()).Sub(t.Start.UTC()),
-		})
-	}
 	return t
 }
 
@@ -157,7 +142,7 @@ func SetSpans(traces []Trace, req *evidencev1.SampleTracesRequest, stored []*evi
 			continue
 		}
 
-		t.Spans = newTrace(byID[t.ID], nil, texts).Spans
+		t.Spans = newTrace(byID[t.ID], texts).Spans
 		t.HasAttributes = req.GetWithAttributes()
 		t.omittedSpans = 0
 	}
@@ -171,69 +156,23 @@ func newAttributes(in []*evidencev1.Attribute, texts interner) []evidence.Attrib
 	return out
 }
 
-// spanIndex returns the index of the span with the given ID, or -1.
-func spanIndex(t *evidencev1.Trace, id uint64) int {
-	for i, s := range t.GetSpans() {
-		if s.GetId() == id {
-			return i
-		}
-	}
-	return -1
-}
-
 // buildTraces also returns the edges to unidentified dependencies, which it adds to entities.
-func buildTraces(in *Input, entities *directory, templates *templateTable) ([]evidence.Trace, []evidence.Edge) {
+func buildTraces(in *Input, entities *directory) ([]evidence.Trace, []evidence.Edge) {
 	traces := distinctTraces(in)
 	out := make([]evidence.Trace, len(traces))
 	for i, t := range traces {
 		out[i] = t.Trace
-		out[i].Spans, out[i].Logs = entities.resolveSpans(t.Spans), slices.Grow([]evidence.Log(nil), len(t.Logs))
-		for j, l := range t.Logs {
-			if index, ok := templates.use(t.templates[j]); ok {
-				l.Template = index
-				out[i].Logs = append(out[i].Logs, l)
-			}
-		}
+		out[i].Spans = entities.resolveSpans(t.Spans)
 	}
-	markExcludedTemplates(out, templates.used)
+
 	return out, addUnidentified(traces, out, entities)
 }
 
-// markExcludedTemplates sets Template.Excluded.
-func markExcludedTemplates(traces []evidence.Trace, templates []evidence.Template) {
-	const minExcludedPerIncluded = 9
-	balance := make([]int, len(templates))
-	for _, t := range traces {
-		for _, l := range t.Logs {
-			if l.Span < 0 && len(t.Spans) > 0 && t.Spans[0].Entity == templates[l.Template].Entity {
-				l.Span = 0 // the record has a trace ID but no span ID
-			}
-			if l.Span >= 0 && t.Spans[l.Span].Marks&(spanclass.Excluded|spanclass.Abandoned) != 0 {
-				balance[l.Template]++
-			} else if len(t.Spans) > 0 {
-				balance[l.Template] -= minExcludedPerIncluded
-			}
-		}
-	}
-
-	for i := range templates {
-		templates[i].Excluded = balance[i] > 0
-	}
-}
-
-// distinctTraces returns the traces sorted by start. It omits a trace without spans if it is part of
-// another one, or so recent that its records may still arrive.
+// distinctTraces returns the traces sorted by start.
 func distinctTraces(in *Input) (out []*Trace) {
 	seen := make(map[string]bool, len(in.Traces))
 	for i := range in.Traces {
 		if t := &in.Traces[i]; len(t.Spans) > 0 && t.Start <= in.Range.End && !seen[t.ID] {
-			out = append(out, t)
-			seen[t.ID] = true
-		}
-	}
-
-	for i := range in.Traces {
-		if t := &in.Traces[i]; t.Start <= in.Complete && !seen[t.ID] {
 			out = append(out, t)
 			seen[t.ID] = true
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 )
 
@@ -111,5 +110,5 @@ func scope(s *evidence.Snapshot, runs []rca.Run) (req collect.Request) {
 
 // isAlert reports whether the profiles of its operations have shown the harm of an incident.
 func isAlert(i incident.Incident) bool {
-	return slices.ContainsFunc(i.Episodes, func(e symptom.Episode) bool { return e.Harm != "" })
+	return slices.ContainsFunc(i.Episodes, func(e incident.Episode) bool { return e.Harm != "" })
 }

@@ -204,9 +204,9 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 }
 
 // lacksSuspects reports whether req must be repeated, because it has read a suspect only as far as detection needs it.
-// A first diagnosis is repeated only for a further cause. The next one reads the other suspects.
+// While requests are harmed, live data is read again only for a further cause. The next analysis reads the other suspects.
 func lacksSuspects(req collect.Request, found rca.Suspects) bool {
-	if isFirstDiagnosis := req.AttributesSince > collect.AllTraces && !req.Replay; isFirstDiagnosis {
+	if isUrgent := req.AttributesSince > collect.AllTraces && !req.Replay; isUrgent {
 		found.Others = nil
 	}
 
@@ -218,7 +218,7 @@ func lacksSuspects(req collect.Request, found rca.Suspects) bool {
 // firstBaselineStart returns collect.Request.AttributesSince for the first diagnosis of the open alerts, or 0.
 func firstBaselineStart(state *detect.State) (start evidence.Time) {
 	for _, a := range state.Alerts {
-		if own := a.Range.Start.Add(-collect.FirstBaseline); a.Status != detect.Resolved {
+		if own := a.Range.Start.Add(-collect.HarmBaseline); a.Status != detect.Resolved {
 			start = min(cmp.Or(start, own), own)
 		}
 	}

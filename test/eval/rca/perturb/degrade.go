@@ -91,19 +91,11 @@ func appendMerged(out, in *evidence.Series, from, to int) {
 	out.P90 = appendMean(out.P90, in.P90)
 }
 
-// sampleTraces simulates a head sampler that does not report its probability. Logs are not sampled,
-// so a dropped trace keeps its records.
+// sampleTraces simulates a head sampler that does not report its probability.
 func sampleTraces(s *evidence.Snapshot) *evidence.Snapshot {
 	out := mapSeries(s, sampleSeries)
 	out.Entries = mapSlice(s.Entries, sampleEntry)
-	out.Traces = mapSlice(s.Traces, func(t evidence.Trace) evidence.Trace {
-		if seeded(t.ID).Float64() >= sampledShare {
-			t.Spans = nil
-			t.Logs = mapSlice(t.Logs, withoutSpan)
-		}
-		return t
-	})
-	out.Traces = slices.DeleteFunc(out.Traces, func(t evidence.Trace) bool { return len(t.Spans)+len(t.Logs) == 0 })
+	out.Traces = slices.DeleteFunc(slices.Clone(s.Traces), func(t evidence.Trace) bool { return seeded(t.ID).Float64() >= sampledShare })
 	return out
 }
 
@@ -189,11 +181,4 @@ func binomial(random *rand.Rand, n float64) (kept float64) {
 		}
 	}
 	return kept
-}
-
-func removeSpanIDs(s *evidence.Snapshot) *evidence.Snapshot { return mapLogs(s, withoutSpan) }
-
-func withoutSpan(l evidence.Log) evidence.Log {
-	l.Span = -1
-	return l
 }

@@ -31,7 +31,6 @@ func All() []Perturbation {
 		{Name: "30 % of series removed", Apply: removeSeries, Original: sameID},
 		{Name: "metrics every 60 s", Apply: downsampleMetrics, Original: sameID},
 		{Name: "10 % head sampling", Apply: sampleTraces, Original: sameID},
-		{Name: "no span IDs in logs", Apply: removeSpanIDs, Original: sameID},
 	}
 }
 
@@ -62,10 +61,7 @@ func changeUnits(s *evidence.Snapshot) *evidence.Snapshot {
 
 // reverse reverses the order of series and templates.
 func reverse(s *evidence.Snapshot) *evidence.Snapshot {
-	out := mapLogs(s, func(l evidence.Log) evidence.Log {
-		l.Template = len(s.Templates) - 1 - l.Template
-		return l
-	})
+	out := new(*s)
 	out.Series = reversed(s.Series)
 	out.Templates = reversed(s.Templates)
 	out.Earlier = mapSlice(s.Earlier, func(e evidence.Earlier) evidence.Earlier {
@@ -93,16 +89,6 @@ func mapSeries(s *evidence.Snapshot, f func(evidence.Series) evidence.Series) *e
 	out.Earlier = mapSlice(s.Earlier, func(e evidence.Earlier) evidence.Earlier {
 		e.Series = apply(e.Series)
 		return e
-	})
-	return &out
-}
-
-// mapLogs returns a copy of s with f applied to each log record of its traces.
-func mapLogs(s *evidence.Snapshot, f func(evidence.Log) evidence.Log) *evidence.Snapshot {
-	out := *s
-	out.Traces = mapSlice(s.Traces, func(t evidence.Trace) evidence.Trace {
-		t.Logs = mapSlice(t.Logs, f)
-		return t
 	})
 	return &out
 }

@@ -53,7 +53,7 @@ func example() *evidence.Snapshot {
 		}
 
 		s.Traces = append(s.Traces, evidence.Trace{
-			ID: fmt.Sprint(i), Start: t, Spans: []evidence.Span{{Parent: -1, Entity: api, Peer: db}}, Logs: []evidence.Log{{}},
+			ID: fmt.Sprint(i), Start: t, Spans: []evidence.Span{{Parent: -1, Entity: api, Peer: db}},
 		})
 	}
 	return s
@@ -92,11 +92,6 @@ func TestChangeUnitsScalesOnlyMetrics(t *testing.T) {
 	s := changeUnits(example())
 	require.Equal(t, "ms", s.Series[0].Unit)
 	require.Equal(t, []float64{500, 500, 0.5}, []float64{s.Series[0].Values[0], s.Series[1].Values[0], s.Series[2].Values[0]})
-}
-
-func TestReverseKeepsTemplatesOfLogs(t *testing.T) {
-	s := reverse(example())
-	require.Equal(t, example().Templates[0], s.Templates[s.Traces[0].Logs[0].Template])
 }
 
 func TestDownsampleKeepsCounts(t *testing.T) {

@@ -217,11 +217,15 @@ type ReadSeriesRequest struct {
 	//
 	// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 	Summarize bool `protobuf:"varint,10,opt,name=summarize,proto3" json:"summarize,omitempty"`
-	// Names of the OTLP metrics that measure requests or resources. They are preferred to the others.
+	// If set, the names of the only OTLP metrics to return, besides the state metrics.
 	HealthMetrics []string `protobuf:"bytes,11,rep,name=health_metrics,json=healthMetrics,proto3" json:"health_metrics,omitempty"`
-	// IDs of the services whose OTLP metrics are not needed, except for state metrics and health metrics.
+	// Has no effect.
+	//
+	// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 	PeripheralServices []string `protobuf:"bytes,12,rep,name=peripheral_services,json=peripheralServices,proto3" json:"peripheral_services,omitempty"`
-	// Names of the OTLP metrics that are needed only for the entities in services, and for those with an anomaly.
+	// Has no effect.
+	//
+	// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 	OptionalMetrics []string `protobuf:"bytes,13,rep,name=optional_metrics,json=optionalMetrics,proto3" json:"optional_metrics,omitempty"`
 	// Whether SOURCE_METRICS omits the series that count the points of each sender.
 	OmitTelemetryRates bool `protobuf:"varint,14,opt,name=omit_telemetry_rates,json=omitTelemetryRates,proto3" json:"omit_telemetry_rates,omitempty"`
@@ -337,6 +341,7 @@ func (x *ReadSeriesRequest) GetHealthMetrics() []string {
 	return nil
 }
 
+// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 func (x *ReadSeriesRequest) GetPeripheralServices() []string {
 	if x != nil {
 		return x.PeripheralServices
@@ -344,6 +349,7 @@ func (x *ReadSeriesRequest) GetPeripheralServices() []string {
 	return nil
 }
 
+// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 func (x *ReadSeriesRequest) GetOptionalMetrics() []string {
 	if x != nil {
 		return x.OptionalMetrics
@@ -2589,7 +2595,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xbe\x04\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\xc6\x04\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
@@ -2602,9 +2608,9 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x10omitted_services\x18\t \x03(\tR\x0fomittedServices\x12 \n" +
 	"\tsummarize\x18\n" +
 	" \x01(\bB\x02\x18\x01R\tsummarize\x12%\n" +
-	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x12/\n" +
-	"\x13peripheral_services\x18\f \x03(\tR\x12peripheralServices\x12)\n" +
-	"\x10optional_metrics\x18\r \x03(\tR\x0foptionalMetrics\x120\n" +
+	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x123\n" +
+	"\x13peripheral_services\x18\f \x03(\tB\x02\x18\x01R\x12peripheralServices\x12-\n" +
+	"\x10optional_metrics\x18\r \x03(\tB\x02\x18\x01R\x0foptionalMetrics\x120\n" +
 	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +

@@ -1,0 +1,100 @@
+// Package fact defines what the detectors and package diff pass to the ranking, and what a diagnosis shows as its evidence.
+package fact
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+// Source is the part of Triflow that has counted a fact.
+type Source string
+
+// The sources.
+const (
+	// Ledger facts are the charges of the harmed requests.
+	Ledger Source = "ledger"
+	// Detector facts are the alerts that no charge shows, such as those of request metrics.
+	Detector Source = "detector"
+	// Spans, Logs and Metrics facts come from package diff. Metrics includes the senders that stop or restart.
+	Spans   Source = "spans"
+	Logs    Source = "logs"
+	Metrics Source = "metrics"
+	// State facts are bad states, such as a crash loop.
+	State Source = "state"
+	// Change facts are deploys and changes of configuration.
+	Change Source = "change"
+	// Correction facts say what a user has stated. Their symptom is a fault type.
+	Correction Source = "correction"
+)
+
+// clearStrength is the strength from which a symptom is present.
+const clearStrength = 0.5
+
+// Fact is one symptom of one entity. Entities are identified by their IDs.
+type Fact struct {
+	Source  Source  `json:"source"`
+	Symptom Symptom `json:"symptom"`
+	Entity  string  `json:"entity"`
+	// Caller is set if the symptom is in the calls from Caller to Entity.
+	Caller string `json:"caller,omitempty"`
+	// Harm is the amount of harm that the fact accounts for, or 0. Only the amounts of one source are comparable.
+	Harm float64 `json:"harm,omitempty"`
+	// Strength is the clarity of the symptom, from 0 to 1.
+	Strength float64 `json:"strength"`
+	// Text states the fact with its figures.
+	Text string `json:"text"`
+	// Key is the same for this fact in other incidents. It may be empty.
+	Key string `json:"key,omitempty"`
+
+	// Quote is an error or a log line, and Mentions lists the other entities whose addresses it has.
+	Quote    string   `json:"quote,omitempty"`
+	Mentions []string `json:"mentions,omitempty"`
+	// Step is set if one statement, route, job or span has the
+	Step *diff.Step `json:"step,omitempty"`
+	// Confined is an entity of which only Version or Replica has the symptom, while others do the same work.
+	Confined string `json:"confined,omitempty"`
+	Version  string `json:"version,omitempty"`
+	Replica  string `json:"replica,omitempty"`
+	// Versions lists the versions of Entity that have a relevant part of the
+	Versions []string `json:"versions,omitempty"`
+	// IsGuessed is true if the symptom rests on a metric whose meaning was inferred from its name.
+	IsGuessed bool `json:"isGuessed,omitempty"`
+	// Node is set for the symptom OneNode.
+	Node string `json:"node,omitempty"`
+
+	// The remaining fields are optional, and lead to the telemetry.
+	Onset evidence.Time `json:"onset,omitempty"`
+	// FailureRatio is the share of the calls that fail.
+	FailureRatio float64          `json:"failureRatio,omitempty"`
+	Series       *evidence.Series `json:"series,omitempty"`
+	TraceID      string           `json:"traceId,omitempty"`
+}
+
+// IsClear reports whether the symptom of f is present.
+func (f *Fact) IsClear() bool { return f.Strength >= clearStrength }
+
+// IsAlert reports whether an alert has counted f.
+func (f *Fact) IsAlert() bool { return f.Harm > 0 && f.Source != Spans }
+
+// IsWait reports whether the entity of f may only wait for another one. Otherwise the harm begins in the entity, or in
+// work of it that has no spans.
+func (f *Fact) IsWait() bool {
+	return !slices.Contains([]Symptom{OwnErrors, SelfTime, MoreCalls, FailedCalls}, f.Symptom)
+}
+
+// IsRefused reports whether f is about connections that could not be made.
+func (f *Fact) IsRefused() bool { return IsFailedConnection(f.Quote) }
+
+// BlamesOther reports whether the error of f points away from the replica that reports it.
+func (f *Fact) BlamesOther() bool {
+	return len(f.Mentions) > 0 || f.Confined == f.Caller && f.IsRefused()
+}
+
+// IsDelay reports whether the symptom of f is that requests or messages wait.
+func (f *Fact) IsDelay() bool {
+	return slices.Contains([]Symptom{
+		Latency, SelfTime, CallLatency, Transit, PoolWait, Lag, Unfinished, MoreCalls,
+	}, f.Symptom)
+}

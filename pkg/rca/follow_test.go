@@ -1,0 +1,146 @@
+package rca
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/triflow/triflow/pkg/rca/detect"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/profile"
+)
+
+const blog, shop = "api,namespace=blog", "api,namespace=shop"
+
+func second(n int) evidence.Time { return evidence.Time(n * 1000) }
+
+// call returns an entry of a client with one window, which ends at 110 s. Each request calls an owner.
+func call(client, owner string, succeeded, failed float64) *evidence.Entry {
+	c := evidence.Charge{Owner: owner, Client: client, Part: evidence.PartDependency}
+	for _, column := range c.Columns() {
+		*column = []float64{0}
+	}
+
+	c.Calls[0] = succeeded
+	c.Seconds[0] = succeeded
+	c.Failed[0] = failed
+
+	return &evidence.Entry{
+		Entity: client, Times: []evidence.Time{second(110)}, Requests: []float64{succeeded + failed}, Timed: []float64{succeeded},
+		Charges: []evidence.Charge{c},
+	}
+}
+
+// faultIn returns a fault that has ended. Its alert opened 20 s after its start, and closed 30 s after its end.
+func faultIn(e *evidence.Entry, kind harm.Kind, from, to int) *fault {
+	c := &e.Charges[0]
+
+	h := harm.Harm{Entry: e, Kind: kind, Normal: new(profile.Profile), Requests: e.Requests[0], Harmed: c.Failed[0], AddedSeconds: c.Seconds[0]}
+	h.Window.Fault = evidence.Range{Start: second(from), End: second(to)}
+
+	return &fault{
+		owner: c.Owner, period: h.Window.Fault, shares: []share{{Harm: h, owner: c.Owner, charges: []*evidence.Charge{c}, grade: harm.Warning}},
+		alert: &detect.Alert{Status: detect.Resolved, Opened: second(from + 20), Closed: second(to + 30)},
+	}
+}
+
+// unlinked returns the faults that follow from no earlier one, and cause none.
+func unlinked(faults []*fault, others ...*evidence.Entry) (first []*fault) {
+	s := new(evidence.Snapshot)
+
+	for _, f := range faults {
+		others = append(others, f.shares[0].Entry)
+	}
+
+	for _, e := range others {
+		s.Entries = append(s.Entries, *e)
+	}
+
+	d := &Detection{snapshot: s, graph: incident.NewGraph(s)}
+	for _, f := range faults {
+		d.Runs = append(d.Runs, Run{fault: f, latest: f})
+	}
+
+	for n, f := range faults {
+		isLinked := func(earlier *fault) bool { return d.faultFollows(f, earlier)+d.faultFollows(earlier, f) != "" }
+		if !slices.ContainsFunc(faults[:n], isLinked) {
+			first = append(first, f)
+		}
+	}
+
+	return first
+}
+
+func TestThreeOwnersThatFailTogetherHaveOneCauseOnlyIfTheyAreRelated(t *testing.T) {
+	failures := func(client, owner string) *fault { return faultIn(call(client, owner, 0, 10), harm.Failed, 100, 200) }
+
+	assert.Len(t, unlinked([]*fault{failures(shop, "db"), failures(shop, "mail")}), 2)
+	assert.Len(t, unlinked([]*fault{failures(shop, "db"), failures(shop, "mail"), failures(shop, "tax")}), 1)
+	assert.Len(t, unlinked([]*fault{failures(shop, "db"), failures(shop, "mail"), failures(blog, "tax")}), 3)
+}
+
+func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
+	for client, want := range map[string]int{shop: 1, blog: 2} {
+		failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
+		failures.shares[0].charges[0].FailedSeconds[0] = 100
+
+		slowdown := faultIn(call(client, "db", 10, 0), harm.Slow, 100, 200)
+
+		assert.Len(t, unlinked([]*fault{failures, slowdown}), want, client)
+	}
+}
+
+func TestFailedQueriesExplainAnOutageOnlyInTheirNamespace(t *testing.T) {
+	for client, want := range map[string]int{shop: 1, blog: 2} {
+		queries := faultIn(call(client, "db", 0, 10), harm.Failed, 100, 200)
+		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
+
+		assert.Len(t, unlinked([]*fault{queries, outage}, call(shop, "db", 0, 0)), want, client)
+	}
+}
+
+func TestHarmThatIsDetectedAfterAResolutionIsAnotherFault(t *testing.T) {
+	for opened, want := range map[int]int{220: 1, 300: 2} {
+		e := call(shop, "db", 10, 10)
+
+		slowdown := faultIn(e, harm.Slow, 100, 400)
+		slowdown.alert.Opened = second(opened)
+
+		assert.Len(t, unlinked([]*fault{faultIn(e, harm.Failed, 100, 200), slowdown}), want, opened)
+	}
+}
+
+func TestFastFailuresDoNotExplainALaterSlowdownOfAnotherOperation(t *testing.T) {
+	failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
+	slowdown := faultIn(call(shop, "db", 10, 0), harm.Slow, 100, 200)
+
+	assert.Len(t, unlinked([]*fault{failures, slowdown}), 2)
+}
+
+func TestOperationThatJoinsAFaultLaterDoesNotRelateItToAnEarlierOne(t *testing.T) {
+	for since, want := range map[int]int{150: 1, 900: 2} {
+		checkout := call(shop, "db", 10, 10)
+
+		slowdown := faultIn(call(blog, "db", 10, 0), harm.Slow, 100, 1000)
+		joined := faultIn(checkout, harm.Slow, 100, 1000).shares[0]
+		joined.since = second(since)
+		slowdown.add(joined)
+
+		assert.Len(t, unlinked([]*fault{faultIn(checkout, harm.Failed, 10, 200), slowdown}), want, since)
+		assert.Equal(t, want == 2, joined.period().Start == second(since))
+	}
+}
+
+func TestMinorSlowdownOfAnotherClientDoesNotExplainALaterOutage(t *testing.T) {
+	for grade, want := range map[harm.Severity]int{harm.Warning: 1, harm.Info: 2} {
+		slowdown := faultIn(call("reports,namespace=shop", "db", 10, 0), harm.Slow, 10, 200)
+		slowdown.shares[0].grade = grade
+
+		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
+
+		assert.Len(t, unlinked([]*fault{slowdown, outage}, call(shop, "db", 0, 0)), want, grade)
+	}
+}
