@@ -101,7 +101,7 @@ func (h Harm) Title() string {
 // Find returns the harm in some windows, which are sorted and may have gaps. The start of a harm depends only on the
 // windows up to Harm.Fired.
 func Find(windows []*Window) (found []Harm) {
-	starts := replicaStarts(windows)
+	starts := firstWindows(windows)
 
 	for _, s := range subjects(windows) {
 		switch s.class {
@@ -114,9 +114,28 @@ func Find(windows []*Window) (found []Harm) {
 		case answeredCall:
 			found = append(found, findLostContext(windows, s)...)
 		case replica:
-			found = append(found, findSilences(windows, s, starts[s.service])...)
+			found = append(found, findSilences(windows, s, starts[s.pool()])...)
+		case handler: // the spans of callers show the requests that nobody takes over
+			silences := findSilences(windows, s, starts[s.pool()])
+			found = appendOthers(found, slices.DeleteFunc(silences, func(h Harm) bool { return !h.IsTakenOver }))
 		default:
-			found = append(found, findSilences(windows, s, nil)...)
+			found = append(found, appendOthers(findSilences(windows, s, nil), findMissedRuns(windows, s, starts[s.pool()]))...)
+		}
+	}
+
+	return found
+}
+
+// appendOthers appends the harm that no other test has found at the same time.
+func appendOthers(found, more []Harm) []Harm {
+	for _, h := range more {
+		isSame := func(other Harm) bool {
+			hasKey := other.Kind == h.Kind && other.Service == h.Service && other.Name == h.Name
+			return hasKey && other.Range.Start < h.Range.End && h.Range.Start < other.Range.End
+		}
+
+		if !slices.ContainsFunc(found, isSame) {
+			found = append(found, h)
 		}
 	}
 
@@ -199,7 +218,7 @@ func findSilences(windows []*Window, s subject, starts map[string]int64) (found 
 	detached, _ := series(windows, subject{class: detachedCall, service: s.service, name: s.name})
 
 	kind := Stopped
-	if s.class == replica {
+	if s.isReplica() {
 		kind = Silent
 		demand = pooled
 	}
@@ -230,7 +249,7 @@ func findSilences(windows []*Window, s subject, starts map[string]int64) (found 
 			return r.end(found, s, kind, false)
 		case isReplaced(starts, s, lastSeen, w.End):
 			found = r.end(found, s, kind, false)
-		case demand[i] <= minDemand*beforeRun.demand, s.class == replica && normal.windows == 0:
+		case demand[i] <= minDemand*beforeRun.demand, s.isReplica() && normal.windows == 0:
 		default:
 			normal.learn(0, pooled[i], demand[i])
 			r.add(w, beforeRun.spans, -math.Log((beforeRun.idleWindows+1)/(beforeRun.windows+2)))
@@ -250,11 +269,11 @@ func findSilences(windows []*Window, s subject, starts map[string]int64) (found 
 				r.IsTakenOver = !isLost
 			}
 
-			r.fireIf(isSilent && (isLost || s.class == replica))
+			r.fireIf(isSilent && (isLost || s.isReplica()))
 		}
 
 		// Such work runs only at times, so its end is no harm.
-		if r.Fired == 0 && r.windows >= minWindows && beforeRun.windows < minHistory && s.class != replica {
+		if r.Fired == 0 && r.windows >= minWindows && beforeRun.windows < minHistory && !s.isReplica() {
 			return found
 		}
 	}
@@ -262,7 +281,7 @@ func findSilences(windows []*Window, s subject, starts map[string]int64) (found 
 	return r.end(found, s, kind, true)
 }
 
-// isReplaced reports whether a newer replica has started by a time, and not long before s was last seen.
+// isReplaced reports whether a newer replica or job has started by a time, and not long before s was last seen.
 func isReplaced(starts map[string]int64, s subject, lastSeen, now int64) bool {
 	// A rolling update stops the old replica once the new one is ready.
 	const overlapMillis = 2 * 60_000

@@ -3,6 +3,7 @@ package steady
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -145,6 +146,31 @@ func TestFind(t *testing.T) {
 	}
 }
 
+func TestReplicaBehindACallerIsSilentOnlyIfOthersTakeItsRequests(t *testing.T) {
+	titles := func(requestsOnA float64) (found []string) {
+		var windows []*Window
+
+		for second := int64(10); second <= lastSecond; second += 10 {
+			c := counts{requestsOnA: 20, requestsOnB: 20}
+			if second > onset {
+				c = counts{requestsOnA: requestsOnA}
+			}
+
+			rows := slices.DeleteFunc(c.rows(), func(r *summary.Row) bool { return r.Flags&summary.Entry != 0 })
+			windows = append(windows, NewWindow(second*1000, rows))
+		}
+
+		for _, h := range Find(windows) {
+			found = append(found, h.Title())
+		}
+
+		return found
+	}
+
+	require.Equal(t, []string{"Replica b of app is silent, and others have taken its requests"}, titles(40))
+	require.Empty(t, titles(20))
+}
+
 func TestCallsThatResumeInAnOldTraceEndTheHarm(t *testing.T) {
 	const (
 		ended   = "Background calls from app to crm have stopped: 600-730, fired at 660, ongoing false"
@@ -238,6 +264,38 @@ func TestScheduledJobIsNotSteady(t *testing.T) {
 
 		return c
 	}))
+}
+
+func TestJobThatMissesItsScheduleHasStopped(t *testing.T) {
+	const stop = 900
+
+	for name, test := range map[string]struct {
+		periodSeconds int64
+		// resume is the second from which the job runs again, under a new name if isRenamed is true.
+		resume    int64
+		isRenamed bool
+		want      []string
+	}{
+		"every 20 s":      {periodSeconds: 20, resume: 9999, want: []string{"app has stopped running sync: 900-1500, fired at 1080, ongoing true"}},
+		"every 30 s":      {periodSeconds: 30, resume: 1200, want: []string{"app has stopped running sync: 900-1190, fired at 1080, ongoing false"}},
+		"every minute":    {periodSeconds: 60, resume: 9999, want: []string{"app has stopped running sync: 900-1500, fired at 1080, ongoing true"}},
+		"two missed runs": {periodSeconds: 60, resume: 1080},
+		"a new name":      {periodSeconds: 30, resume: 960, isRenamed: true},
+	} {
+		require.Equal(t, test.want, find(1500, func(second int64) counts {
+			c := counts{requestsOnA: 20, requestsOnB: 20}
+
+			switch {
+			case second%test.periodSeconds != 0, stop < second && second < test.resume:
+			case second > stop && test.isRenamed:
+				c.renamedJobs = 1
+			default:
+				c.jobs = 1
+			}
+
+			return c
+		}), name)
+	}
 }
 
 func TestRandomArrivalsCauseNoHarmInADay(t *testing.T) {

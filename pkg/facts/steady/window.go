@@ -27,13 +27,15 @@ const (
 	// job is a job or the handler of a message, and backgroundCall the calls that such work makes to one peer.
 	job class = iota
 	backgroundCall
-	// replica is the entry requests of one replica.
+	// replica is the entry requests of one replica, and handler is all requests and messages that one replica handles.
 	replica
+	handler
 
 	// These are totals of a service, except that demand counts all requests in a namespace and environment.
 	allJobs
 	allBackgroundCalls
 	allReplicas
+	allHandlers
 	allSpans
 	demand
 
@@ -65,8 +67,10 @@ type subject struct {
 // pool returns the total that includes s, and to which its work moves if it is only renamed or rebalanced.
 func (s subject) pool() subject { return subject{class: allJobs + s.class, service: s.service} }
 
+func (s subject) isReplica() bool { return s.class == replica || s.class == handler }
+
 func (s subject) isTested() bool {
-	return (s.class <= replica || s.class == errorLog || s.class == answeredCall || s.class == requestCall) && s.name != "" && s.name != summary.Overflow
+	return (s.class <= handler || s.class == errorLog || s.class == answeredCall || s.class == requestCall) && s.name != "" && s.name != summary.Overflow
 }
 
 func demandOf(service string) subject {
@@ -117,6 +121,12 @@ func NewWindow(end int64, rows []*summary.Row) *Window {
 		}
 		if r.Flags&summary.Background == 0 {
 			w.addToRequest(r)
+		}
+
+		if r.Role == summary.Request && r.Measure == summary.SelfTime {
+			s := subject{class: handler, service: r.Service, name: r.Replica}
+			w.add(s, r)
+			w.add(s.pool(), r)
 		}
 
 		if s := subjectOf(r); s.service != "" {
@@ -201,22 +211,22 @@ func series(windows []*Window, s subject) (spans, errors []float64) {
 	return spans, errors
 }
 
-// replicaStarts returns, for each service, the end of the first window of each of its replicas.
-func replicaStarts(windows []*Window) map[string]map[string]int64 {
-	starts := map[string]map[string]int64{}
+// firstWindows returns the end of the first window of each job and replica, by its pool and its name.
+func firstWindows(windows []*Window) map[subject]map[string]int64 {
+	starts := map[subject]map[string]int64{}
 
 	for _, w := range slices.Backward(windows) {
 		for key := range w.counts {
 			s := key.Value()
-			if s.class != replica {
+			if s.class != job && !s.isReplica() {
 				continue
 			}
 
-			if starts[s.service] == nil {
-				starts[s.service] = map[string]int64{}
+			if starts[s.pool()] == nil {
+				starts[s.pool()] = map[string]int64{}
 			}
 
-			starts[s.service][s.name] = w.End
+			starts[s.pool()][s.name] = w.End
 		}
 	}
 
