@@ -322,6 +322,35 @@ func TestFirstFact(t *testing.T) {
 	}
 }
 
+func TestGapInMetricsThatAnotherServiceSharesIsNotNotable(t *testing.T) {
+	const missed = periodStart + 40_000
+
+	notable := func(lacking ...string) []string {
+		s := newShop()
+
+		for _, name := range []string{"web", "worker"} {
+			sender := Sender{Sender: identity.Sender{Signal: entity.Metrics}}
+			sender.Service.Name = name
+
+			for window := s.Baseline[0].Start; window <= periodEnd; window += 10_000 {
+				if window != missed || !slices.Contains(lacking, name) {
+					sender.Windows = append(sender.Windows, window)
+				}
+			}
+
+			s.Senders = append(s.Senders, sender)
+		}
+
+		texts, err := s.notable()
+		require.NoError(t, err)
+
+		return texts
+	}
+
+	require.Equal(t, []string{"web sends no metrics for 20s (longest pause before: 10s)."}, notable("web"))
+	require.Empty(t, notable("web", "worker"))
+}
+
 func TestScopeThatMatchesNothingIsAnError(t *testing.T) {
 	for _, scope := range []Scope{{Services: []string{"other"}}, {Routes: []string{"/other"}}, {Environment: "other"}} {
 		s := newShop()

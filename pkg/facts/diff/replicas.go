@@ -187,7 +187,10 @@ func (c *comparison) compareProcesses(a *activity, name string) {
 
 // compareSilence reports a replica whose spans or metrics pause for much longer than in the baseline.
 func (c *comparison) compareSilence(a *activity, name string) {
-	var signals []string
+	var (
+		signals   []string
+		mayBeLost bool
+	)
 
 	fact := &Fact{Kind: KindReplica, Notable: true, Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}}
 	r := a.replicas[name]
@@ -206,7 +209,13 @@ func (c *comparison) compareSilence(a *activity, name string) {
 	// Metrics are sent at a fixed interval, with or without requests.
 	if gap, usual := c.longestGaps(r.windows[entity.Metrics]); usual > 0 && gap.End-gap.Start > usual+eventtime.Step.Milliseconds() {
 		signals = append(signals, "metrics"+formatGap(gap, usual))
-		fact.setSilence(gap, usual, weightSilence)
+
+		if mayBeLost = c.mayBeLost(a, gap, usual); !mayBeLost {
+			fact.setSilence(gap, usual, weightSilence)
+		} else if len(signals) == 1 {
+			fact.setSilence(gap, usual, weightRepeated)
+			fact.Notable = false
+		}
 	}
 
 	if len(signals) == 0 {
@@ -229,6 +238,7 @@ func (c *comparison) compareSilence(a *activity, name string) {
 		fact.Text += " A new replica has started."
 		fact.Notable = false
 		fact.weight = weightRepeated
+	case mayBeLost && !fact.Notable:
 	case hasActivePeer:
 		fact.Text += " Another replica still sends spans."
 		fact.weight = weightSilence
@@ -239,18 +249,50 @@ func (c *comparison) compareSilence(a *activity, name string) {
 		fact.Text += " The pause has ended."
 	}
 
+	if mayBeLost {
+		fact.Text += " Another service lacks the metrics of that time too, so they may have been lost."
+	}
+
 	// A replica sends no spans if nothing calls it, but its metrics would continue.
 	symptom := Symptom{Name: Silence, Entity: a.entity, Strength: factorMinor * fact.weight}
 	if fact.weight == weightSilence {
 		symptom.Strength = 1
 	}
-	if hasActivePeer && !isReplaced {
+	if hasActivePeer && fact.Notable {
 		symptom.Confined = a.entity
 		symptom.Replica = name
 	}
 
 	fact.Symptoms = []Symptom{symptom}
 	c.add(fact)
+}
+
+// mayBeLost reports whether a gap in the metrics of an entity lies within the period, and another service has it too. That
+// happens when a Collector or Triflow restarts.
+func (c *comparison) mayBeLost(a *activity, gap summary.Range, usualMillis int64) bool {
+	if gap.Start <= c.Period.Start+sliceTime.Milliseconds() || gap.End >= min(c.Period.End, c.Settled) {
+		return false
+	}
+
+	for _, s := range c.Senders {
+		if s.Signal != entity.Metrics || s.Service.ID() == a.service {
+			continue
+		}
+
+		for i := 2; i < len(s.Windows); i++ {
+			interval, other := s.Windows[i-1]-s.Windows[i-2], summary.Range{Start: s.Windows[i-1], End: s.Windows[i]}
+
+			// Two senders export at different times within their intervals.
+			tolerance := max(interval, usualMillis)
+			isSame := max(other.Start-gap.Start, gap.Start-other.Start, other.End-gap.End, gap.End-other.End) <= tolerance
+
+			if isSame && other.End-other.Start > interval+eventtime.Step.Milliseconds() {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 func formatGap(gap summary.Range, usualMillis int64) string {
