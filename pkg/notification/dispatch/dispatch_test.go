@@ -59,7 +59,7 @@ func TestUpdatesQuoteNewErrors(t *testing.T) {
 	i.Alerts[0].HasNewError = true
 
 	Send(i, start.Add(SpreadInterval), false)
-	require.Equal(t, "New error: db is down · Error: disk full", Last(i).GetText())
+	require.Equal(t, `New error: db is down: "disk full"`, Last(i).GetText())
 
 	addAlert(i, "GET /a")
 	i.Alerts[1].Error = "timeout"

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // Separator separates the parts of a line.
@@ -42,8 +43,8 @@ func (e Event) Summary() string {
 	case CauseChanged:
 		return "Cause changed: " + e.Incident.Title
 	case Spread:
-		if len(e.NewAlerts) == 0 && len(e.Errors) > 0 {
-			return "New error: " + e.Incident.Title
+		if e.isNewError() {
+			return "New error: " + result.WithQuote(result.WithoutQuote(e.Incident.Title), e.Errors[0])
 		}
 		return "Spreading: " + e.Incident.Title
 	case CohortFound:
@@ -82,14 +83,28 @@ func (e Event) Summary() string {
 	}
 }
 
+// isNewError reports whether e only says that known alerts have other errors.
+func (e Event) isNewError() bool {
+	return e.Type == Spread && len(e.NewAlerts) == 0 && len(e.Errors) > 0
+}
+
 // Cause describes the cause with its explanation, or returns "".
 func (m Message) Cause() string {
+	if m.Incident.Cause.Service == "" {
+		return ""
+	}
+
+	return m.shortCause() + ". " + m.Incident.Cause.Explanation
+}
+
+// shortCause returns the entity, the fault type and the verdict, or "".
+func (m Message) shortCause() string {
 	c := m.Incident.Cause
 	if c.Service == "" {
 		return ""
 	}
 
-	return fmt.Sprintf("%s, %s (%s). %s", c.Service, strings.ReplaceAll(c.FaultType, "_", " "), m.verdict(), c.Explanation)
+	return fmt.Sprintf("%s (%s)", strings.Join(nonEmpty(c.Service, strings.ReplaceAll(c.FaultType, "_", " ")), ", "), m.verdict())
 }
 
 // Headline returns the severity, the environment and the harm of the incident.
@@ -240,6 +255,9 @@ func (m Message) Update() string {
 			parts = append(parts, m.harm())
 		}
 	case CauseChanged:
+		// The title is a fact, and often stays the same.
+		parts = append(parts, labeled("Cause", m.shortCause()))
+
 		if len(m.Errors) == 0 {
 			parts = append(parts, labeled("Error", in.Cause.ErrorText))
 		}
@@ -265,7 +283,12 @@ func (m Message) Update() string {
 	default:
 	}
 
-	parts = append(parts, labeled("New alerts", strings.Join(m.NewAlerts, "; ")), labeled("Error", strings.Join(m.Errors, "; ")))
+	errors := m.Errors
+	if m.isNewError() { // the summary quotes the first one
+		errors = errors[1:]
+	}
+
+	parts = append(parts, labeled("New alerts", strings.Join(m.NewAlerts, "; ")), labeled("Error", strings.Join(errors, "; ")))
 
 	return strings.Join(nonEmpty(parts...), Separator)
 }

@@ -77,7 +77,7 @@ func TestUpdatesAreOneLine(t *testing.T) {
 
 	for typ, want := range map[event.Type]string{
 		event.Escalated:        "Now critical: " + title + place + " · POST /checkout: 50 % fail",
-		event.CauseChanged:     "Cause changed: " + title + place + " · Error: currency is missing",
+		event.CauseChanged:     "Cause changed: " + title + place + " · Cause: checkout (likely) · Error: currency is missing",
 		event.ApprovalRequired: "Approval required: Restart" + place + " · Warning: No undo.",
 		event.PlanFinished:     "Plan finished (not recovered): Restart" + place + " · errors continue",
 		event.Resolved:         "Resolved: " + title + place + " · Fix: Roll back checkout",
