@@ -21,7 +21,7 @@ type Holder string
 
 // The holders that have a share.
 const (
-	// Evidence is the cache of the series and traces that diagnosis has read.
+	// Evidence has the traces that diagnosis has opened, and its checkpoints.
 	Evidence Holder = "evidence_cache"
 	// PendingSpans are the spans that wait for a sampling decision.
 	PendingSpans Holder = "pending_spans"

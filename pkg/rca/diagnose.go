@@ -69,7 +69,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 		return len(during(r, []Incident{{Incident: run.Incident}})) == 0
 	})
 
-	health := found.health(s, r, func(*Run) bool { return true })
+	health := found.health(r, func(*Run) bool { return true })
 	found.Runs = slices.DeleteFunc(found.Runs, func(run Run) bool { return run.TelemetryLost })
 
 	faults := byRelevance(found.incidents(), r, focus)

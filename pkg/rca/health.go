@@ -33,13 +33,13 @@ type indicators struct {
 	certain result.State
 }
 
-// Health returns the state of every entity of s in r, sorted by ID. s is the snapshot of d, or one that also has the
-// services that it omits. Harm that has ended does not count.
-func (d *Detection) Health(s *evidence.Snapshot, r evidence.Range) []result.Health {
-	return d.health(s, r, func(run *Run) bool { return run.Ongoing })
+// Health returns the state of every entity in r, sorted by ID. Harm that has ended does not count.
+func (d *Detection) Health(r evidence.Range) []result.Health {
+	return d.health(r, func(run *Run) bool { return run.Ongoing })
 }
 
-func (d *Detection) health(s *evidence.Snapshot, r evidence.Range, counts func(*Run) bool) (states []result.Health) {
+func (d *Detection) health(r evidence.Range, counts func(*Run) bool) (states []result.Health) {
+	s := d.snapshot
 	byEntity := map[string]*indicators{}
 
 	of := func(id string) *indicators {
@@ -62,7 +62,12 @@ func (d *Detection) health(s *evidence.Snapshot, r evidence.Range, counts func(*
 	}
 
 	for i := range s.Series {
-		if series := &s.Series[i]; len(series.Times) > 0 && series.Source != evidence.Logs && series.Signal != evidence.Items {
+		series := &s.Series[i]
+
+		// A series from spans has no points while it is idle.
+		hasBaseline := len(series.Times) >= baseline.MinPoints || len(series.Times) > 0 && series.Signal != ""
+
+		if hasBaseline && series.Source != evidence.Logs && series.Signal != evidence.Items {
 			observe(series.Entity, evidence.Range{Start: series.Times[0], End: series.Times[len(series.Times)-1]}, series.Signal != "")
 		}
 	}

@@ -115,5 +115,5 @@ func TestIncidentInAnotherNamespaceLeavesTheBaselineOfHealth(t *testing.T) {
 	both := withCopy(alone, load(t, "pay-fails"))
 	r := evidence.Range{Start: windowTime(119), End: alone.Range.End}
 
-	require.Subset(t, rca.Detect(both, rca.Model{}, known).Health(both, r), rca.Detect(alone, rca.Model{}).Health(alone, r))
+	require.Subset(t, rca.Detect(both, rca.Model{}, known).Health(r), rca.Detect(alone, rca.Model{}).Health(r))
 }

@@ -167,32 +167,6 @@ func TestChangedMixOfRoutesIsNoIncident(t *testing.T) {
 	}
 }
 
-func TestChangedMixOfOperationsExplainsSelfTime(t *testing.T) {
-	const points, change = 120, 80
-	for slowdown, want := range map[float64]int{1: 0, 3: 1} {
-		start := evidence.Time(1_700_000_040_000)
-		s := &evidence.Snapshot{Range: evidence.Range{Start: start, End: start.Add(points * 5 * time.Second)}}
-		s.Complete, s.Entities = s.Range.End, []evidence.Entity{{ID: "api", Kind: evidence.Service}}
-		add := func(signal evidence.Signal, operation string, counts, seconds [2]float64) {
-			series := evidence.Series{Entity: "api", Source: evidence.Spans, Signal: signal, Operation: operation, Unit: "s"}
-			for i := range points {
-				series.Times = append(series.Times, start.Add(time.Duration(i+1)*5*time.Second))
-				series.Counts = append(series.Counts, counts[i/change])
-				series.Values = append(series.Values, seconds[i/change]*(1+float64(i%3)/100))
-			}
-
-			s.Series = append(s.Series, series)
-		}
-		add(evidence.Latency, "/fast", [2]float64{95, 50}, [2]float64{0.02, 0.02 * slowdown})
-		add(evidence.Latency, "/slow", [2]float64{5, 50}, [2]float64{1, slowdown})
-
-		for _, signal := range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
-			add(signal, "", [2]float64{100, 100}, [2]float64{0.069, 0.51 * slowdown})
-		}
-		require.Len(t, Analyze(s, Model{}), want)
-	}
-}
-
 func TestUsualJobIsNoCauseOfSimultaneousFault(t *testing.T) {
 	s := routes(t, map[[2]string]func(bool, int) (float64, float64){
 		{"job", "/"}: func(_ bool, minute int) (float64, float64) {

@@ -85,3 +85,11 @@ func (s *signal) levelOf(snapshot *evidence.Snapshot, instance string, period ev
 
 	return sums.Failed / sums.Requests, sums.Requests >= minComparedRequests
 }
+
+func appendNew(ids []string, id string) []string {
+	if id == "" || slices.Contains(ids, id) {
+		return ids
+	}
+
+	return append(ids, id)
+}

@@ -31,6 +31,8 @@ type signal struct {
 	text           string
 	series         *evidence.Series
 	before, during float64
+	// title, if set, replaces the title that the kind of the signal has.
+	title string
 	// step is the uncertainty of both ends of the period.
 	step time.Duration
 	// alert is set for a request metric, and gauge for the deviation of a gauge.
@@ -79,7 +81,7 @@ func (d *Detection) meteredSignals() (signals []*signal) {
 		s.Episode = incident.Episode{Kind: a.Kind.Symptom(), Entity: m.Entity, Peer: m.Peer, Range: a.Range, Ongoing: a.Status != detect.Resolved}
 
 		// The last harm of an open alert may precede the snapshot.
-		if len(s.harms) == 0 && s.Ongoing && !slices.Contains(d.snapshot.Omitted, m.Entity) {
+		if len(s.harms) == 0 && s.Ongoing {
 			s.harms = append(s.harms, harm.Unmeasured(a.Kind, a.Owner, a.Range.Start))
 		}
 
@@ -259,6 +261,11 @@ func (d *Detection) silences() (signals []*signal) {
 		s.Episode = incident.Episode{Kind: fact.Silence, Entity: found.Entity, Range: found.Range, Ongoing: found.Ongoing}
 		s.text = fmt.Sprintf("%s sent none of its usual telemetry for %s.", entity.ServiceName(s.Entity), found.Duration().Round(time.Second))
 
+		if found.SendsMetrics {
+			s.text = fmt.Sprintf("%s sent its metrics, but none of its usual spans, for %s.", entity.ServiceName(s.Entity), found.Duration().Round(time.Second))
+			s.title = entity.ServiceName(s.Entity) + " has stopped sending spans, but still sends metrics"
+		}
+
 		if found.IsDown {
 			s.severity = h.Severity()
 		}
@@ -362,6 +369,7 @@ func (d *Detection) describeSignals(signals []*signal, since evidence.Time) inci
 	out.Severity = incident.Severity(worst.severity.String())
 	out.Chronic = worst.isChronic()
 	out.TelemetryLost = worst.isLost
+	out.Title = worst.title
 	out.Window.Fault = worst.Range
 
 	for _, s := range signals {

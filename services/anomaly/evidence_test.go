@@ -60,7 +60,7 @@ func TestSpanEvidence(t *testing.T) {
 	h.addEvents(1, spanseries.InstanceRequests, "cart", spanseries.Excluded, spanseries.True)
 	h.addEvents(1, spanseries.InferredRequests, "cart", spanseries.SpanName, "cron")
 	h.addEvents(1, spanseries.InferredRequests, "legacy", spanseries.SpanName, "get")
-	got, _ := h.readEvidence(evidencev1.Source_SOURCE_SPANS, 0, 1)
+	got, _ := h.readSeries(&evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, Services: []string{"cart", "legacy"}}, 0, 1)
 	for name, want := range map[string][]float64{
 		"cart requests": {2, 5}, "cart errors": {0, 0.2}, "cart latency": {0x1p-5, 0x1p-5}, "cart db errors": {1},
 		"legacy requests": {1}, "legacy get latency": {2}, "cart cron latency": nil,
@@ -79,14 +79,19 @@ func TestMetricHistorySuitsEachIntervalAfterGap(t *testing.T) {
 	}
 	h.push(1, gauge("slow", windowEnd(1), 1), gauge("fast", windowEnd(1), 1))
 	h.push(2, metrics...)
-	var want []float64
-	for i := -359.0; i <= 1; i++ {
-		want = append(want, i)
+
+	since := func(first float64) (values []float64) {
+		for v := first; v <= 1; v++ {
+			values = append(values, v)
+		}
+
+		return values
 	}
 
+	// The slow stream has enough points after the period of 5 hours.
 	got, _ := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
-	require.Equal(t, want, got["pay slow"].GetValues())
-	require.Equal(t, want, got["pay fast"].GetValues())
+	require.Equal(t, since(-74), got["pay slow"].GetValues())
+	require.Equal(t, since(-359), got["pay fast"].GetValues())
 }
 
 func TestStreamsOfAMetricHaveTheSameHistory(t *testing.T) {
@@ -113,7 +118,7 @@ func TestStreamsOfAMetricHaveTheSameHistory(t *testing.T) {
 			points = append(points, len(s.GetTimes()))
 		}
 	}
-	require.ElementsMatch(t, []int{361, 36}, points)
+	require.ElementsMatch(t, []int{181, 18}, points)
 }
 
 func TestMetricEvidenceHasInitialTotal(t *testing.T) {
@@ -182,7 +187,7 @@ func TestLimitPrefersRequestedAndAnomalousMetrics(t *testing.T) {
 	got, warnings := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
 	require.Contains(t, warnings[0], "Only 5000 metric series")
 
-	preferred := []string{"cart m0", "kubelet throttled", "pay m5098", "pay m5099"}
+	preferred := []string{"cart m0", "kubelet throttled", "pay m5099"}
 	for _, name := range preferred {
 		require.NotContains(t, got, name)
 	}
@@ -198,35 +203,41 @@ func TestLimitPrefersRequestedAndAnomalousMetrics(t *testing.T) {
 	}
 }
 
-func TestOmittedServiceHasOnlyItsStateMetrics(t *testing.T) {
+func TestNamedMetricsAndStateMetricsAreRead(t *testing.T) {
 	h := newHarness(t, nil)
 	metrics := []*metricsv1.Metric{gauge("memory", windowEnd(1), 1), gauge("restarts", windowEnd(1), 1), gauge("other", windowEnd(1), 1)}
 	h.deliver(metricsBatch(t, 1, metrics...))
 	h.deliver(resourceBatch(t, 2, map[string]string{"service.name": "cart"}, metrics[2:]))
 
 	in := &evidencev1.ReadSeriesRequest{
-		Source: evidencev1.Source_SOURCE_METRICS, OmittedServices: []string{"pay"},
-		HealthMetrics: []string{"memory"}, StateMetrics: []string{"restarts"},
+		Source: evidencev1.Source_SOURCE_METRICS, HealthMetrics: []string{"memory"}, StateMetrics: []string{"restarts"},
 	}
-	require.Equal(t, []string{"cart items", "pay items", "pay restarts"}, h.readNames(in))
-
-	in.OmittedServices = nil
 	require.Equal(t, []string{"cart items", "pay items", "pay memory", "pay restarts"}, h.readNames(in))
 
 	in.HealthMetrics = nil
 	require.Equal(t, []string{"cart items", "cart other", "pay items", "pay memory", "pay other", "pay restarts"}, h.readNames(in))
 }
 
-func TestOmittedServiceHasOnlyItsCallsToOtherServices(t *testing.T) {
+func TestOnlyRequestedServicesHaveTheSeriesOfTheirInstances(t *testing.T) {
 	h := newHarness(t, nil)
-	h.send(
-		load{window: 1, service: "web", instance: "web-1", ok: 5},
-		load{window: 1, service: "web", server: "cart", ok: 5},
-		load{window: 1, service: "web", server: "ads", ok: 5},
-	)
+	h.addEvents(1, spanseries.InstanceRequests, "web", spanseries.Instance, "web-1")
+	h.addEvents(1, spanseries.InstanceRequests, "cart", spanseries.Instance, "cart-1")
 
-	in := &evidencev1.ReadSeriesRequest{Source: evidencev1.Source_SOURCE_SPANS, OmittedServices: []string{"ads", "web"}}
-	require.Equal(t, []string{"web cart errors", "web cart latency", "web cart requests"}, h.readNames(in))
+	out, err := h.evidence.ReadSeries(t.Context(), &evidencev1.ReadSeriesRequest{
+		Source: evidencev1.Source_SOURCE_SPANS, Services: []string{"web"},
+		Range: &evidencev1.Range{Start: windowEnd(0).UnixMilli(), End: windowEnd(1).UnixMilli()},
+	})
+	require.NoError(t, err)
+
+	var instances []string
+
+	for _, s := range out.GetSeries() {
+		if id := s.GetResource().GetInstance(); id != "" && s.GetSignal() == "requests" {
+			instances = append(instances, id)
+		}
+	}
+
+	require.Equal(t, []string{"web-1"}, instances)
 }
 
 func TestViewsDivideSpanEvidence(t *testing.T) {

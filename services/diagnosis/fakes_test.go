@@ -61,8 +61,6 @@ type fakeCollector struct {
 	hasLedger bool
 	// spanDelay is the age up to which a window lacks the spans of a service, so that it has only the calls to it.
 	spanDelay time.Duration
-	// isLarge omits the services that a request does not name.
-	isLarge bool
 	// beforeCollect, if set, runs at the start of each call of Collect, and can fail it.
 	beforeCollect func(context.Context, collect.Request) error
 	// anomalies, if not nil, replaces the default ones.
@@ -147,11 +145,6 @@ func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*eviden
 		if f.hasLedger {
 			s.Entries = append(s.Entries, entryOf(series, req.Range.End.Add(-f.spanDelay)))
 			s.Series = append(s.Series, evidence.Series{Entity: service, Source: evidence.Spans, Signal: evidence.Items, Times: series.Times, Values: series.Counts})
-		}
-
-		if f.isLarge && !slices.Contains(req.Causes, service) && !slices.Contains(req.Services, service) {
-			s.Omitted = append(s.Omitted, service)
-			continue
 		}
 
 		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {

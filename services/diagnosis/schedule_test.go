@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -32,7 +33,7 @@ func TestLargeTenantIsAnalyzedRarelyUntilRequestsAreAnomalous(t *testing.T) {
 	require.NotContains(t, h.log.String(), "falling behind")
 
 	h.anomalies = anomaly("service.latency.p90", 8)
-	require.Equal(t, 4, h.countAnalyses(8, 8.5), "one after 15 s, and from then on one every 5 s")
+	require.Equal(t, 5, h.countAnalyses(8, 8.5), "one after 15 s, which is repeated for the harmed service, and then one every 5 s")
 	h.expect("cart 8-8 OPEN")
 	h.anomalies = []*anomalyv1.Anomaly{}
 	require.Equal(t, 6, h.countAnalyses(8.5, 9), "the incident is open")
@@ -75,7 +76,6 @@ func newLargeHarness(t *testing.T, slow faults) *harness {
 	h := newHarness(t, slow)
 	h.emptySeries = 10_000
 	h.anomalies = []*anomalyv1.Anomaly{}
-	h.isLarge = true
 	h.hasLedger = true
 	return h
 }
@@ -103,7 +103,7 @@ func TestWorkFollowsHarm(t *testing.T) {
 	h.expectStates("DEGRADED", "HEALTHY")
 }
 
-func TestSecondFaultIsFoundOutsideTheNeighborhood(t *testing.T) {
+func TestSecondFaultIsFoundDuringTheFirst(t *testing.T) {
 	t.Parallel()
 
 	h := newLargeHarness(t, faults{"cart": minutes(3, 99), "mail": minutes(6, 99)})
@@ -115,22 +115,24 @@ func TestSecondFaultIsFoundOutsideTheNeighborhood(t *testing.T) {
 	h.expect("mail 6-6 OPEN", "cart 3-6 OPEN")
 }
 
-func TestAnomalyMakesItsServiceASuspect(t *testing.T) {
-	h := newLargeHarness(t, nil)
-	h.anomalies = []*anomalyv1.Anomaly{
-		{ServiceId: "cart", Series: &anomalyv1.Series{Name: "container.cpu.usage"}, Direction: anomalyv1.Direction_DIRECTION_UP},
-		{ServiceId: "mail", Series: &anomalyv1.Series{Name: "container.memory.usage"}, Direction: anomalyv1.Direction_DIRECTION_UP},
-	}
+func TestOnlyHarmedServicesAreRequested(t *testing.T) {
+	h := newLargeHarness(t, faults{"mail": minutes(3, 4)})
 
-	var requested [][]string
+	var requested []string
 
 	h.beforeCollect = func(_ context.Context, req collect.Request) error {
-		requested = append(requested, req.Services)
+		requested = slices.Compact(slices.Sorted(slices.Values(req.Services)))
 		return nil
 	}
 
-	h.countAnalyses(0, 1)
-	require.Equal(t, [][]string{nil, {"mail"}, {"mail"}}, requested)
+	h.countAnalyses(0, 3)
+	require.Empty(t, requested)
+
+	h.countAnalyses(3, 4)
+	require.Equal(t, []string{"mail"}, requested)
+
+	h.countAnalyses(4, 12)
+	require.Empty(t, requested)
 }
 
 func TestReplayOfLargeTenantFindsItsFaults(t *testing.T) {

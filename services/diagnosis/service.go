@@ -80,7 +80,7 @@ type Service struct {
 	diagnoser   *alerts.Diagnoser
 	opinions    *opinions.Requester
 	gauges      metric.Registration
-	untrack     func() // removes the cache from the memory budget
+	untrack     func() // removes the opened traces from the memory budget
 }
 
 // New opens the store. Call Run to start the analysis.
@@ -94,7 +94,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, err
 	}
 
-	s.untrack = deps.Memory.Track(membudget.Evidence, func() int64 { return collector.CacheBytes() + s.checkpoints.Bytes() })
+	s.untrack = deps.Memory.Track(membudget.Evidence, func() int64 { return collector.OpenedBytes() + s.checkpoints.Bytes() })
 	return s, nil
 }
 
@@ -139,7 +139,7 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 	})
 	checkpoints := checkpoint.New(deps.Log, db)
 	inputs := source.New(source.Deps{
-		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Anomaly: deps.Anomaly, Facts: reader, Knowledge: base, Files: files,
+		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Facts: reader, Knowledge: base, Files: files,
 	})
 
 	explain := cfg.explain

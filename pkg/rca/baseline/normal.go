@@ -48,12 +48,6 @@ func Threshold(n int) float64 {
 	return perTrack + math.Log10(float64(max(n, minTracks)))
 }
 
-// MayRecur reports whether a harm that has already returned after a pause may do so again, given the time since its
-// last sign. Its incident then stays open, so that it does not notify anyone each time.
-func MayRecur(longestPause, since time.Duration) bool {
-	return longestPause > 0 && since <= min(max(2*longestPause, time.Minute), Recurrence)
-}
-
 // Before returns the baseline of a fault: the time from first to its start that is outside the abnormal
 // ranges. It leaves a margin for a partly affected window before a range and for the backlog after it.
 // A range that would leave no baseline is ignored.

@@ -314,38 +314,6 @@ func (e Excursion) repeats(earlier Excursion, lag time.Duration) bool {
 	return (isWhole || isPart) && e.Size <= 2*earlier.Size
 }
 
-// DailyRun is harm that raised no alert, because earlier days had it at the same time.
-type DailyRun struct {
-	Subject
-	Range evidence.Range
-}
-
-// DailyRuns returns the sorted daily runs in request metrics that overlap r.
-func (s *State) DailyRuns(r evidence.Range) (runs []DailyRun) {
-	add := func(subject Subject, run Excursion) {
-		if subject.Metric != "" && !run.Paged && run.Range.Overlaps(r) && s.isDaily(subject, run) {
-			runs = append(runs, DailyRun{Subject: subject, Range: run.Range})
-		}
-	}
-
-	for subject, t := range s.Tests {
-		if t.Firing && t.Alert == 0 {
-			add(subject, t.excursion())
-		}
-	}
-
-	for subject, ended := range s.Excursions {
-		for _, run := range ended {
-			add(subject, run)
-		}
-	}
-
-	slices.SortFunc(runs, func(a, b DailyRun) int {
-		return cmp.Or(compareSubjects(a.Subject, b.Subject), cmp.Compare(a.Range.Start, b.Range.Start))
-	})
-	return runs
-}
-
 // addExcursion records the run of a test that has ended. If there are too many, the smallest is forgotten.
 func (s *State) addExcursion(subject Subject, t *Test) {
 	earlier := s.Excursions[subject]

@@ -31,11 +31,6 @@ const (
 	OwnErrors Signal = "own_errors"
 	// SelfTime is the time of a request outside its calls.
 	SelfTime Signal = "self_time"
-	// Transit is the network and queueing time of calls to Peer, or the delay of its messages.
-	Transit Signal = "transit"
-	// ConnectWait and ConnectErrors describe waits for a new or pooled connection to Peer.
-	ConnectWait   Signal = "connect_wait"
-	ConnectErrors Signal = "connect_errors"
 	// LogRecords is the rate of the template whose ID is Series.Name.
 	LogRecords Signal = "log_records"
 	// Items is the rate of spans, log records or metric points of an instance. It shows silence.

@@ -95,9 +95,6 @@ type Snapshot struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// Earlier has the same time on earlier days. It is read only for entities with symptoms.
 	Earlier []Earlier `json:"earlier,omitempty"`
-	// Omitted has the sorted IDs of the services that are too far from any suspect to be read in detail. The snapshot
-	// has at most their recent ledger, their Items, their calls to dependencies and their state metrics.
-	Omitted []string `json:"omitted,omitempty"`
 	// AttributesSince, if set, is the start before which traces may lack their attributes.
 	AttributesSince Time `json:"attributesSince,omitempty"`
 	// Drops has the periods in which the SDK of a service reported that it dropped spans. Those of one service do not
@@ -152,11 +149,10 @@ func (s *Snapshot) Owners() map[string]Range {
 // Earlier holds series of a snapshot's tenant from a whole number of days before it. They cover Range,
 // and the onsets of incidents that began before it.
 type Earlier struct {
-	Lag       time.Duration `json:"lag"`
-	Range     Range         `json:"range"`
-	Entities  []Entity      `json:"entities"`
-	Series    []Series      `json:"series"`
-	Templates []Template    `json:"templates,omitempty"`
+	Lag      time.Duration `json:"lag"`
+	Range    Range         `json:"range"`
+	Entities []Entity      `json:"entities"`
+	Series   []Series      `json:"series"`
 }
 
 // EntityKind is the type of an entity.
@@ -255,8 +251,6 @@ type Span struct {
 	Error string `json:"error,omitempty"`
 	// Frame is the frame of application code in which the exception of a failed span arose, if it is known.
 	Frame string `json:"frame,omitempty"`
-	// Route is the method and the route of an HTTP call that no span answers, or the class of a job, if it is known.
-	Route string `json:"route,omitempty"`
 	// URL is that of an HTTP call, without its user, its query and the identifiers in its path.
 	URL string `json:"url,omitempty"`
 	// Denied is true if the response refuses the credentials of the caller.

@@ -29,6 +29,8 @@ type Silence struct {
 	Entity string
 	// IsDown is true if the work of the entity is not done. Otherwise only its telemetry may be lost.
 	IsDown bool
+	// SendsMetrics is true if only its spans have stopped.
+	SendsMetrics bool
 	// Step is the interval of the telemetry, and so the uncertainty of both ends.
 	Step time.Duration
 }
@@ -47,7 +49,7 @@ func (f *Finder) Silences(wasStopped func(entity string, r evidence.Range) bool)
 					continue
 				}
 
-				s := Silence{Gap: g, Entity: id, Step: activity.Step}
+				s := Silence{Gap: g, Entity: id, Step: activity.Step, SendsMetrics: f.senders.Sends(id, innerPart(g.Range), evidence.Metrics)}
 				calls, messages, hasClients := f.demand(id, g.Range)
 
 				switch {

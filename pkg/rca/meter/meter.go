@@ -160,7 +160,6 @@ func Total(snapshot *evidence.Snapshot, entity, instance string, r evidence.Rang
 // read converts the points of each series whose windows end in the ranges that selected returns.
 func (s *State) read(snapshot *evidence.Snapshot, r evidence.Range, selected func(*evidence.Series) []evidence.Range) (entries []Entry) {
 	points := map[string][]point{}
-	hasOperations := map[string]bool{}
 
 	for i := range snapshot.Series {
 		indexes := indexesIn(&snapshot.Series[i], selected(&snapshot.Series[i]))
@@ -171,14 +170,6 @@ func (s *State) read(snapshot *evidence.Snapshot, r evidence.Range, selected fun
 		if stream, ok := StreamOf(&snapshot.Series[i]); ok {
 			id := s.register(&stream)
 			points[id] = appendPoints(points[id], &stream, indexes)
-			hasOperations[id] = hasOperations[id] || stream.Operation != ""
-		}
-	}
-
-	// Spans have a series for all requests in addition to those of their operations.
-	for id := range points {
-		if hasOperations[id] {
-			points[id] = slices.DeleteFunc(points[id], func(p point) bool { return p.Operation == "" })
 		}
 	}
 

@@ -111,11 +111,11 @@ func IsCumulative(s *evidence.Series) bool {
 
 func streamOfSpans(s *evidence.Series) (stream Stream, ok bool) {
 	isOutcome := s.Signal == evidence.Latency || s.Signal == evidence.Errors
-	if !isOutcome || s.Instance != "" || len(s.Counts) == 0 {
+	if !isOutcome || s.Instance != "" || s.Operation != "" || len(s.Counts) == 0 {
 		return Stream{}, false
 	}
 
-	stream = Stream{Series: s, Metric: string(s.Signal), Route: s.Operation, Quantity: MeanDuration, Seconds: 1, Client: s.Peer != ""}
+	stream = Stream{Series: s, Metric: string(s.Signal), Quantity: MeanDuration, Seconds: 1, Client: s.Peer != ""}
 	if s.Signal == evidence.Errors {
 		stream.Quantity = ErrorRatio
 		stream.HasOutcome = true

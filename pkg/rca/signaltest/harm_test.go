@@ -12,36 +12,12 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 )
 
-// operation adds the error ratio of an operation with the given requests per second.
-func (s *system) operation(entity, name string, rate float64, errors curve) {
-	s.add(evidence.Series{Entity: entity, Operation: name, Source: evidence.Spans, Signal: evidence.Errors}, window, errors, constant(rate*window))
-}
-
 func (s *system) onlyIncident(t *testing.T) incident.Incident {
 	t.Helper()
 
 	found := s.analyze()
 	require.Len(t, found, 1)
 	return found[0].Incident
-}
-
-func TestSeverityIsThatOfTheWorstOperation(t *testing.T) {
-	for _, withProxy := range []bool{false, true} {
-		s := newSystem(160)
-		services := []service{healthy("web").failing(0.01, 100, ongoing)}
-		if withProxy {
-			services = append([]service{healthy("proxy")}, services...)
-		}
-		s.chain(constant(100), services...)
-		s.operation("web", "GET /", 98, constant(0))
-		s.operation("web", "POST /checkout", 2, constant(0).with(0.5, 100, ongoing))
-		found := s.onlyIncident(t)
-		require.Equal(t, incident.Critical, found.Severity)
-		require.InDelta(t, 60, found.Impact.Failed, 0)
-		require.Equal(t, !withProxy, found.Impact.Requests == 120, "only checkouts are affected")
-		require.Equal(t, evidence.Errors, found.Impact.Series.Signal)
-		require.Equal(t, !withProxy, found.Impact.Series.Operation == "POST /checkout")
-	}
 }
 
 func TestFailuresHiddenFromUsersAreInfo(t *testing.T) {
@@ -156,16 +132,15 @@ func TestRoutesOfAMetricAreJudgedSeparately(t *testing.T) {
 	require.InDelta(t, 100, found.Impact.Requests, 0)
 }
 
-func TestRouteWithSpansAndMetricsIsCountedOnce(t *testing.T) {
+func TestServiceWithSpansAndMetricsIsCountedOnce(t *testing.T) {
 	s := newSystem(600)
 	s.chain(constant(10), healthy("web").failing(0.5, 300, ongoing))
-	s.operation("web", "POST /pay", 10, constant(0).with(0.5, 300, ongoing))
 	s.requestMetric("", "/", "200", constant(600))
 	s.requestMetric("", "/pay", "200", constant(100).with(50, 300, ongoing))
 	s.requestMetric("", "/pay", "500", constant(0).with(50, 300, ongoing))
 	impact := s.onlyIncident(t).Impact
 	require.InDelta(t, 1500, impact.Failed, 50)
-	require.Equal(t, "POST /pay", impact.Series.Operation)
+	require.Equal(t, "/pay", impact.Series.Operation)
 }
 
 func TestSeriesOfTheImpactCoversAllInstances(t *testing.T) {

@@ -21,15 +21,15 @@ const maxFamilyPoints = 4_000_000
 // family describes how stored series are summed into evidence series.
 type family struct {
 	matchers [][]*labels.Matcher
-	// subject returns the subject of a stored series, or false to skip it.
-	subject func(labels.Labels) (subject, bool)
+	subject  subjectFunc
 	// The signals of the event rate, the ratio of failures and the mean duration. Each may be empty.
 	rate, ratio, mean evidence.Signal
 	// detail, if set, names a family that is restricted to some services when it is too large.
 	detail string
-	// summary, if set, returns the subject that stands for that of an omitted service, or false to skip it.
-	summary func(subject) (subject, bool)
 }
+
+// subjectFunc returns the subject of a stored series, or false to skip it.
+type subjectFunc func(labels.Labels) (subject, bool)
 
 // subject is what an evidence series describes.
 type subject struct {
@@ -81,15 +81,8 @@ func (r *reader) readFamilies(ctx context.Context, signal entity.Signal, familie
 		return err
 	}
 
-	notOmitted := selector{{serviceMatcher(labels.MatchNotRegexp, r.in.GetOmittedServices())}}
-
 	for _, f := range families {
-		needed := selector(f.matchers)
-		if len(r.omitted) > 0 && f.summary == nil {
-			needed = needed.and(notOmitted)
-		}
-
-		err := r.store.ViewDerived(ctx, needed, func(stored []metricstore.DerivedSeries) error {
+		err := r.store.ViewDerived(ctx, f.matchers, func(stored []metricstore.DerivedSeries) error {
 			return r.readFamily(ctx, &f, stored, start)
 		})
 		if err != nil {
@@ -102,7 +95,7 @@ func (r *reader) readFamilies(ctx context.Context, signal entity.Signal, familie
 func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore.DerivedSeries, start int64) error {
 	groups := map[subject][]metricstore.DerivedSeries{}
 	for _, s := range stored {
-		if key, ok := r.subjectOf(f, s.Labels); ok {
+		if key, ok := f.subject(s.Labels); ok && !r.isExcluded(key.resource.id) {
 			groups[key] = append(groups[key], s)
 		}
 	}
@@ -128,29 +121,8 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 	return ctx.Err()
 }
 
-// subjectOf returns the subject to which a stored series is added, or false if it is not needed.
-func (r *reader) subjectOf(f *family, ls labels.Labels) (subject, bool) {
-	s, ok := f.subject(ls)
-
-	switch {
-	case !ok, r.isExcluded(s.resource.id):
-		return subject{}, false
-	case !r.omitted[s.resource.id], r.needsCallsTo(s.peer):
-		return s, true
-	case f.summary != nil:
-		return f.summary(s)
-	}
-	return subject{}, false
-}
-
 func (r *reader) isExcluded(service string) bool {
 	return r.in.GetExclusive() && !r.preferred[service]
-}
-
-// needsCallsTo reports whether the calls to a peer are read although their client is omitted.
-func (r *reader) needsCallsTo(peer resource) bool {
-	isService := peer.id != "" && peer.kind == ""
-	return r.preferred[peer.id] || isService && !r.omitted[peer.id]
 }
 
 func (f *family) series(key subject, windows spanseries.Windows) (out []*evidencev1.Series) {

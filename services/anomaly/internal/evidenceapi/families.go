@@ -15,7 +15,7 @@ import (
 
 func itemsFamily(signal entity.Signal) family {
 	values := map[string]string{} // reused
-	return family{matchers: itemsSelector(signal), rate: evidence.Items, detail: "resources", summary: withoutInstance, subject: func(ls labels.Labels) (subject, bool) {
+	return family{matchers: itemsSelector(signal), rate: evidence.Items, detail: "resources", subject: func(ls labels.Labels) (subject, bool) {
 		clear(values)
 		ls.Range(func(l labels.Label) { values[l.Name] = l.Value })
 
@@ -63,13 +63,12 @@ func (r *reader) readServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.readFamilies(ctx, entity.Traces, spanFamilies(hasKinds)...)
+	return r.readFamilies(ctx, entity.Traces, r.spanFamilies(hasKinds)...)
 }
 
 // spanFamilies uses inferred requests only for services without server or consumer spans. In other
 // services they are background work.
-func spanFamilies(hasKinds map[string]bool) []family {
-	type subjectFunc = func(labels.Labels) (subject, bool)
+func (r *reader) spanFamilies(hasKinds map[string]bool) []family {
 	included := func(name string) [][]*labels.Matcher { return metricstore.Selector(name, spanseries.Excluded, "") }
 	requests := func(name string, by subjectFunc, detail string) family {
 		return family{
@@ -85,20 +84,29 @@ func spanFamilies(hasKinds map[string]bool) []family {
 	}
 	return []family{
 		requests(spanseries.InstanceRequests, byService, ""),
-		requests(spanseries.InstanceRequests, byInstance, "instances"),
-		requests(spanseries.Spans, byRequestOperation, "operations"),
-		requests(spanseries.EdgeClient, byEdge, "edges").summarizedBy(ifDependency),
+		requests(spanseries.InstanceRequests, r.ifPreferred(byInstance), "instances"),
+		requests(spanseries.Spans, r.ifPreferred(byRequestOperation), "operations"),
+		requests(spanseries.EdgeClient, byEdge, "edges"),
 		inferred(byService, ""),
-		inferred(byInstance, "instances"),
-		inferred(byOperation, "operations"),
-		{matchers: included(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit, detail: "edges"},
-		{matchers: included(spanseries.EdgeConnect), subject: byEdge, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait, detail: "edges"},
+		inferred(r.ifPreferred(byInstance), "instances"),
+		inferred(r.ifPreferred(byOperation), "operations"),
 		itemsFamily(entity.Traces),
 	}
 }
 
 func byService(ls labels.Labels) (subject, bool) {
 	return subject{resource: resource{id: ls.Get(spanseries.Service)}}, true
+}
+
+// ifPreferred omits the subjects of other than the preferred services. Detection needs neither instances nor operations.
+func (r *reader) ifPreferred(by subjectFunc) subjectFunc {
+	return func(ls labels.Labels) (subject, bool) {
+		if !r.preferred[ls.Get(spanseries.Service)] {
+			return subject{}, false
+		}
+
+		return by(ls)
+	}
 }
 
 func byInstance(ls labels.Labels) (subject, bool) {
@@ -128,16 +136,8 @@ func byEdge(ls labels.Labels) (subject, bool) {
 	}, true
 }
 
-func (f family) summarizedBy(summary func(subject) (subject, bool)) family {
-	f.summary = summary
-	return f
-}
-
-// ifDependency keeps the calls to a peer without spans, because nothing else measures that peer.
-func ifDependency(s subject) (subject, bool) { return s, s.peer.kind != "" }
-
 // withoutInstance keeps the fields that the instances of one version of a service have in common.
-func withoutInstance(s subject) (subject, bool) {
+func withoutInstance(s subject) subject {
 	r := s.resource
 	common := resource{
 		id: r.id, kind: r.kind, version: r.version, criticality: r.criticality,
@@ -147,5 +147,5 @@ func withoutInstance(s subject) (subject, bool) {
 	if r.workloadKind == "" && entity.TemplateHash(r.pod) != "" {
 		common.workloadKind = "Deployment"
 	}
-	return subject{resource: common}, true
+	return subject{resource: common}
 }

@@ -72,7 +72,7 @@ func (r *reader) ledgerSelector() (all selector) {
 	if !r.in.GetExclusive() {
 		return all
 	}
-	return all.and(selector{{serviceMatcher(labels.MatchRegexp, r.in.GetServices())}})
+	return all.and(selector{{serviceMatcher(r.in.GetServices())}})
 }
 
 // ledgerSeries returns the points of s after a time, or nil if there are none. Most series of failures have none.

@@ -3,36 +3,45 @@ package evidenceapi
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
-// historyPoints is the history of an OTLP stream: 6 minutes at 1 s, or 30 hours at 5 minutes.
-const historyPoints = 360
+const (
+	// minHistoryPoints is the history from which no earlier period of an OTLP stream is read: an hour at the default interval.
+	minHistoryPoints = 60
+	// maxHistoryPoints limits the history of an OTLP stream. It is 6 minutes at an interval of 1 s.
+	maxHistoryPoints = 360
+)
 
 func (r *reader) readMetrics(ctx context.Context) error {
-	others, anomalyIDs, err := r.streamSelector(ctx)
+	// A bad state need not have an anomaly, so other metrics must not displace the state metrics.
+	hasMoreStates, err := r.readStreams(ctx, r.stateSelector(ctx))
 	if err != nil {
 		return err
 	}
 
-	// A bad state need not have an anomaly, so other metrics must not displace the state metrics.
-	for _, s := range []selector{r.stateSelector(ctx), others} {
-		truncated, err := r.readStreams(ctx, s)
-		if err != nil {
-			return err
-		}
+	others, err := r.streamSelector(ctx)
+	if err != nil {
+		return err
+	}
 
-		if truncated {
-			warning := fmt.Sprintf("Only %d metric series were read, beginning with those of the affected services and those with anomalies.", maxStreams)
-			r.reportLimit(warning, slices.Concat(r.in.GetServices(), anomalyIDs))
-		}
+	hasMoreOthers, err := r.readStreams(ctx, others)
+	if err != nil {
+		return err
+	}
+
+	if hasMoreStates || hasMoreOthers {
+		warning := fmt.Sprintf("Only %d metric series were read, beginning with those of the affected services and those with anomalies.", maxStreams)
+		r.out.Warnings = append(r.out.Warnings, warning)
 	}
 
 	r.out.Series = slices.DeleteFunc(r.out.Series, func(s *evidencev1.Series) bool { return len(s.GetTimes()) == 0 })
@@ -76,25 +85,17 @@ func (r *reader) readStreams(ctx context.Context, s selector) (truncated bool, e
 	return truncated, err
 }
 
-// readMetricHistory reads increasingly long periods backward, each only for the streams that still
-// lack points, and skips time without any metrics. Streams that ended before the first period are
-// omitted.
+// readMetricHistory reads increasingly long periods backward, each only for the streams that still lack points, and skips time
+// without any metrics. Streams that ended before the first period are omitted.
 func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuery, items []metricstore.DerivedSeries, byID map[uint64]*evidencev1.Series) error {
 	points := map[uint64]int{}
-	isNew := q.Keep
-	for i, length := range []time.Duration{10 * time.Minute, time.Hour, 5 * time.Hour, 24 * time.Hour} {
-		q.End = r.lastWindow(ctx, items, q.Start)
-		if q.End == 0 {
+
+	for _, length := range []time.Duration{evidence.History, time.Hour, 5 * time.Hour, 24 * time.Hour} {
+		if q.End = r.lastWindow(ctx, items, q.Start); q.End == 0 {
 			break
 		}
 
 		q.Start = q.End - length.Milliseconds()
-		q.Keep = func(id uint64) bool {
-			if i == 0 {
-				return isNew(id)
-			}
-			return byID[id] != nil && points[id] < historyPoints
-		}
 
 		streams, _, err := r.store.ReadStreams(ctx, q)
 		if err != nil {
@@ -102,12 +103,56 @@ func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuer
 		}
 
 		for _, s := range streams {
-			r.prepend(byID, &s, historyPoints-points[s.ID])
+			r.prepend(byID, &s, maxHistoryPoints-points[s.ID])
 			points[s.ID] += len(s.Times)
 		}
+
+		lacking, names := map[uint64]bool{}, map[string]bool{}
+
+		for id, s := range byID {
+			if !mayPrecede(s, q.Start) {
+				continue
+			}
+
+			if points[id] >= minHistoryPoints {
+				s.InitialTotal = nil // its history is truncated
+				continue
+			}
+
+			lacking[id] = true
+
+			// A federated histogram is stored as three metrics.
+			for _, suffix := range []string{"", "_bucket", "_count", "_sum"} {
+				names[s.GetName()+suffix] = true
+			}
+		}
+
+		if len(lacking) == 0 {
+			break
+		}
+
+		q.Keep = func(id uint64) bool { return lacking[id] }
+		q.Matchers = selector{{r.store.OnlyMetrics(ctx, slices.Collect(maps.Keys(names)))}}
 	}
+
 	alignStarts(byID, points)
+
 	return nil
+}
+
+// mayPrecede reports whether a stream may have points before a time from which all its points are known. Otherwise it began
+// after that time, as the streams of a new instance do.
+func mayPrecede(s *evidencev1.Series, known int64) bool {
+	const maxMissedPoints = 10
+
+	times := s.GetTimes()
+	if len(times) < 2 {
+		return true
+	}
+
+	meanInterval := (times[len(times)-1] - times[0]) / int64(len(times)-1)
+
+	return times[0]-known <= maxMissedPoints*meanInterval
 }
 
 // alignStarts limits the history of each metric of an instance to the time that all its streams cover.
@@ -118,7 +163,7 @@ func alignStarts(byID map[uint64]*evidencev1.Series, points map[uint64]int) {
 	}
 	starts := map[[3]string]int64{}
 	for id, s := range byID {
-		if points[id] >= historyPoints {
+		if points[id] >= minHistoryPoints {
 			starts[key(s)] = max(starts[key(s)], s.GetTimes()[0])
 		}
 	}

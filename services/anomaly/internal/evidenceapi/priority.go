@@ -42,36 +42,36 @@ func (r *reader) stateSelector(ctx context.Context) (states selector) {
 	return states
 }
 
-// streamSelector selects the streams that the request needs, most important first. It also returns the IDs
-// of the anomalies that determined the order.
-func (r *reader) streamSelector(ctx context.Context) (all selector, anomalyIDs []string, err error) {
-	services := r.in.GetServices()
-	others := exceptServices(r.in.GetOmittedServices())
-
-	if names := r.in.GetHealthMetrics(); len(names) > 0 {
-		return selector{{r.store.OnlyMetrics(ctx, names)}}.and(slices.Concat(ofServices(services), others)), nil, nil
-	}
-
+// streamSelector selects the streams that the request needs, most important first.
+func (r *reader) streamSelector(ctx context.Context) (selector, error) {
 	anomalies, err := r.strongestAnomalies(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
-	var anomalous []string
+	var (
+		ofAnomalies selector
+		anomalous   []string
+	)
 
 	for _, a := range anomalies {
 		// An anomaly of one instance is compared with the same stream of the others.
-		all = append(all, r.store.MetricMatchers(ctx, entity.ServiceName(a.GetServiceId()), metricNames(a), a.GetSeries().GetLabels())...)
-		anomalyIDs = append(anomalyIDs, a.GetId())
+		ofAnomalies = append(ofAnomalies, r.store.MetricMatchers(ctx, entity.ServiceName(a.GetServiceId()), metricNames(a), a.GetSeries().GetLabels())...)
 		anomalous = append(anomalous, a.GetServiceId())
 	}
 
+	services := r.in.GetServices()
 	anyMetric := selector{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
+	all := slices.Concat(ofAnomalies, ofServices(services[:min(1, len(services))]), ofServices(services), ofServices(anomalous), anyMetric)
 
-	return slices.Concat(all, ofServices(services[:min(1, len(services))]), ofServices(services), ofServices(anomalous), anyMetric.and(others)), anomalyIDs, nil
+	if names := r.in.GetHealthMetrics(); len(names) > 0 {
+		return all.and(selector{{r.store.OnlyMetrics(ctx, names)}}), nil
+	}
+
+	return all, nil
 }
 
-// strongestAnomalies returns the strongest anomalies in the range of the OTLP metrics that the request needs.
+// strongestAnomalies returns the strongest anomalies in the range of the OTLP metrics.
 func (r *reader) strongestAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, error) {
 	inRange, _, err := r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
 		ended := a.GetEndTime() != nil && a.GetEndTime().AsTime().UnixMilli() <= r.in.GetRange().GetStart()
@@ -81,7 +81,7 @@ func (r *reader) strongestAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, 
 	var needed []*anomalyv1.Anomaly
 
 	for _, a := range inRange {
-		if !r.omitted[a.GetServiceId()] && !derive.IsReserved(a.GetSeries().GetName()) {
+		if !derive.IsReserved(a.GetSeries().GetName()) {
 			needed = append(needed, a)
 		}
 	}
@@ -119,21 +119,6 @@ func ofServices(ids []string) (s selector) {
 	return s
 }
 
-// exceptServices restricts another selector to the streams that do not belong to some services.
-func exceptServices(ids []string) selector {
-	var matchers []*labels.Matcher
-	if len(ids) == 0 {
-		return selector{matchers}
-	}
-
-	names := namePattern(ids)
-
-	for _, label := range serviceLabels() {
-		matchers = append(matchers, labels.MustNewMatcher(labels.MatchNotRegexp, label, names))
-	}
-	return selector{matchers}
-}
-
 // namePattern returns a regular expression that matches the names of the services with the given IDs.
 func namePattern(ids []string) string {
 	var names []string
@@ -144,11 +129,11 @@ func namePattern(ids []string) string {
 	return strings.Join(names, "|")
 }
 
-// serviceMatcher compares the service of a derived series with some IDs. t must be a regular expression type.
-func serviceMatcher(t labels.MatchType, ids []string) *labels.Matcher {
+// serviceMatcher selects the derived series of the services with some IDs.
+func serviceMatcher(ids []string) *labels.Matcher {
 	quoted := make([]string, len(ids))
 	for i, id := range ids {
 		quoted[i] = regexp.QuoteMeta(id)
 	}
-	return labels.MustNewMatcher(t, spanseries.Service, strings.Join(quoted, "|"))
+	return labels.MustNewMatcher(labels.MatchRegexp, spanseries.Service, strings.Join(quoted, "|"))
 }

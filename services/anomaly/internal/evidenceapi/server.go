@@ -46,17 +46,16 @@ type reader struct {
 	// Points in (start, end] are returned, and earlier ones if history is set.
 	start, end int64
 	history    bool
-	// preferred and omitted have the services of the request.
-	preferred, omitted map[string]bool
+	// preferred has the services of the request.
+	preferred map[string]bool
 }
 
 func (srv *server) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest) (*evidencev1.ReadSeriesResponse, error) {
 	r := reader{
 		server: srv, in: in, out: &evidencev1.ReadSeriesResponse{},
-		start: max(in.GetRange().GetStart(), in.GetAfter()), end: in.GetRange().GetEnd(), history: in.GetHistory() && in.GetAfter() == 0,
+		start: in.GetRange().GetStart(), end: in.GetRange().GetEnd(), history: in.GetHistory(), preferred: setOf(in.GetServices()),
 	}
-	r.preferred = setOf(in.GetServices())
-	r.omitted = setOf(in.GetOmittedServices())
+
 	var err error
 	switch in.GetSource() {
 	case evidencev1.Source_SOURCE_SPANS:

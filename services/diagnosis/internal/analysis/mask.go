@@ -96,6 +96,5 @@ func (m masker) problem(p evidence.Problem) evidence.Problem {
 
 func (m masker) earlier(e evidence.Earlier) evidence.Earlier {
 	e.Series = maskEach(e.Series, m.series)
-	e.Templates = maskEach(e.Templates, m.template)
 	return e
 }

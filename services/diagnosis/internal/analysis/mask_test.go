@@ -18,7 +18,7 @@ func TestMaskedLeavesSharedSnapshotUnchanged(t *testing.T) {
 		field := kube.FieldChange{Path: "data.DB", After: text, Redacted: password == kube.Mask}
 
 		return &evidence.Snapshot{
-			Series: series, Templates: templates, Earlier: []evidence.Earlier{{Series: series, Templates: templates}},
+			Series: series, Templates: templates, Earlier: []evidence.Earlier{{Series: series}},
 			Traces:   []evidence.Trace{{Spans: []evidence.Span{{Error: text, Query: text, Attributes: []evidence.Attribute{{Key: "url", Value: text}}}}}},
 			Changes:  []evidence.Change{{Description: text, URL: text}},
 			Edits:    []evidence.Edit{{Edit: kube.Edit{Fields: []kube.FieldChange{field}}}},

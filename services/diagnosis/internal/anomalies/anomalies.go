@@ -15,7 +15,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -133,33 +132,6 @@ func classOf(a *anomalyv1.Anomaly, table *semantics.Table) semantics.Class {
 	}
 
 	return table.Resolve(semantics.Series{Name: name}).Class
-}
-
-// Suspects returns the IDs of the services of the context's tenant whose anomalies in r may be a bad state that no
-// request shows: a rise of memory usage, of lag or of error logs. The strongest comes first.
-func Suspects(ctx context.Context, client Client, table *semantics.Table, r evidence.Range) (ids []string, err error) {
-	const maxSuspects = 16
-
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-
-	out, err := client.ListAnomalies(ctx, &anomalyv1.ListAnomaliesRequest{
-		StartTime: timestamppb.New(r.Start.UTC()), EndTime: timestamppb.New(r.End.UTC()), PageSize: pageSize, OmitLogTemplates: true,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("list anomalies: %w", err)
-	}
-
-	for _, a := range slices.SortedFunc(slices.Values(out.GetAnomalies()), compareScores) {
-		class := classOf(a, table)
-		isBacklog := (class == semantics.Memory || class == semantics.Lag) && a.GetDirection() == anomalyv1.Direction_DIRECTION_UP
-
-		if (isBacklog || isRiseOfErrorLogs(a)) && len(ids) < maxSuspects && !slices.Contains(ids, a.GetServiceId()) {
-			ids = append(ids, a.GetServiceId())
-		}
-	}
-
-	return ids, nil
 }
 
 // Link sets the anomaly of each piece of evidence for which the incident lists one. It adds a

@@ -1,16 +1,14 @@
 // Package collect reads evidence snapshots from the anomaly, assembly and logs services.
 //
-// The metric store records which event-time ranges were written at which revision. A Collector
-// caches what it has read and, on the next call, reads only the ranges that have changed since. It reads the
-// request ledger first, and other telemetry only for the services near a suspect; see neighborhood.go.
-// The cache has only a summary of the traces that reach no suspect. Of a large system without suspects, it has no
-// series, and no traces are read.
+// Each snapshot is read anew, in the same way for a system of any size. It has the recent request ledger of all services,
+// and the earlier ledger of those that are harmed or idle. Only the sampled traces are kept between calls.
 package collect
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -24,7 +22,11 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
 )
 
-const requestTimeout = 30 * time.Second
+const (
+	requestTimeout = 30 * time.Second
+	// maxServices limits Request.Services.
+	maxServices = 128
+)
 
 // TemplateClient is the part of LogsService that a Collector uses.
 type TemplateClient interface {
@@ -44,12 +46,12 @@ type Collector struct {
 	clients   Clients
 	knowledge *knowledge.Base
 	now       func() time.Time
-	cache     *cache
+	opened    *openedTraces
 }
 
-// New returns a Collector whose cache has an estimated size of at most maxCacheBytes.
-func New(clients Clients, base *knowledge.Base, now func() time.Time, maxCacheBytes int) *Collector {
-	return &Collector{clients: clients, knowledge: base, now: now, cache: newCache(maxCacheBytes, now)}
+// New returns a Collector whose opened traces have an estimated size of at most maxOpenedBytes.
+func New(clients Clients, base *knowledge.Base, now func() time.Time, maxOpenedBytes int) *Collector {
+	return &Collector{clients: clients, knowledge: base, now: now, opened: newOpenedTraces(maxOpenedBytes, now)}
 }
 
 // AllTraces is the value of Request.AttributesSince that precedes all traces.
@@ -68,21 +70,20 @@ type Request struct {
 	Unrevised bool
 	// Baselines lists further ranges to include, such as the time before a long incident.
 	Baselines []evidence.Range
-	// Causes and Services list the IDs of the entities that must not be omitted, most important first. Causes are
-	// read with their neighborhood.
-	Causes, Services []string
+	// Services lists the IDs of the harmed entities, most important first. They have their earlier ledger and the series of
+	// their instances and operations, and are read first if a limit is reached.
+	Services []string
 	// Checkpoint becomes Snapshot.Checkpoint. It has seen the windows up to CheckpointTime.
 	Checkpoint     []byte
 	CheckpointTime evidence.Time
 	// Seen, if set, lets Ledger omit the windows that the caller has already judged.
 	Seen Position
-	// Omitted lists the services whose metrics Series does not need.
-	Omitted []string
 	// AttributesSince, if set, adds the attributes of the sampled traces that start after it. Other traces
-	// have them only if they are cached. If services are omitted, other traces are not read at all.
+	// have them only if they were opened with them.
 	AttributesSince evidence.Time
-	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
-	Fresh bool
+	// IsAdHoc is true for the request of a user. The harmed services are then unknown, so all have their earlier ledger. All
+	// traces are opened again, because those that are kept may have been deleted.
+	IsAdHoc bool
 }
 
 // collection holds the state of one call to Collect.
@@ -90,18 +91,10 @@ type collection struct {
 	Request
 	clients   Clients
 	knowledge *knowledge.Base
-	cache     *cache
+	opened    *openedTraces
 	tenant    string
 	updates   *evidencev1.ListUpdatesResponse
 	input     snapshot.Input
-	// near has the sorted entities whose earlier ledger is read if services are omitted.
-	near []string
-	// preferred has the IDs of the entities that are read first if a limit is reached.
-	preferred []string
-	// traced has the entities whose traces are needed if services are omitted.
-	traced []string
-	// reachesHarm tells for each entry whether its traces are needed. If it is nil, all are.
-	reachesHarm map[operation]bool
 }
 
 // Collect returns a snapshot of the context's tenant. It fails if series cannot be read, and adds a
@@ -112,35 +105,22 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 		return nil, err
 	}
 
-	// The cache holds much of what an interrupted call has read.
+	// The opened traces are much of what an interrupted call has read.
 	defer func() {
 		if errors.Is(context.Cause(ctx), membudget.ErrCritical) {
-			c.cache.forget(run.tenant)
+			c.Forget(run.tenant)
 		}
 	}()
-
-	if run.input.Ledger, err = run.readRecentLedger(ctx); err != nil {
-		return nil, err
-	}
-
-	run.selectServices()
-
-	if run.isIdle() {
-		run.discardRecentLedger()
-	}
-
-	if err := run.addEarlierLedger(ctx); err != nil {
-		return nil, err
-	}
 
 	if err := run.readSeries(ctx, true); err != nil {
 		return nil, err
 	}
 
-	if !run.isIdle() {
-		run.readTraces(ctx)
+	if err := run.readLedger(ctx); err != nil {
+		return nil, err
 	}
 
+	run.readTraces(ctx)
 	run.warn("Kubernetes events", run.readEvents(ctx, run.activeStrata(evidence.Logs)))
 
 	return run.finish(ctx)
@@ -153,8 +133,6 @@ func (c *Collector) Series(ctx context.Context, req Request) (*evidence.Snapshot
 	if err != nil {
 		return nil, err
 	}
-
-	run.preferred = run.Services
 
 	if err := run.readSeries(ctx, false); err != nil {
 		return nil, err
@@ -169,8 +147,7 @@ func (c *Collector) newCollection(ctx context.Context, req Request) (*collection
 		return nil, err
 	}
 
-	run := &collection{Request: req, clients: c.clients, knowledge: c.knowledge, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
-	run.Causes = c.withAliases(req.Causes)
+	run := &collection{Request: req, clients: c.clients, knowledge: c.knowledge, opened: c.opened, tenant: tenant.FromContext(ctx), updates: updates}
 	run.Services = c.withAliases(req.Services)
 	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now()), Aliases: c.knowledge.Aliases}
 
@@ -181,17 +158,21 @@ func (c *Collector) newCollection(ctx context.Context, req Request) (*collection
 		run.input.AsOf = req.Range.End
 	}
 
-	if req.Fresh {
-		run.cache = newCache(0, c.now)
+	if req.IsAdHoc {
+		run.opened = newOpenedTraces(0, c.now)
 	}
 
 	return run, nil
 }
 
-// withAliases returns some IDs in their order, each with its aliases.
+// withAliases returns the first maxServices distinct IDs in their order, with their aliases.
 func (c *Collector) withAliases(ids []string) (all []string) {
 	for _, id := range ids {
-		all = appendNew(all, c.knowledge.WithAliases([]string{id})...)
+		for _, alias := range c.knowledge.WithAliases([]string{id}) {
+			if alias != "" && len(all) < maxServices && !slices.Contains(all, alias) {
+				all = append(all, alias)
+			}
+		}
 	}
 
 	return all
@@ -213,15 +194,9 @@ func (c *collection) finish(ctx context.Context) (*evidence.Snapshot, error) {
 func (c *collection) build() *evidence.Snapshot {
 	s := snapshot.Build(&c.input)
 	s.Checkpoint = c.Checkpoint
-	s.Omitted = c.Omitted
 	s.AttributesSince = c.AttributesSince
 
 	return s
-}
-
-// Forget discards the cached telemetry of a tenant.
-func (c *Collector) Forget(tenant string) {
-	c.cache.forget(tenant)
 }
 
 // warn marks the snapshot as partial if err is not nil.

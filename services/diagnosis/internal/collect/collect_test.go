@@ -1,13 +1,11 @@
 package collect
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -35,15 +33,15 @@ type fakeStores struct {
 	now       time.Time
 	traceErr  error
 	ledger    []*evidencev1.Series
-	metrics   []*evidencev1.Metric
-	// roots has the service of some traces, by their time.
-	roots map[int64]string
-	// children is the number of spans of a trace besides its root.
-	children int
+	// spanSeries, if set, replaces the series that are derived from spans.
+	spanSeries []*evidencev1.Series
+	metrics    []*evidencev1.Metric
 	// requests has those for other series than the ledger.
 	requests []*evidencev1.ReadSeriesRequest
-	// The number of points and strata that were read.
-	points, strata int
+	// strata counts the strata that were read.
+	strata int
+	// maxEvents, if set, limits the events of one response.
+	maxEvents int
 }
 
 const (
@@ -110,19 +108,22 @@ func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRe
 
 	f.requests = append(f.requests, proto.CloneOf(in))
 
+	if f.spanSeries != nil && in.GetSource() == spans {
+		return &evidencev1.ReadSeriesResponse{Series: f.spanSeries}, nil
+	}
+
 	start := in.GetRange().GetStart()
 	if in.GetHistory() {
 		start -= time.Minute.Milliseconds()
 	}
 
 	s := &evidencev1.Series{Resource: &evidencev1.Resource{ServiceId: tenant.FromContext(ctx)}, Signal: string(evidence.Items)}
-	if s.Times = f.times(in.GetSource(), cmp.Or(in.GetAfter(), start), in.GetRange().GetEnd()); len(s.GetTimes()) == 0 {
+	if s.Times = f.times(in.GetSource(), start, in.GetRange().GetEnd()); len(s.GetTimes()) == 0 {
 		return nil, nil
 	}
 
 	for _, t := range s.GetTimes() {
 		s.Values = append(s.Values, f.values[in.GetSource()][t])
-		f.points++
 	}
 	return &evidencev1.ReadSeriesResponse{Series: []*evidencev1.Series{s}}, nil
 }
@@ -135,23 +136,13 @@ func (f *fakeStores) SampleTraces(ctx context.Context, in *evidencev1.SampleTrac
 	out := new(evidencev1.SampleTracesResponse)
 	times := f.times(traces, in.GetRange().GetStart(), in.GetRange().GetEnd())
 
-	for _, id := range in.GetTraceIds() {
-		t, _ := strconv.ParseInt(string(id), 10, 64)
-		times = append(times, t)
-	}
-
 	for _, t := range times {
-		span := &evidencev1.Span{Parent: -1, Entity: cmp.Or(f.roots[t], tenant.FromContext(ctx))}
+		span := &evidencev1.Span{Parent: -1, Entity: tenant.FromContext(ctx)}
 		if in.GetWithAttributes() {
 			span.Attributes = []*evidencev1.Attribute{{Key: "customer.id", Value: tenant.FromContext(ctx)}}
 		}
 
-		trace := &evidencev1.Trace{Id: fmt.Append(nil, t), Start: t, Weight: f.values[traces][t], Spans: []*evidencev1.Span{span}}
-		for range f.children {
-			trace.Spans = append(trace.Spans, &evidencev1.Span{Entity: span.GetEntity(), Name: "child"})
-		}
-
-		out.Traces = append(out.Traces, trace)
+		out.Traces = append(out.Traces, &evidencev1.Trace{Id: fmt.Append(nil, t), Start: t, Weight: f.values[traces][t], Spans: []*evidencev1.Span{span}})
 	}
 	return out, nil
 }
@@ -161,6 +152,12 @@ func (f *fakeStores) ListKubernetesEvents(_ context.Context, in *evidencev1.List
 	for _, t := range f.times(logs, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
 		out.Events = append(out.Events, &evidencev1.KubernetesEvent{Time: t, Kind: "Node", Name: "node1", Warning: true})
 	}
+
+	if f.maxEvents > 0 && len(out.GetEvents()) > f.maxEvents {
+		out.Events = out.GetEvents()[:f.maxEvents]
+		out.Truncated = true
+	}
+
 	return out, nil
 }
 
@@ -175,7 +172,7 @@ func collectFor(t require.TestingT, c *Collector, name string, req Request) *evi
 	return s
 }
 
-func TestCachedSnapshotEqualsFreshSnapshot(t *testing.T) {
+func TestKeptTracesEqualThoseThatAreOpenedAgain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f, c := newFakeStores()
 		f.watermark = int64(window(1000))
@@ -183,24 +180,24 @@ func TestCachedSnapshotEqualsFreshSnapshot(t *testing.T) {
 			f.write(rapid.IntRange(-10, 10).Draw(t, "window"), rapid.SliceOfN(rapid.SampledFrom([]evidencev1.Source{spans, logs, traces}), 0, 3).Draw(t, "sources")...)
 			name := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "tenant")
 			req := Request{Range: windows(rapid.IntRange(-1, 2).Draw(t, "start"), rapid.IntRange(8, 10).Draw(t, "end")), Baselines: []evidence.Range{windows(0, 3)}}
-			cached := collectFor(t, c, name, req)
-			req.Fresh = true
-			require.Equal(t, collectFor(t, c, name, req), cached)
+			kept := collectFor(t, c, name, req)
+			req.IsAdHoc = true
+			require.Equal(t, collectFor(t, c, name, req), kept)
 		}
 	})
 }
 
-func TestSlidingRangeReadsOnlyNewData(t *testing.T) {
+func TestSlidingRangeOpensOnlyNewTraces(t *testing.T) {
 	f, c := newFakeStores()
 	for n := range 101 {
 		f.write(n, spans, traces)
 	}
 	collectFor(t, c, "a", Request{Range: windows(0, 100)})
 
-	f.points, f.strata = 0, 0
+	f.strata = 0
 	f.write(101, spans, traces)
 	require.Len(t, collectFor(t, c, "a", Request{Range: windows(1, 101)}).Traces, 102)
-	require.Equal(t, []int{2, 1}, []int{f.points, f.strata})
+	require.Equal(t, 1, f.strata)
 }
 
 func TestBaselineAddsSeriesAndTraces(t *testing.T) {
@@ -214,7 +211,7 @@ func TestBaselineAddsSeriesAndTraces(t *testing.T) {
 	require.Len(t, s.Traces, 2)
 }
 
-func TestTraceErrorIsWarningAndNotCached(t *testing.T) {
+func TestTraceErrorIsWarningAndNotKept(t *testing.T) {
 	f, c := newFakeStores()
 	f.write(1, spans, traces)
 	f.traceErr = errors.New("unavailable")
@@ -251,21 +248,40 @@ func TestUpdatesMergesRangesSinceCursor(t *testing.T) {
 	require.Equal(t, map[string][]evidence.Range{"a": {windows(0, 2), windows(8, 9)}}, got)
 }
 
-func TestCacheEvictsLeastRecentlyUsedAndIdleEntries(t *testing.T) {
+func TestLeastRecentlyUsedAndIdleStrataAreEvicted(t *testing.T) {
 	now := time.Unix(0, 0)
-	c := newCache(2*entryBytes, func() time.Time { return now })
+	opened := newOpenedTraces(2*stratumBytes, func() time.Time { return now })
 
 	for _, name := range []string{"a", "b", "a", "c"} {
-		c.put(c.get(cacheKey{tenant: name}), name, 0, 0)
+		opened.put(stratum{key: stratumKey{tenant: name}, sizeBytes: stratumBytes})
 	}
-	require.ElementsMatch(t, []cacheKey{{tenant: "a"}, {tenant: "c"}}, slices.Collect(maps.Keys(c.byKey)))
 
-	now = now.Add(2 * maxCacheIdle)
-	c.expire()
-	require.Zero(t, c.sizeBytes)
+	require.ElementsMatch(t, []stratumKey{{tenant: "a"}, {tenant: "c"}}, slices.Collect(maps.Keys(opened.byKey)))
+
+	now = now.Add(2 * maxStratumIdle)
+	opened.expire()
+	require.Zero(t, opened.sizeBytes)
 }
 
-func TestSampleThatExceedsTheCacheIsPartlyReused(t *testing.T) {
+func TestEventsThatExceedOneResponseAreReadInParts(t *testing.T) {
+	f, c := newFakeStores()
+	for n := 1; n <= 120; n++ {
+		f.write(n, logs)
+	}
+
+	req := Request{Range: windows(0, 120)}
+	want := collectFor(t, c, "a", req)
+	require.NotEmpty(t, want.Changes)
+
+	// A minute has 12 events.
+	f.maxEvents = 12
+	require.Equal(t, want, collectFor(t, c, "a", req))
+
+	f.maxEvents = 11
+	require.Equal(t, []string{"Kubernetes events are incomplete: the scan limit was reached."}, collectFor(t, c, "a", req).Warnings)
+}
+
+func TestSampleThatExceedsItsMemoryIsPartlyReused(t *testing.T) {
 	f, c := newFakeStores()
 	for n := range 101 {
 		f.write(n, spans, traces)
@@ -275,7 +291,7 @@ func TestSampleThatExceedsTheCacheIsPartlyReused(t *testing.T) {
 	want := collectFor(t, c, "a", req)
 	all := f.strata
 
-	c.cache = newCache(c.cache.sizeBytes/2, c.now)
+	c.opened = newOpenedTraces(c.opened.sizeBytes/2, c.now)
 	collectFor(t, c, "a", req)
 
 	f.strata = 0
@@ -283,7 +299,7 @@ func TestSampleThatExceedsTheCacheIsPartlyReused(t *testing.T) {
 	require.InDelta(t, all/2, f.strata, float64(all)/10)
 }
 
-func TestCacheLastsFromOneAnalysisToTheNext(t *testing.T) {
+func TestOpenedTracesLastFromOneAnalysisToTheNext(t *testing.T) {
 	f, c := newFakeStores()
 	f.write(1, spans, traces)
 
@@ -326,7 +342,7 @@ func TestAttributesAreReadOnRequestAndPerTenant(t *testing.T) {
 
 	read := f.strata
 	attributes("a", Request{AttributesSince: AllTraces})
-	require.Equal(t, read, f.strata, "attributes are cached")
+	require.Equal(t, read, f.strata, "attributes are kept")
 }
 
 func TestLongRangeKeepsItsStrataAsItGrows(t *testing.T) {

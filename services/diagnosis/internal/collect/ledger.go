@@ -2,15 +2,16 @@ package collect
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
 )
 
-// minRecent is the shortest time from which the call graph is derived.
-const minRecent = 5 * time.Minute
+// usualTime is the time before the checkpoint from which the ledger of all services is read. It shows the usual requests to an
+// entry that falls silent.
+const usualTime = 5 * time.Minute
 
 // Position describes the windows up to a time, as they were at a revision. That is a cursor of Updates.
 type Position struct {
@@ -35,19 +36,14 @@ func (c *Collector) Ledger(ctx context.Context, req Request) (*evidence.Snapshot
 		run.input.Range.Start = req.Seen.Time
 		read.Range.Start = int64(req.Seen.Time)
 	case run.needsWholeLedger():
-		read.Range.Start = int64(floor(req.Range.Start, startAlignment))
 		read.History = true
 	default:
 		read.Range.Start = int64(req.CheckpointTime)
 	}
 
-	// Adding a few windows to each cached series would cost more than reading them.
-	set, err := run.refreshSeries(ctx, read, seriesSet{})
-	if err != nil {
+	if run.input.Ledger, err = run.read(ctx, read); err != nil {
 		return nil, err
 	}
-
-	run.input.Ledger = set.series
 
 	return run.build(), nil
 }
@@ -58,43 +54,49 @@ func (c *collection) canResume() bool {
 	return isInRange && !c.changed(evidencev1.Source_SOURCE_SPANS, evidence.Range{End: c.Seen.Time}, c.Seen.Revision)
 }
 
-// recentStart returns the time after which the ledger of all services is read.
-func (c *collection) recentStart() evidence.Time {
-	start := min(c.CheckpointTime, c.Range.End.Add(-minRecent))
+// needsWholeLedger reports whether detection has yet to see windows before the range.
+func (c *collection) needsWholeLedger() bool { return c.CheckpointTime < c.Range.Start }
 
-	return floor(max(start, c.Range.Start), startAlignment)
-}
-
-// needsWholeLedger reports whether detection has yet to see windows before recentStart.
-func (c *collection) needsWholeLedger() bool { return c.CheckpointTime < c.recentStart() }
-
-func (c *collection) readRecentLedger(ctx context.Context) ([]*snapshot.Series, error) {
-	return c.readSliding(ctx, newLedgerRequest(), evidence.Range{Start: c.recentStart(), End: c.Range.End})
-}
-
-func (c *collection) discardRecentLedger() {
-	c.cache.discard(c.seriesKey(newLedgerRequest(), c.recentStart()))
-}
-
-// addEarlierLedger adds the ledger before recentStart to the input. The profiles stand for that of omitted services.
-func (c *collection) addEarlierLedger(ctx context.Context) error {
+// readLedger sets the ledger of the input, whose series must have been read. Before the checkpoint, the profiles stand for the
+// ledger of a healthy service.
+func (c *collection) readLedger(ctx context.Context) (err error) {
 	req := newLedgerRequest()
-
-	if len(c.Omitted) > 0 && !c.needsWholeLedger() {
-		req.Services = c.near
-		req.Exclusive = true
-	}
-
-	if req.GetExclusive() && len(c.near) == 0 {
-		return nil
-	}
-
 	req.History = true
 
-	earlier, err := c.readUntil(ctx, req, c.recentStart())
-	c.input.Ledger = overlay(c.input.Ledger, earlier)
+	if c.needsWholeLedger() || c.IsAdHoc {
+		c.input.Ledger, err = c.readWithBaselines(ctx, req, c.Range)
+		return err
+	}
+
+	recent := newLedgerRequest()
+	recent.Range = toProto(evidence.Range{Start: c.CheckpointTime.Add(-usualTime), End: c.Range.End})
+
+	req.Services = slices.Concat(c.Services, c.idleServices())
+	req.Exclusive = true
+
+	if c.input.Ledger, err = c.read(ctx, recent); err != nil || len(req.GetServices()) == 0 {
+		return err
+	}
+
+	harmed, err := c.readWithBaselines(ctx, req, c.Range)
+	c.input.Ledger = overlay(harmed, c.input.Ledger)
 
 	return err
+}
+
+// idleServices returns up to maxServices that have had no request since the checkpoint. Only their earlier ledger shows whether
+// that is harm.
+func (c *collection) idleServices() (ids []string) {
+	for i := range c.input.Series {
+		s := &c.input.Series[i]
+		isTotal := s.Signal == evidence.Requests && s.Peer == "" && s.Operation == "" && s.Instance == ""
+
+		if isTotal && s.Times[len(s.Times)-1] <= c.CheckpointTime && len(ids) < maxServices {
+			ids = append(ids, s.Entity)
+		}
+	}
+
+	return ids
 }
 
 func newLedgerRequest() *evidencev1.ReadSeriesRequest {

@@ -3,10 +3,8 @@ package collect
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -15,32 +13,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
 )
 
-// startAlignment rounds the start of a read, so that a sliding range reuses its cached history.
-const startAlignment = 5 * time.Minute
-
-// seriesSet holds the result of one request up to a time.
-type seriesSet struct {
-	series []*snapshot.Series // immutable, and sorted by ID
-	end    evidence.Time
-	// omitted and exclusive are the services of the request.
-	omitted, exclusive []string
-	selection          uint64
-	warnings           []string
-	sizeBytes          int
-}
-
-func (s *seriesSet) hasServicesOf(req *evidencev1.ReadSeriesRequest) bool {
-	return slices.Equal(s.omitted, req.GetOmittedServices()) && slices.Equal(s.exclusive, exclusiveServices(req))
-}
-
-func exclusiveServices(req *evidencev1.ReadSeriesRequest) []string {
-	if !req.GetExclusive() {
-		return nil
-	}
-	return req.GetServices()
-}
-
-// readSeries sets the series of the input. Without history, it reads only those of the preferred services.
+// readSeries sets the series of the input. Without history, it reads only those of Request.Services.
 func (c *collection) readSeries(ctx context.Context, withHistory bool) error {
 	metrics, err := c.newMetricsRequest(ctx)
 	if err != nil {
@@ -56,12 +29,11 @@ func (c *collection) readSeries(ctx context.Context, withHistory bool) error {
 	var all []*snapshot.Series
 
 	for _, req := range requests {
-		req.Services = c.preferred
-		req.OmittedServices = c.Omitted
+		req.Services = c.Services
 		req.History = withHistory
 		req.Exclusive = !withHistory
 
-		series, err := c.readUntil(ctx, req, c.Range.End)
+		series, err := c.readWithBaselines(ctx, req, c.Range)
 		if err != nil {
 			return err
 		}
@@ -117,33 +89,38 @@ func (c *collection) isDetected(m *evidencev1.Metric) bool {
 	return gauge.IsRead(meaning) && meaning.Scope == ""
 }
 
-// readUntil returns the series that req selects in the range up to a time and in the baselines, sorted by ID.
-func (c *collection) readUntil(ctx context.Context, req *evidencev1.ReadSeriesRequest, end evidence.Time) ([]*snapshot.Series, error) {
-	all, err := c.readSliding(ctx, req, evidence.Range{Start: floor(c.Range.Start, startAlignment), End: end})
+// readWithBaselines returns the series that req selects in r and in the baselines, sorted by ID.
+func (c *collection) readWithBaselines(ctx context.Context, req *evidencev1.ReadSeriesRequest, r evidence.Range) ([]*snapshot.Series, error) {
+	req.Range = toProto(r)
+
+	all, err := c.read(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 
+	covered := r
+	if req.GetHistory() {
+		covered.Start = r.Start.Add(-evidence.History)
+	}
+
 	req.History = false
 
-	for _, r := range Union(slices.Clone(c.Baselines)) {
-		baseline, err := c.read(ctx, req, r)
+	for _, baseline := range Union(slices.Clone(c.Baselines)) {
+		if covered.Start <= baseline.Start && baseline.End <= covered.End {
+			continue
+		}
+
+		req.Range = toProto(baseline)
+
+		earlier, err := c.read(ctx, req)
 		if err != nil {
 			return nil, err
 		}
 
-		all = overlay(baseline, all)
+		all = overlay(earlier, all)
 	}
 
 	return all, nil
-}
-
-// readSliding is like read for a range that advances in steps of startAlignment, and so does not return to its
-// previous start.
-func (c *collection) readSliding(ctx context.Context, req *evidencev1.ReadSeriesRequest, r evidence.Range) ([]*snapshot.Series, error) {
-	c.cache.discard(c.seriesKey(req, r.Start.Add(-startAlignment)))
-
-	return c.read(ctx, req, r)
 }
 
 // overlay merges two lists that are sorted by ID. Where both have points, it uses those of top.
@@ -170,95 +147,27 @@ func overlay(top, base []*snapshot.Series) []*snapshot.Series {
 	return append(merged, base...)
 }
 
-// seriesKey returns the key of the result of req from a start. Requests for different neighborhoods have the same
-// key, so that one replaces its predecessor.
-func (c *collection) seriesKey(req *evidencev1.ReadSeriesRequest, start evidence.Time) cacheKey {
-	kind := fmt.Sprint(req.GetSource(), req.GetView(), req.GetHistory(), req.GetExclusive())
-
-	return cacheKey{c.tenant, kind, start}
-}
-
-// read returns the result of req in r, sorted by ID. It reads only the points after the first change.
-func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest, r evidence.Range) ([]*snapshot.Series, error) {
-	req.Range = toProto(r)
-	req.After = 0
-
-	key := c.seriesKey(req, r.Start)
-	entry := c.cache.get(key)
-	set, _ := entry.value.(seriesSet)
-
-	if !set.hasServicesOf(req) {
-		c.cache.discard(key)
-		entry = c.cache.get(key)
-		set = seriesSet{}
-	}
-
-	valid := c.unchangedUntil(req.GetSource(), evidence.Range{End: min(set.end, r.End)}, entry.revision)
-	if valid < r.End || set.end != r.End || set.selection != 0 {
-		if valid > r.Start {
-			req.After = int64(valid) - 1 // a point just after valid is stored at that millisecond
-		}
-
-		var err error
-		if set, err = c.refreshSeries(ctx, req, set); err != nil {
-			return nil, err
-		}
-
-		set.sizeBytes = snapshot.ShareColumns(set.series)
-	}
-
-	if !c.isIdle() {
-		c.cache.put(entry, set, set.sizeBytes, c.updates.GetRevision())
-	}
-
-	c.input.Warnings = append(c.input.Warnings, set.warnings...)
-
-	return set.series, nil
-}
-
-// refreshSeries returns the points of old up to req.After, followed by the stored ones.
-func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeriesRequest, old seriesSet) (seriesSet, error) {
+// read returns the result of req, sorted by ID.
+func (c *collection) read(ctx context.Context, req *evidencev1.ReadSeriesRequest) ([]*snapshot.Series, error) {
 	out, err := call(ctx, "read series", c.clients.Series.ReadSeries, req)
 	if err != nil {
-		return seriesSet{}, err
+		return nil, err
 	}
 
-	if req.GetAfter() != 0 && out.GetSelection() != old.selection {
-		req.After = 0
-		return c.refreshSeries(ctx, req, old) // only its meanings remain
-	}
+	c.input.Warnings = append(c.input.Warnings, out.GetWarnings()...)
 
-	kept := make([]*snapshot.Series, 0, len(old.series))
-	meanings := map[uint64]*semantics.Meaning{}
-
-	for _, s := range old.series {
-		if s.Meaning != nil {
-			meanings[s.ID] = s.Meaning
-		}
-		if earlier := s.Until(evidence.Time(req.GetAfter())); len(earlier.Times) > 0 {
-			kept = append(kept, &earlier)
-		}
-	}
-
-	read := make([]*snapshot.Series, len(out.GetSeries()))
+	all := make([]*snapshot.Series, len(out.GetSeries()))
 
 	for i, stored := range out.GetSeries() {
 		s := snapshot.NewSeries(req.GetSource(), stored)
-		s.Meaning = meanings[s.ID]
-
-		if s.Meaning == nil && s.Signal == "" {
+		if s.Signal == "" {
 			s.Meaning = s.Resolve(c.knowledge.Metrics)
 		}
 
-		read[i] = &s
+		all[i] = &s
 	}
 
-	slices.SortFunc(read, func(a, b *snapshot.Series) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b *snapshot.Series) int { return cmp.Compare(a.ID, b.ID) })
 
-	set := seriesSet{
-		series: overlay(read, kept), end: evidence.Time(req.GetRange().GetEnd()),
-		omitted: req.GetOmittedServices(), exclusive: exclusiveServices(req),
-		selection: out.GetSelection(), warnings: out.GetWarnings(),
-	}
-	return set, nil
+	return all, nil
 }

@@ -2,7 +2,6 @@ package collect
 
 import (
 	"context"
-	"encoding/hex"
 	"maps"
 	"slices"
 	"time"
@@ -14,23 +13,27 @@ import (
 )
 
 const (
-	// Traces are sampled and cached in strata of this length, aligned to the Unix epoch.
+	// Traces are sampled in strata of this length, aligned to the Unix epoch.
 	stratumLength = 10 * time.Second
-	strataKind    = "traces"
 	// A stratum has up to baseQuota traces, which show who answers at an address and whether requests hang. Around harm
 	// it has up to harmQuota, with their attributes, for examples and cohorts.
 	baseQuota, harmQuota = 16, 64
 	// maxStrata limits the strata of each quota. Beyond it, strata are skipped.
 	maxStrata = 128
-	// historyStrata is the history of a large system. Its traces are read only after it has a suspect, and each
-	// stratum then delays a diagnosis.
-	historyStrata = int(5 * time.Minute / stratumLength)
+	// stratumBytes is the size of a stratum without its traces.
+	stratumBytes = 256
 )
 
 // stratum is the sample of one stratum.
 type stratum struct {
-	traces []snapshot.Trace
-	quota  int
+	key    stratumKey
+	traces []snapshot.Trace // immutable
+	// quota is 0 if the stratum has not been sampled.
+	quota     int
+	sizeBytes int
+	// revision is the latest one at which the sample was known to be current.
+	revision      uint64
+	sampled, used time.Time
 	// end is the latest end of a span. validUntil, if set, is the latest time at which the spans that were omitted did not exist yet.
 	end, validUntil evidence.Time
 }
@@ -72,226 +75,101 @@ func (st stratum) isValidAt(t evidence.Time) bool {
 	return st.end <= t && (st.validUntil == 0 || t <= st.validUntil)
 }
 
-// sampler reads strata. It stops calling the service after its first error.
-type sampler struct {
-	*collection
-	// until, if set, omits the spans that end later.
-	until evidence.Time
-	err   error
-}
-
+// readTraces sets the traces of the input. It stops calling the service after its first error.
 func (c *collection) readTraces(ctx context.Context) {
-	active := c.activeStrata(evidence.Spans)
-
-	if len(c.Omitted) > 0 {
-		c.reachesHarm = entriesReaching(c.input.Ledger, c.traced)
-		c.limitHistory(active)
-	}
-
-	s := sampler{collection: c}
-
-	starts := slices.Sorted(maps.Keys(active))
-	healthy := len(slices.DeleteFunc(slices.Clone(starts), func(start evidence.Time) bool { return s.needsAttributes(stratumRange(start)) }))
+	starts := slices.Sorted(maps.Keys(c.activeStrata(evidence.Spans)))
+	healthy := len(slices.DeleteFunc(slices.Clone(starts), c.needsAttributes))
 	starts = slices.Concat(planSample(starts[:healthy]), planSample(starts[healthy:]))
 
-	if c.Replay {
-		s.until = c.Range.End
-	}
-
-	// If the strata exceed the cache, each put would otherwise evict the one that is needed next.
-	entries := make([]cacheEntry, len(starts))
+	// If not all strata can be kept, each put would otherwise evict the one that is needed next.
+	strata := make([]stratum, len(starts))
 	for i, start := range starts {
-		entries[i] = c.cache.get(cacheKey{c.tenant, strataKind, start})
+		strata[i] = c.opened.get(stratumKey{tenant: c.tenant, start: start})
 	}
 
-	for i, entry := range entries {
-		entries[i] = cacheEntry{} // a stratum that is read again must not be held twice
+	var err error
 
-		if entry.value == nil && s.isDeferred(entry.key.start) {
-			continue
-		}
+	for i := range strata {
+		st := &strata[i]
 
-		for _, t := range s.update(ctx, entry) {
-			if s.isRelevant(&t) && !t.IsSummary() {
-				c.input.Traces = append(c.input.Traces, t)
-			} else {
-				c.input.OtherTraces = append(c.input.OtherTraces, t)
+		if !c.isCurrent(st) {
+			if err == nil {
+				*st, err = c.sample(ctx, st.key)
+			}
+			if err != nil {
+				continue
 			}
 		}
+
+		st.revision = c.updates.GetRevision()
+		c.opened.put(*st)
+		c.input.Traces = append(c.input.Traces, st.traces...)
 	}
 
-	c.warn("Traces", s.err)
-}
-
-// limitHistory removes the strata before the range, except for the last historyStrata and those of the baselines.
-func (c *collection) limitHistory(active map[evidence.Time]bool) {
-	starts := slices.Sorted(maps.Keys(active))
-	beforeRange, _ := slices.BinarySearch(starts, c.Range.Start)
-
-	for _, start := range starts[:max(0, beforeRange-historyStrata)] {
-		if r := stratumRange(start); !slices.ContainsFunc(c.Baselines, r.Overlaps) {
-			delete(active, start)
-		}
-	}
-}
-
-// isDeferred reports whether the stratum with a start precedes the baseline of the harm in a large system.
-func (s *sampler) isDeferred(start evidence.Time) bool {
-	return len(s.Omitted) > 0 && stratumRange(start).End <= s.AttributesSince
+	c.warn("Traces", err)
 }
 
 func stratumRange(start evidence.Time) evidence.Range {
 	return evidence.Range{Start: start, End: start.Add(stratumLength)}
 }
 
-// update returns the current traces of the stratum of a cache entry.
-func (s *sampler) update(ctx context.Context, entry cacheEntry) []snapshot.Trace {
-	r := stratumRange(entry.key.start)
-	st, _ := entry.value.(stratum)
-
-	hasChanged := s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision)
-	isRead := st.quota < s.quotaOf(r) || hasChanged || !st.isValidAt(s.until)
-
-	if isRead {
-		st = s.read(ctx, r)
+// until returns the time after which the spans that end are omitted, or 0.
+func (c *collection) until() evidence.Time {
+	if c.Replay {
+		return c.Range.End
 	}
 
-	st.traces = s.summarizeOthers(st.traces)
-
-	if s.err == nil {
-		st.traces = s.completeRelevant(ctx, r, st.traces)
-	}
-
-	// A trace that has changed without an update is sampled again.
-	if !isRead && s.err == nil && s.lacksSpans(st.traces) {
-		return s.update(ctx, cacheEntry{key: entry.key, created: entry.created})
-	}
-
-	sizeBytes := 0
-
-	for i := range st.traces {
-		sizeBytes += st.traces[i].SizeBytes()
-	}
-
-	if isIncomplete := isRead && s.err != nil; !isIncomplete {
-		s.cache.put(entry, st, sizeBytes, s.updates.GetRevision())
-	}
-
-	return st.traces
+	return 0
 }
 
-// summarizeOthers returns traces, or a copy in which only the relevant ones have their spans.
-func (s *sampler) summarizeOthers(traces []snapshot.Trace) []snapshot.Trace {
-	if s.reachesHarm == nil {
-		return traces
-	}
+func (c *collection) isCurrent(st *stratum) bool {
+	hasChanged := c.changed(evidencev1.Source_SOURCE_STORED_TRACES, stratumRange(st.key.start), st.revision)
 
-	traces = slices.Clone(traces)
-
-	for i := range traces {
-		if t := &traces[i]; !t.IsSummary() && !s.isRelevant(t) {
-			*t = t.Summarize()
-		}
-	}
-	return traces
+	return st.quota >= c.quotaOf(st.key.start) && !hasChanged && st.isValidAt(c.until())
 }
 
-// completeRelevant returns the traces of a stratum, or a copy in which the relevant ones have their spans and, if the
-// request needs them, their attributes.
-func (s *sampler) completeRelevant(ctx context.Context, stratum evidence.Range, traces []snapshot.Trace) []snapshot.Trace {
-	req := &evidencev1.SampleTracesRequest{Limit: harmQuota, WithAttributes: s.needsAttributes(stratum), Until: int64(s.until)}
-
-	for i := range traces {
-		t := &traces[i]
-		lacksAttributes := req.GetWithAttributes() && !t.HasAttributes && len(t.Spans) > 0
-
-		if (t.IsSummary() || lacksAttributes) && s.isRelevant(t) {
-			id, _ := hex.DecodeString(t.ID) // encoded by package snapshot
-			req.TraceIds = append(req.TraceIds, id)
-		}
-	}
-
-	if len(req.TraceIds) == 0 {
-		return traces
-	}
-
-	var out *evidencev1.SampleTracesResponse
-
-	out, s.err = call(ctx, "read sampled traces", s.clients.Traces.SampleTraces, req)
-	traces = slices.Clone(traces)
-	snapshot.SetSpans(traces, req, out.GetTraces())
-
-	return traces
+// needsAttributes reports whether the stratum with a start is near harm.
+func (c *collection) needsAttributes(start evidence.Time) bool {
+	return c.AttributesSince != 0 && stratumRange(start).End > c.AttributesSince
 }
 
-func (s *sampler) lacksSpans(traces []snapshot.Trace) bool {
-	return slices.ContainsFunc(traces, func(t snapshot.Trace) bool { return t.IsSummary() && s.isRelevant(&t) })
-}
-
-// isRelevant reports whether t may concern a harm. A trace is selected by its entries alone, so that the sample of
-// an entry stays unbiased.
-func (s *sampler) isRelevant(t *snapshot.Trace) bool {
-	if s.reachesHarm == nil {
-		return true
-	}
-
-	hasEntry := false
-
-	for i := range t.Spans {
-		span := &t.Spans[i]
-		if !snapshot.IsEntry(span) {
-			continue
-		}
-
-		reaches, isEntry := s.reachesHarm[operation{service: span.Entity, name: span.Name}]
-		if reaches {
-			return true
-		}
-
-		hasEntry = hasEntry || isEntry || s.isOmitted(span.Entity)
-	}
-	return !hasEntry
-}
-
-func (s *sampler) needsAttributes(stratum evidence.Range) bool {
-	return s.AttributesSince != 0 && stratum.End > s.AttributesSince
-}
-
-func (s *sampler) quotaOf(stratum evidence.Range) int {
-	if s.needsAttributes(stratum) {
+func (c *collection) quotaOf(start evidence.Time) int {
+	if c.needsAttributes(start) {
 		return harmQuota
 	}
 
 	return baseQuota
 }
 
-// read samples the stored traces.
-func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
-	// If only some traces are relevant, it is cheaper to read those again.
-	withAttributes := s.needsAttributes(r) && s.reachesHarm == nil
+// sample opens the traces of a stratum.
+func (c *collection) sample(ctx context.Context, key stratumKey) (stratum, error) {
+	r, until := stratumRange(key.start), c.until()
+	st := stratum{key: key, quota: c.quotaOf(key.start), sizeBytes: stratumBytes, sampled: c.opened.now(), end: r.End}
 
-	st := stratum{quota: s.quotaOf(r), end: r.End}
-
-	var sample *evidencev1.SampleTracesResponse
-	if s.err == nil {
-		req := &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(st.quota), WithAttributes: withAttributes, Until: int64(s.until)}
-		sample, s.err = call(ctx, "sample traces", s.clients.Traces.SampleTraces, req)
+	out, err := call(ctx, "sample traces", c.clients.Traces.SampleTraces, &evidencev1.SampleTracesRequest{
+		Range: toProto(r), Limit: int32(st.quota), WithAttributes: c.needsAttributes(key.start), Until: int64(until),
+	})
+	if err != nil {
+		return stratum{}, err
 	}
 
-	st.traces = snapshot.NewTraces(sample.GetTraces(), withAttributes)
-	st.validUntil = evidence.Time(sample.GetNextEnd())
+	st.traces = snapshot.NewTraces(out.GetTraces())
+	st.validUntil = evidence.Time(out.GetNextEnd())
 
 	for i := range st.traces {
-		for j := range st.traces[i].Spans {
-			st.end = max(st.end, st.traces[i].End(&st.traces[i].Spans[j]))
+		t := &st.traces[i]
+		st.sizeBytes += t.SizeBytes()
+
+		for j := range t.Spans {
+			st.end = max(st.end, t.End(&t.Spans[j]))
 		}
 	}
 
 	// Traces that have yet to begin are omitted too.
-	if s.until != 0 && r.End > s.until {
-		st.validUntil = s.until
-		st.end = s.until
+	if until != 0 && r.End > until {
+		st.validUntil = until
+		st.end = until
 	}
 
-	return st
+	return st, nil
 }

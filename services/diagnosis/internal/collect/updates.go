@@ -18,7 +18,8 @@ const SettleTime = 10 * time.Second
 // call that returned cursor. A cursor stays valid across restarts, and 0 selects all telemetry. The
 // older a cursor is, the more unchanged time the ranges may include.
 func (c *Collector) Updates(ctx context.Context, cursor uint64) (ranges map[string][]evidence.Range, next uint64, err error) {
-	c.cache.expire()
+	c.opened.expire()
+
 	out, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{AfterRevision: cursor, AllTenants: true})
 	if err != nil {
 		return nil, cursor, err
@@ -64,20 +65,11 @@ func Union(ranges []evidence.Range) (merged []evidence.Range) {
 	return merged
 }
 
-// unchangedUntil returns the time up to which r has not been written since a revision.
-func (c *collection) unchangedUntil(source evidencev1.Source, r evidence.Range, revision uint64) evidence.Time {
-	until := r.End
-	for _, u := range c.updates.GetUpdates() {
-		if written := fromProto(u.GetRange()); u.GetSource() == source && u.GetRevision() > revision && written.Overlaps(r) {
-			until = min(until, written.Start)
-		}
-	}
-	return until
-}
-
 // changed reports whether r has been written since a revision.
 func (c *collection) changed(source evidencev1.Source, r evidence.Range, revision uint64) bool {
-	return c.unchangedUntil(source, r, revision) < r.End
+	return slices.ContainsFunc(c.updates.GetUpdates(), func(u *evidencev1.Update) bool {
+		return u.GetSource() == source && u.GetRevision() > revision && fromProto(u.GetRange()).Overlaps(r)
+	})
 }
 
 // complete returns Snapshot.Complete: the end of the data in the range, limited by the watermark

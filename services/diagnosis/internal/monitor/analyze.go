@@ -13,8 +13,10 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/security/redact"
@@ -26,7 +28,6 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
-	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -37,9 +38,7 @@ const (
 	// healthInterval is how often service states are assessed while no incident changes.
 	healthInterval = 15 * time.Second
 	// The time between analyses of healthy live data is proportional to their size.
-	waitPerSeries = 5 * time.Millisecond
-	// uncachedCostFactor applies to a large system, whose series are read again for each of them.
-	uncachedCostFactor = 3
+	waitPerSeries = 10 * time.Millisecond
 )
 
 var (
@@ -95,7 +94,7 @@ type taskRun struct {
 
 // findings is the result of analyzing one snapshot.
 type findings struct {
-	source.Reading
+	analysis.Input
 	model     rca.Model
 	detection *rca.Detection
 	// points is the most that a series has in the range of the task.
@@ -145,21 +144,18 @@ func (t *taskRun) request(r evidence.Range) collect.Request {
 // find reads and analyzes a snapshot.
 func (t *taskRun) find(ctx context.Context) (f findings, err error) {
 	req := t.request(t.snapshotRange)
-	req.Causes = slices.Clone(t.state.suspects.Causes)
-	req.Services = slices.Clone(t.state.suspects.Others)
+	req.Services = slices.Clone(t.state.harmed)
 	req.AttributesSince = t.state.attributesSince
 
-	if f.Reading, err = t.read(ctx, t.state, req, t.view); err != nil {
+	if f.Input, err = t.read(ctx, t.state, req, t.view); err != nil {
 		return f, err
 	}
-
-	t.state.suspects = f.Suspects
 
 	if err := ctx.Err(); err != nil {
 		return f, err
 	}
 
-	f.points = mostPoints(f.Whole, t.task.Range)
+	f.points = mostPoints(f.Snapshot, t.task.Range)
 	if t.task.Range.Duration() > schedule.MinChunk && f.points > densePoints {
 		return f, errDense
 	}
@@ -184,10 +180,16 @@ func (t *taskRun) find(ctx context.Context) (f findings, err error) {
 func (t *taskRun) step(ctx context.Context, f findings) (_ findings, err error) {
 	state := t.state
 
-	// An analysis that finds harmed requests is repeated with attributes, so that a new incident has its cohort.
+	wasRead := state.harmed
+
+	// An analysis that finds new harm is repeated, so that its incident has a baseline and a cohort.
+	state.harmed = harmedServices(f.detection)
 	state.attributesSince = attributesStart(f.detection.Runs)
 
-	if state.attributesSince != 0 && f.Snapshot.AttributesSince == 0 {
+	lacksService := slices.ContainsFunc(state.harmed, func(id string) bool { return !slices.Contains(wasRead, id) })
+	lacksAttributes := state.attributesSince != 0 && f.Snapshot.AttributesSince == 0
+
+	if lacksService || lacksAttributes {
 		if f, err = t.find(ctx); err != nil {
 			return f, err
 		}
@@ -256,7 +258,7 @@ func (t *taskRun) conclude(ctx context.Context, f findings) (outcome schedule.Ou
 	state.wakeTime = time.Time{}
 
 	if !isWaiting && !hasActiveIncident(f.detection.Runs) {
-		outcome.Wait = healthyInterval(f.Whole)
+		outcome.Wait = healthyInterval(f.Snapshot)
 		state.wakeTime = t.started.Add(max(outcome.Wait/anomalySpeedup, eventtime.Step))
 	}
 
@@ -268,10 +270,6 @@ func healthyInterval(s *evidence.Snapshot) time.Duration {
 	n := len(s.Series)
 	for i := range s.Entries {
 		n += len(s.Entries[i].Charges)
-	}
-
-	if len(s.Omitted) > 0 {
-		n *= uncachedCostFactor
 	}
 
 	return min(time.Duration(n)*waitPerSeries, schedule.MaxWait)
@@ -286,6 +284,34 @@ func hasActiveIncident(runs []rca.Run) bool {
 		}
 	}
 	return false
+}
+
+// harmedServices returns the IDs of the entities that have an open alert or a run. They may repeat.
+func harmedServices(d *rca.Detection) (ids []string) {
+	for _, a := range d.State.Alerts {
+		if a.Status != detect.Resolved {
+			ids = append(ids, servicesOf(a)...)
+		}
+	}
+
+	for _, r := range d.Runs {
+		ids = append(ids, r.Impact.Entities...)
+	}
+
+	return ids
+}
+
+// servicesOf returns the owner and the harmed services of an alert.
+func servicesOf(a *detect.Alert) []string {
+	ids := []string{entity.Identified(a.Owner)}
+
+	for _, m := range a.Members {
+		if !slices.Contains(ids, m.Service) {
+			ids = append(ids, m.Service)
+		}
+	}
+
+	return ids
 }
 
 // attributesStart returns the start of the baseline of the earliest harm in the request ledger, or 0 if there is none.
@@ -330,7 +356,7 @@ func mostPoints(s *evidence.Snapshot, r evidence.Range) (most int) {
 
 // assess updates the service states if f has the latest telemetry, not counting future timestamps.
 func (m *Monitor) assess(state *tenantState, f findings) {
-	s, now := f.Whole, m.deps.Now()
+	s, now := f.Snapshot, m.deps.Now()
 	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
 		return
 	}

@@ -62,8 +62,8 @@ func (t *taskRun) catchUp(ctx context.Context) error {
 			return err
 		}
 
-		detection := detect.Resume(in.Whole)
-		detection.Advance(in.Whole, next.End, incident.Dismissals(in.Known))
+		detection := detect.Resume(in.Snapshot)
+		detection.Advance(in.Snapshot, next.End, incident.Dismissals(in.Known))
 
 		if t.resumed, err = t.deps.Checkpoints.Add(t.task.Tenant, detection, next.End); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (t *taskRun) catchUp(ctx context.Context) error {
 
 // fold passes the ledger of f through detection, and adds a checkpoint if one is due. It returns the events.
 func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
-	s, dismissed := f.Whole, incident.Dismissals(f.Known)
+	s, dismissed := f.Snapshot, incident.Dismissals(f.Known)
 
 	// A state from the future would ignore all windows until then.
 	settled := min(s.Range.End, checkpointLimit(t.started, t.state.streams.endsAt(t.task.WriteTime))).Add(-checkpoint.Lag)
@@ -100,12 +100,7 @@ func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
 		}
 	}
 
-	if f.Detection != nil && !t.isReplay() { // only a replay needs the events
-		detection = f.Detection
-	} else {
-		events = append(events, detection.Advance(s, s.Range.End, dismissed)...)
-	}
-
+	events = append(events, detection.Advance(s, s.Range.End, dismissed)...)
 	t.setOrdinaryPause(s, detection)
 
 	return events, nil

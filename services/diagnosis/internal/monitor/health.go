@@ -42,7 +42,7 @@ func assessHealth(s *evidence.Snapshot, detection *rca.Detection, now time.Time)
 		hosts[e.ID] = e.Kind == evidence.Host
 	}
 
-	health := detection.Health(s, r)
+	health := detection.Health(r)
 	services := slices.DeleteFunc(health, func(h result.Health) bool { return hosts[h.Entity] })
 	return HealthReport{
 		Services: services,

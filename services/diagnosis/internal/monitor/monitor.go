@@ -1,7 +1,7 @@
 // Package monitor keeps the incidents and service states of all tenants up to date.
 //
-// Its work follows harm. An analysis passes the recent request ledger of all services through detection, and reads
-// other telemetry only near the suspects. Between analyses, it watches the ledger for new alerts.
+// Its work follows harm. An analysis passes the recent telemetry of all services through detection, and reads more of the
+// harmed ones. Between analyses, it watches the request ledger for new alerts.
 //
 // One goroutine polls and watches all tenants, and analyses run beside it as package schedule permits. Analyses are
 // idempotent, so a restart repeats those that followed the last checkpoint.
@@ -110,7 +110,7 @@ type tenantState struct {
 	steadySince, outageReported time.Time
 	// ordinaryPause is how long the tenant often sends nothing. It is 0 if it sends metrics, which never pause.
 	ordinaryPause time.Duration
-	// redactions is the value of store.View.Redactions to which health and the cache correspond.
+	// redactions is the value of store.View.Redactions to which health and the opened traces correspond.
 	redactions  int
 	invalidated []evidence.Time
 	// usual has the ongoing deviations that are no incidents, because earlier days had them too.
@@ -119,8 +119,9 @@ type tenantState struct {
 	assessed time.Time
 	// attributesSince is the next collect.Request.AttributesSince. It is 0 unless requests are harmed.
 	attributesSince evidence.Time
-	// suspects has those of the last snapshot, and those that the watch has found since.
-	suspects rca.Suspects
+	// harmed is the next collect.Request.Services. It has the harmed services of the last analysis, and those that the watch has
+	// found since.
+	harmed []string
 	// windows caches the input of package steady, by the end of each window.
 	windows     map[int64]*steady.Window
 	comparisons comparisons

@@ -54,11 +54,11 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 		return false, err
 	}
 
-	if events, err = t.withProvisionalEvents(ctx, found.Whole, events); err != nil {
+	if events, err = t.withProvisionalEvents(ctx, found.Snapshot, events); err != nil {
 		return false, err
 	}
 
-	detection := detect.Resume(found.Whole)
+	detection := detect.Resume(found.Snapshot)
 	at := t.task.Range.Start
 
 	for stops := 0; ; stops++ {
@@ -79,7 +79,7 @@ func (t *taskRun) replay(ctx context.Context, found findings, events []detect.Ev
 			return true, err
 		}
 
-		detection.Advance(found.Whole, settledAt(found.Whole, next), incident.Dismissals(found.Known))
+		detection.Advance(found.Snapshot, settledAt(found.Snapshot, next), incident.Dismissals(found.Known))
 
 		if err := t.stopAt(ctx, next, detection); err != nil {
 			return false, err
@@ -111,7 +111,7 @@ func (t *taskRun) withProvisionalEvents(ctx context.Context, s *evidence.Snapsho
 		return nil, err
 	}
 
-	provisional := detect.Resume(in.Whole).Advance(in.Whole, s.Range.End, incident.Dismissals(in.Known))
+	provisional := detect.Resume(in.Snapshot).Advance(in.Snapshot, s.Range.End, incident.Dismissals(in.Known))
 	all := slices.Concat(events, provisional)
 
 	for _, e := range events {

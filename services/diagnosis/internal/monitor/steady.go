@@ -35,7 +35,7 @@ const (
 
 // findSteadyHarm returns the runs of package steady that overlap the snapshot of f.
 func (t *taskRun) findSteadyHarm(ctx context.Context, f findings) (runs []rca.Run, err error) {
-	s := f.Whole
+	s := f.Snapshot
 
 	windows, err := t.readWindows(ctx, t.steadyRanges(s))
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
-	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -18,7 +17,7 @@ const maxUsual = 8
 
 // read returns the input for req. It includes the baseline of each usual deviation that continues in its range,
 // which would otherwise become normal and could then last for any time.
-func (m *Monitor) read(ctx context.Context, state *tenantState, req collect.Request, view store.View) (source.Reading, error) {
+func (m *Monitor) read(ctx context.Context, state *tenantState, req collect.Request, view store.View) (analysis.Input, error) {
 	r := req.Range
 	var known []incident.Known
 	for _, u := range state.usual {

@@ -83,9 +83,8 @@ func (m *Monitor) watchLedger(ctx context.Context, state *tenantState, written e
 	var news *detect.Alert
 
 	for _, a := range state.alerts {
-		state.suspects.AddAlert(a)
-
 		if !hasAlert(earlier, a) {
+			state.harmed = append(state.harmed, servicesOf(a)...)
 			news = a
 		}
 	}

@@ -245,7 +245,7 @@ func chartUnit(s *evidence.Series) string {
 	switch cmp.Or(s.Signal, s.Derived) {
 	case evidence.Requests, evidence.LogRecords, evidence.Items:
 		return "1/s"
-	case evidence.Errors, evidence.OwnErrors, evidence.ConnectErrors:
+	case evidence.Errors, evidence.OwnErrors:
 		return "1"
 	}
 

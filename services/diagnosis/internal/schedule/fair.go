@@ -94,7 +94,7 @@ func (s *Schedule) interval(q *queue, o Outcome, now time.Time) time.Duration {
 		return minInterval
 	}
 
-	own := min(max(liveCostFactor*q.liveCost, minInterval), maxInterval)
+	own := min(max(ownCostFactor*q.liveCost, minInterval), maxInterval)
 	if o.Wait == 0 {
 		return own
 	}

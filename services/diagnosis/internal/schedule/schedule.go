@@ -17,9 +17,11 @@ import (
 const (
 	// MaxLive is the longest range that counts as live, and the longest gap within one job.
 	MaxLive = 5 * time.Minute
-	// The interval between live analyses is liveCostFactor times their duration, within limits.
+	// The interval between the live analyses of a tenant is ownCostFactor times their duration, within limits.
 	minInterval, maxInterval = 5 * time.Second, 15 * time.Second
-	liveCostFactor           = 4
+	ownCostFactor            = 10
+	// liveCostFactor applies to the duration of the analyses of other tenants.
+	liveCostFactor = 4
 	// MaxWait limits Outcome.Wait. Service states expire soon after it.
 	MaxWait = 45 * time.Second
 	// A replay waits until it has not been written for quietTime, but at most for maxDelay.

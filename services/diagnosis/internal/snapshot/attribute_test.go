@@ -29,22 +29,16 @@ func TestDatabaseThatOnlyClientMetricsNameCanBeTheCause(t *testing.T) {
 	}
 
 	for name, test := range map[string]struct {
-		querySeconds, utilization float64
-		want                      string
+		querySeconds float64
+		want         string
 	}{
-		"slow queries":          {querySeconds: 0.9, utilization: 0.1, want: "postgresql@db"},
-		"slow code":             {querySeconds: 0.005, utilization: 0.1, want: "cart"},
-		"slightly slow queries": {querySeconds: 0.05, utilization: 0.1, want: "cart"},
-		"client without CPU":    {querySeconds: 0.5, utilization: 1, want: "cart"},
+		"slow queries": {querySeconds: 0.9, want: "postgresql@db"},
+		"slow code":    {querySeconds: 0.005, want: "cart"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cpu := step("jvm.cpu.recent_utilization", "1", nil, 0.1, test.utilization)
-			cpu.Counts = nil
-
 			in := Input{Range: evidence.Range{Start: first * 1000, End: last * 1000}, Complete: last * 1000, Series: []Series{
 				step("http.server.request.duration", "s", attrs{"http.response.status_code": "200"}, 0.02, 1),
 				step("db.client.operation.duration", "s", attrs{"db.system.name": "postgresql", "server.address": "db"}, 0.005, test.querySeconds),
-				cpu,
 			}}
 
 			incidents := rca.Analyze(Build(&in), rca.Model{})

@@ -25,13 +25,11 @@ type Input struct {
 	// Ledger has the series with the signal evidence.Ledger. They are not modified.
 	Ledger []*Series
 	// AsOf, if set, selects the charges that the ledger had at that time.
-	AsOf   evidence.Time
-	Traces []Trace
-	// OtherTraces are not part of the snapshot. They only show which service answers at an address.
-	OtherTraces []Trace
-	Templates   []*logsv1.LogTemplate
-	Events      []*evidencev1.KubernetesEvent
-	Watched     Watched
+	AsOf      evidence.Time
+	Traces    []Trace
+	Templates []*logsv1.LogTemplate
+	Events    []*evidencev1.KubernetesEvent
+	Watched   Watched
 	// Aliases is knowledge.Base.Aliases.
 	Aliases  map[string]string
 	Warnings []string

@@ -301,7 +301,7 @@ func TestTracesResolvePeersAndMergedTemplates(t *testing.T) {
 	rate := func(template string, first, last int64) Series {
 		return series(evidencev1.Source_SOURCE_LOGS, &evidencev1.Series{Resource: &resource{ServiceId: "web"}, Signal: "log_records", Name: template}, first, last, 5)
 	}
-	traces := NewTraces([]*evidencev1.Trace{call(1, ""), call(2, "cart")}, false)
+	traces := NewTraces([]*evidencev1.Trace{call(1, ""), call(2, "cart")})
 	s := build(t, Input{
 		Series: []Series{rate("old", 5, 10), rate("new", 10, 15)}, Traces: traces, Templates: []*logsv1.LogTemplate{{Id: "unused"}, {Id: "new", MergedIds: []string{"old"}}},
 	})
@@ -320,7 +320,7 @@ func TestCallWithoutPeerIsUnidentifiedDependency(t *testing.T) {
 		trace(1, &evidencev1.Span{Name: "mongo_profile", Unidentified: true}),
 		trace(2, &evidencev1.Span{Name: "GetCart", Callee: cartID}),
 		trace(3, &evidencev1.Span{Name: "GetCart", Unidentified: true}),
-	}, false)})
+	})})
 	const want = "unidentified mongo dependency of web"
 	require.Equal(t, []evidence.Edge{{Caller: "web", Callee: want}}, s.Edges)
 	require.Equal(t, want, s.Traces[0].Spans[1].Peer)

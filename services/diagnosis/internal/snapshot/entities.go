@@ -33,12 +33,10 @@ func newDirectory(in *Input) *directory {
 		responders: entity.Unique[target, string]{}, ids: map[[2]string]string{}, ledgerCallees: map[target]string{},
 	}
 
-	for _, traces := range [][]Trace{in.Traces, in.OtherTraces} {
-		for i := range traces {
-			for _, r := range traces[i].responses {
-				d.responders.Add(r.target, r.callee)
-				d.nodes[r.callee] = ""
-			}
+	for i := range in.Traces {
+		for _, r := range in.Traces[i].responses {
+			d.responders.Add(r.target, r.callee)
+			d.nodes[r.callee] = ""
 		}
 	}
 

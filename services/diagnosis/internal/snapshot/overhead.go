@@ -33,9 +33,6 @@ func findOverhead(in *Input) *overhead {
 	for i := range in.Series {
 		switch s := &in.Series[i]; {
 		case s.Meaning == nil:
-			if spanclass.IsExport([]byte(lastWord(s.Operation)), 0) {
-				o.receivers[s.Entity] = true
-			}
 		case strings.HasPrefix(s.Name, "otel.sdk.exporter."), strings.HasPrefix(s.Name, "otel_sdk_exporter_"):
 			o.addresses[s.callTarget()] = true
 		case strings.HasPrefix(s.Name, "otelcol"), measuresRequests(s) && !s.Meaning.Client && s.isExport():
@@ -53,6 +50,10 @@ func findOverhead(in *Input) *overhead {
 
 func (o *overhead) addSpan(s *evidence.Span) {
 	isClient := s.Kind == int(otlp.KindClient)
+
+	if s.Kind == int(otlp.KindServer) && spanclass.IsExport([]byte(lastWord(s.Name)), 0) {
+		o.receivers[s.Entity] = true
+	}
 
 	// A metric names an RPC by its method, with or without the service.
 	if s.Marks&spanclass.LongRunning != 0 {

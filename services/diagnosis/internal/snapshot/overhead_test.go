@@ -45,10 +45,11 @@ func TestMetricsOfExportsAndLongPollsAreNotEvidence(t *testing.T) {
 		"another method":   {series: []Series{metric(web, "rpc.client.duration", attrs{"rpc.method": "Submit"})}, spans: []*evidencev1.Span{poll}, kept: true},
 		"Collector":        {series: []Series{defaultPort, metric(web, "otelcol_exporter_sent_spans", nil)}, kept: true},
 		"proxy":            {series: []Series{defaultPort, metric(web, "http.server.request.duration", attrs{"http.route": "/v1/traces"})}, kept: true},
+		"traced receiver":  {series: []Series{defaultPort}, spans: []*evidencev1.Span{{Parent: -1, Entity: "web", Kind: 2, Name: "POST /v1/traces"}}, kept: true},
 		"received exports": {series: []Series{metric(web, "rpc.server.duration", attrs{"rpc.service": otlpService})}, kept: true},
 	} {
 		tested := c.series[0].Name
-		s := build(t, Input{Series: c.series, Traces: NewTraces([]*evidencev1.Trace{{Id: []byte{1}, Spans: c.spans}}, false)})
+		s := build(t, Input{Series: c.series, Traces: NewTraces([]*evidencev1.Trace{{Id: []byte{1}, Spans: c.spans}})})
 
 		kept := slices.ContainsFunc(s.Series, func(s evidence.Series) bool { return s.Name == tested })
 		require.Equal(t, c.kept, kept, name)

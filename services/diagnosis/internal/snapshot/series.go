@@ -68,19 +68,6 @@ func newDurations(in *evidencev1.Series) [][]evidence.Bucket {
 	return out
 }
 
-// Until returns s without the points after t.
-func (s Series) Until(t evidence.Time) Series {
-	_, n := s.Bounds(evidence.Range{End: t})
-	head := func(column []float64) []float64 { return column[:min(n, len(column))] }
-	s.Times = s.Times[:n]
-	s.Values = head(s.Values)
-	s.Counts = head(s.Counts)
-	s.P50 = head(s.P50)
-	s.P90 = head(s.P90)
-	s.durations = s.durations[:min(n, len(s.durations))]
-	return s
-}
-
 // Overlay returns s, which must have points, with the points of base that precede or follow them.
 func (s Series) Overlay(base Series) Series {
 	from, to := base.Bounds(evidence.Range{Start: s.Times[0] - 1, End: s.Times[len(s.Times)-1]})

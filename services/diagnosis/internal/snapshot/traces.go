@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -15,10 +14,6 @@ import (
 // Trace is an immutable trace whose unanswered calls are not resolved yet.
 type Trace struct {
 	evidence.Trace
-	// HasAttributes is true if the attributes of the spans were read.
-	HasAttributes bool
-	// omittedSpans is the number of spans that Summarize has removed.
-	omittedSpans int
 	// responses lists the services that responded to the calls of the trace.
 	responses []response
 	// unidentified lists the calls that have neither an address nor a response.
@@ -44,33 +39,6 @@ func (t *Trace) SizeBytes() int {
 	return size
 }
 
-// IsEntry reports whether a span begins a request or the processing of a message.
-func IsEntry(s *evidence.Span) bool { return s.Parent < 0 || s.Kind == int(otlp.KindConsumer) }
-
-// IsSummary reports whether t lacks spans. It may then only be one of Input.OtherTraces.
-func (t *Trace) IsSummary() bool { return t.omittedSpans > 0 }
-
-// Summarize returns t with only the names of its entry spans. SetSpans reverses that.
-func (t *Trace) Summarize() Trace {
-	summary := *t
-	summary.Spans = nil
-
-	for i := range t.Spans {
-		if s := &t.Spans[i]; IsEntry(s) {
-			summary.Spans = append(summary.Spans, evidence.Span{Parent: -1, Entity: s.Entity, Name: s.Name})
-		}
-	}
-
-	if len(summary.Spans) == len(t.Spans) {
-		return *t
-	}
-
-	summary.HasAttributes = false
-	summary.omittedSpans = len(t.Spans) - len(summary.Spans)
-
-	return summary
-}
-
 // interner deduplicates strings.
 type interner map[string]string
 
@@ -84,13 +52,11 @@ func (in interner) intern(s string) string {
 }
 
 // NewTraces converts stored traces.
-func NewTraces(stored []*evidencev1.Trace, hasAttributes bool) (out []Trace) {
+func NewTraces(stored []*evidencev1.Trace) (out []Trace) {
 	texts := interner{}
 
 	for _, t := range stored {
-		converted := newTrace(t, texts)
-		converted.HasAttributes = hasAttributes
-		out = append(out, converted)
+		out = append(out, newTrace(t, texts))
 	}
 
 	return out
@@ -111,7 +77,7 @@ func newTrace(in *evidencev1.Trace, texts interner) Trace {
 			Offset: time.Duration(s.GetOffset()), Duration: time.Duration(s.GetDuration()), Critical: time.Duration(s.GetCritical()),
 			Connect: s.GetConnect(), Failed: s.GetFailed(), Error: texts.intern(s.GetError()), Marks: spanclass.Marks(s.GetMarks()),
 			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(), Denied: s.GetDenied(), Attributes: newAttributes(s.GetAttributes(), texts),
-			Frame: texts.intern(s.GetFrame()), Route: texts.intern(s.GetRoute()), URL: texts.intern(s.GetUrl()),
+			Frame: texts.intern(s.GetFrame()), URL: texts.intern(s.GetUrl()),
 		}
 		if s.GetUnidentified() {
 			t.unidentified = append(t.unidentified, len(t.Spans))
@@ -124,28 +90,6 @@ func newTrace(in *evidencev1.Trace, texts interner) Trace {
 	}
 
 	return t
-}
-
-// SetSpans replaces elements of traces with copies that have the spans of the same stored trace, which req has returned.
-// A trace that has gained spans since it was sampled is not changed.
-func SetSpans(traces []Trace, req *evidencev1.SampleTracesRequest, stored []*evidencev1.Trace) {
-	texts, byID := interner{}, map[string]*evidencev1.Trace{}
-	for _, t := range stored {
-		byID[hex.EncodeToString(t.GetId())] = t
-	}
-
-	for i := range traces {
-		t := &traces[i]
-
-		spans := byID[t.ID].GetSpans()
-		if len(spans) == 0 || len(spans) != len(t.Spans)+t.omittedSpans {
-			continue
-		}
-
-		t.Spans = newTrace(byID[t.ID], texts).Spans
-		t.HasAttributes = req.GetWithAttributes()
-		t.omittedSpans = 0
-	}
 }
 
 func newAttributes(in []*evidencev1.Attribute, texts interner) []evidence.Attribute {

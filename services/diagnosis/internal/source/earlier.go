@@ -38,17 +38,9 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, runs 
 		return nil, nil
 	}
 
-	var omitted []string
-
-	for _, id := range snapshot.Omitted {
-		if !slices.Contains(today.Services, id) {
-			omitted = append(omitted, id)
-		}
-	}
-
 	var days []evidence.Earlier
 	for _, lag := range lags {
-		req := collect.Request{Range: shift(today.Range, lag), Services: today.Services, Omitted: omitted}
+		req := collect.Request{Range: shift(today.Range, lag), Services: today.Services}
 		for _, onset := range today.Baselines {
 			req.Baselines = append(req.Baselines, shift(onset, lag))
 		}
@@ -58,9 +50,7 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, runs 
 			return nil, err
 		}
 
-		days = append(days, evidence.Earlier{
-			Lag: lag, Range: e.Range, Entities: e.Entities, Series: e.Series, Templates: e.Templates,
-		})
+		days = append(days, evidence.Earlier{Lag: lag, Range: e.Range, Entities: e.Entities, Series: e.Series})
 	}
 	return days, nil
 }

@@ -5,7 +5,6 @@ package source
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,14 +12,12 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
-	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
-	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -59,7 +56,6 @@ type Deps struct {
 	Collector   Collector
 	Store       *store.Store
 	Checkpoints *checkpoint.Store
-	Anomaly     anomalies.Client
 	Facts       Comparer
 	// Knowledge is the result of loading Files.
 	Knowledge *knowledge.Base
@@ -78,25 +74,9 @@ func New(deps Deps) *Source {
 	return &Source{Collector: deps.Collector, deps: deps, slots: make(chan struct{}, maxAdHoc)}
 }
 
-// Reading is what has been read for one analysis.
-type Reading struct {
-	// Input has the neighborhood of the suspects.
-	analysis.Input
-	// Whole also has what detection needs of the omitted services. It is Input.Snapshot if there are none.
-	Whole *evidence.Snapshot
-	// Suspects is empty unless services are omitted. A request that names them is read faster.
-	Suspects rca.Suspects
-	// Detection is the state at the end of Whole. It is nil unless services are omitted.
-	Detection *detect.State
-}
-
-// AdHoc calls use with the input for a user's request, which bypasses the cache.
+// AdHoc calls use with the input for a user's request.
 func (s *Source) AdHoc(ctx context.Context, r evidence.Range, service string, use func(analysis.Input) error) error {
-	req := collect.Request{Range: r, AttributesSince: collect.AllTraces, Fresh: true}
-	if service != "" {
-		req.Causes = []string{service}
-	}
-	return s.withInput(ctx, req, use)
+	return s.withInput(ctx, collect.Request{Range: r, Services: []string{service}, AttributesSince: collect.AllTraces, IsAdHoc: true}, use)
 }
 
 // Latest calls use with a snapshot that has the baseline of an incident, its symptoms and at least
@@ -133,24 +113,23 @@ func (s *Source) withInput(ctx context.Context, req collect.Request, use func(an
 	req.Checkpoint = resumed.State
 	req.CheckpointTime = resumed.Time
 
-	r, err := s.Read(ctx, req, s.deps.Store.View(tenant.FromContext(ctx)))
+	in, err := s.Read(ctx, req, s.deps.Store.View(tenant.FromContext(ctx)))
 	if err != nil {
 		return status.Convert(err).Err()
 	}
 
-	r.Snapshot = r.Whole
-	r.Facts = analysis.NewFacts(func(q rca.Query) *rca.Comparison {
+	in.Facts = analysis.NewFacts(func(q rca.Query) *rca.Comparison {
 		found, _ := s.deps.Facts.Compare(ctx, q, time.Time{}) // a diagnosis without them has the charges
 		return found
 	})
 
-	return use(r.Input)
+	return use(in)
 }
 
 // Read returns the input for req. Incidents that began within its range are left for the analysis to
 // find again, so that a result from partial data does not affect later results.
-func (s *Source) Read(ctx context.Context, req collect.Request, view store.View) (Reading, error) {
-	in := analysis.Input{Knowledge: s.deps.Files}
+func (s *Source) Read(ctx context.Context, req collect.Request, view store.View) (in analysis.Input, err error) {
+	in.Knowledge = s.deps.Files
 
 	for _, e := range slices.Backward(view.Entries) {
 		if e.Example != nil && len(in.Examples) < maxExamples {
@@ -164,7 +143,7 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 		mayContinue := e.Ongoing && fault.Overlaps(withHistory(req.Range))
 		active := fault.Overlaps(req.Range) || mayContinue
 		if active {
-			req.Causes = append(req.Causes, e.Cause)
+			req.Services = append(req.Services, e.Cause)
 			req.Services = append(req.Services, e.Services...)
 		}
 
@@ -180,77 +159,14 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 		}
 	}
 
-	r, err := s.collect(ctx, req, in)
-	if err != nil || r.Detection == nil {
-		return r, err
-	}
-
-	if lacksSuspects(req, r.Suspects) {
-		req.Causes = slices.Concat(r.Suspects.Causes, req.Causes)
-		req.Services = slices.Concat(r.Suspects.Others, req.Services)
-
-		if req.AttributesSince == 0 && !req.Replay {
-			req.AttributesSince = firstBaselineStart(r.Detection)
-		}
-
-		if r, err = s.collect(ctx, req, in); err != nil || r.Detection == nil {
-			return r, err
-		}
-	}
-
-	r.Snapshot, err = rca.Neighborhood(r.Whole, r.Detection)
-
-	return r, err
-}
-
-// lacksSuspects reports whether req must be repeated, because it has read a suspect only as far as detection needs it.
-// While requests are harmed, live data is read again only for a further cause. The next analysis reads the other suspects.
-func lacksSuspects(req collect.Request, found rca.Suspects) bool {
-	if isUrgent := req.AttributesSince > collect.AllTraces && !req.Replay; isUrgent {
-		found.Others = nil
-	}
-
-	requested := rca.Suspects{Causes: req.Causes, Others: req.Services}
-
-	return !requested.Includes(found)
-}
-
-// firstBaselineStart returns collect.Request.AttributesSince for the first diagnosis of the open alerts, or 0.
-func firstBaselineStart(state *detect.State) (start evidence.Time) {
-	for _, a := range state.Alerts {
-		if own := a.Range.Start.Add(-collect.HarmBaseline); a.Status != detect.Resolved {
-			start = min(cmp.Or(start, own), own)
-		}
-	}
-	return start
-}
-
-// collect adds a snapshot to in. If that omits services, it also runs detection and finds the suspects.
-func (s *Source) collect(ctx context.Context, req collect.Request, in analysis.Input) (r Reading, err error) {
 	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
-		return r, err
+		return in, err
 	}
 
 	reported, err := s.deps.Store.ChangesUntil(tenant.FromContext(ctx), req.Range.End, maxChanges)
 	addChanges(in.Snapshot, reported, s.deps.Knowledge.Aliases)
 
-	r = Reading{Input: in, Whole: in.Snapshot}
-	if err != nil || len(r.Whole.Omitted) == 0 {
-		return r, err
-	}
-
-	r.Detection = detect.Resume(r.Whole)
-	r.Detection.Advance(r.Whole, req.Range.End, incident.Dismissals(in.Known))
-	r.Suspects = rca.FindSuspects(r.Whole, r.Detection, rca.Model{Knowledge: s.deps.Knowledge})
-
-	anomalous, err := anomalies.Suspects(ctx, s.deps.Anomaly, s.deps.Knowledge.Metrics, req.Range)
-	if err != nil { // harm to requests must not wait for them
-		r.Whole.Warnings = append(r.Whole.Warnings, fmt.Sprintf("Anomalies are incomplete: %v.", err))
-	}
-
-	r.Suspects.Others = append(r.Suspects.Others, anomalous...)
-
-	return r, nil
+	return in, err
 }
 
 func withHistory(r evidence.Range) evidence.Range {

@@ -127,7 +127,7 @@ func sampleSeries(in evidence.Series) evidence.Series {
 		switch in.Signal {
 		case evidence.Requests, evidence.Items:
 			out.Values[last] *= kept / spans
-		case evidence.Errors, evidence.OwnErrors, evidence.ConnectErrors:
+		case evidence.Errors, evidence.OwnErrors:
 			out.Values[last] = keptOf(in.Values[i]*spans) / kept
 		}
 	}

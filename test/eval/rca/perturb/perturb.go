@@ -66,7 +66,6 @@ func reverse(s *evidence.Snapshot) *evidence.Snapshot {
 	out.Templates = reversed(s.Templates)
 	out.Earlier = mapSlice(s.Earlier, func(e evidence.Earlier) evidence.Earlier {
 		e.Series = reversed(e.Series)
-		e.Templates = reversed(e.Templates)
 		return e
 	})
 	return out

@@ -86,11 +86,9 @@ func rename(s *evidence.Snapshot) *evidence.Snapshot {
 	out.Changes = mapSlice(s.Changes, r.change)
 	out.Edits = mapSlice(s.Edits, r.edit)
 	out.Problems = mapSlice(s.Problems, r.problem)
-	out.Omitted = slices.Sorted(slices.Values(mapSlice(s.Omitted, r.id)))
 	for i := range out.Earlier {
 		e := &out.Earlier[i]
 		e.Entities = r.entities(e.Entities)
-		e.Templates = mapSlice(e.Templates, r.template)
 		sortSeries(e.Series)
 	}
 	return out

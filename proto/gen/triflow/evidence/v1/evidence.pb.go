@@ -199,9 +199,12 @@ type ReadSeriesRequest struct {
 	Range  *Range                 `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
 	// Whether to add the latest data before the range.
 	History bool `protobuf:"varint,3,opt,name=history,proto3" json:"history,omitempty"`
-	// IDs of the entities whose series are preferred if a limit is reached, most important first.
+	// IDs of the entities whose series are preferred if a limit is reached, most important first. Only these have
+	// request series for each instance and operation.
 	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
-	// If set, only points after this time in the range are returned.
+	// Has no effect.
+	//
+	// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 	After int64 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"`
 	// Whether to omit the series that are derived from the spans and logs of other services.
 	Exclusive bool `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
@@ -210,8 +213,9 @@ type ReadSeriesRequest struct {
 	StateMetrics []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
 	// The part of SOURCE_SPANS to read.
 	View SpanView `protobuf:"varint,8,opt,name=view,proto3,enum=triflow.evidence.v1.SpanView" json:"view,omitempty"`
-	// IDs of the services whose series are not needed. Only their request ledger, their rate of telemetry by
-	// version, their calls to dependencies without spans and their state metrics are returned.
+	// Has no effect.
+	//
+	// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 	OmittedServices []string `protobuf:"bytes,9,rep,name=omitted_services,json=omittedServices,proto3" json:"omitted_services,omitempty"`
 	// Has no effect.
 	//
@@ -291,6 +295,7 @@ func (x *ReadSeriesRequest) GetServices() []string {
 	return nil
 }
 
+// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 func (x *ReadSeriesRequest) GetAfter() int64 {
 	if x != nil {
 		return x.After
@@ -319,6 +324,7 @@ func (x *ReadSeriesRequest) GetView() SpanView {
 	return SpanView_SPAN_VIEW_UNSPECIFIED
 }
 
+// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 func (x *ReadSeriesRequest) GetOmittedServices() []string {
 	if x != nil {
 		return x.OmittedServices
@@ -369,7 +375,9 @@ type ReadSeriesResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Series   []*Series              `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
 	Warnings []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// Changes when limits select different series. Zero if no limit applies.
+	// Is not set.
+	//
+	// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 	Selection     uint64 `protobuf:"varint,3,opt,name=selection,proto3" json:"selection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -419,6 +427,7 @@ func (x *ReadSeriesResponse) GetWarnings() []string {
 	return nil
 }
 
+// Deprecated: Marked as deprecated in triflow/evidence/v1/evidence.proto.
 func (x *ReadSeriesResponse) GetSelection() uint64 {
 	if x != nil {
 		return x.Selection
@@ -2595,27 +2604,27 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xc6\x04\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\xce\x04\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
 	"\ahistory\x18\x03 \x01(\bR\ahistory\x12\x1a\n" +
-	"\bservices\x18\x04 \x03(\tR\bservices\x12\x14\n" +
-	"\x05after\x18\x05 \x01(\x03R\x05after\x12\x1c\n" +
+	"\bservices\x18\x04 \x03(\tR\bservices\x12\x18\n" +
+	"\x05after\x18\x05 \x01(\x03B\x02\x18\x01R\x05after\x12\x1c\n" +
 	"\texclusive\x18\x06 \x01(\bR\texclusive\x12#\n" +
 	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\x121\n" +
-	"\x04view\x18\b \x01(\x0e2\x1d.triflow.evidence.v1.SpanViewR\x04view\x12)\n" +
-	"\x10omitted_services\x18\t \x03(\tR\x0fomittedServices\x12 \n" +
+	"\x04view\x18\b \x01(\x0e2\x1d.triflow.evidence.v1.SpanViewR\x04view\x12-\n" +
+	"\x10omitted_services\x18\t \x03(\tB\x02\x18\x01R\x0fomittedServices\x12 \n" +
 	"\tsummarize\x18\n" +
 	" \x01(\bB\x02\x18\x01R\tsummarize\x12%\n" +
 	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x123\n" +
 	"\x13peripheral_services\x18\f \x03(\tB\x02\x18\x01R\x12peripheralServices\x12-\n" +
 	"\x10optional_metrics\x18\r \x03(\tB\x02\x18\x01R\x0foptionalMetrics\x120\n" +
-	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\"\x83\x01\n" +
+	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\"\x87\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\tselection\x18\x03 \x01(\x04R\tselection\"\x8b\x04\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12 \n" +
+	"\tselection\x18\x03 \x01(\x04B\x02\x18\x01R\tselection\"\x8b\x04\n" +
 	"\bResource\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
