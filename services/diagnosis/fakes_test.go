@@ -61,6 +61,8 @@ type fakeCollector struct {
 	hasLedger bool
 	// spanDelay is the age up to which a window lacks the spans of a service, so that it has only the calls to it.
 	spanDelay time.Duration
+	// lacksWatermark makes all of a range incomplete, as just after a restart.
+	lacksWatermark bool
 	// beforeCollect, if set, runs at the start of each call of Collect, and can fail it.
 	beforeCollect func(context.Context, collect.Request) error
 	// anomalies, if not nil, replaces the default ones.
@@ -125,6 +127,10 @@ func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*eviden
 
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
 	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End, Checkpoint: req.Checkpoint}
+	if f.lacksWatermark {
+		s.Complete = req.Range.Start
+	}
+
 	for n, service := range []string{"cart", "mail"} {
 		s.Entities = append(s.Entities, evidence.Entity{ID: service, Kind: evidence.Service})
 		series := evidence.Series{Entity: service, Source: evidence.Spans}

@@ -135,6 +135,30 @@ func TestOnlyHarmedServicesAreRequested(t *testing.T) {
 	require.Empty(t, requested)
 }
 
+func TestIncompleteWindowsEnterNoCheckpoint(t *testing.T) {
+	h := newHarness(t, nil)
+	h.hasLedger = true
+
+	checkpointAt := func(minute float64) evidence.Time {
+		latest, err := h.checkpoints.For(tenant.Default, minutes(minute, minute))
+		require.NoError(t, err)
+
+		return latest.Time
+	}
+
+	h.countAnalyses(0, 5)
+	before := checkpointAt(5)
+	require.Greater(t, before, at(2))
+
+	h.lacksWatermark = true
+	h.countAnalyses(5, 7)
+	require.Equal(t, before, checkpointAt(7))
+
+	h.lacksWatermark = false
+	h.countAnalyses(7, 8)
+	require.Greater(t, checkpointAt(8), at(5))
+}
+
 func TestReplayOfLargeTenantFindsItsFaults(t *testing.T) {
 	h := newLargeHarness(t, faults{"cart": minutes(12, 14), "mail": minutes(40, 44)})
 	h.send(0, 60)

@@ -77,8 +77,9 @@ func (t *taskRun) catchUp(ctx context.Context) error {
 func (t *taskRun) fold(f findings) (events []detect.Event, err error) {
 	s, dismissed := f.Snapshot, incident.Dismissals(f.Known)
 
-	// A state from the future would ignore all windows until then.
-	settled := min(s.Range.End, checkpointLimit(t.started, t.state.streams.endsAt(t.task.WriteTime))).Add(-checkpoint.Lag)
+	// A state from the future would ignore all windows until then. In an incomplete window, as just after a restart, unfinished work
+	// is no harm, and a checkpoint would keep it as usual.
+	settled := min(s.Range.End, s.Complete, checkpointLimit(t.started, t.state.streams.endsAt(t.task.WriteTime))).Add(-checkpoint.Lag)
 
 	isDue := settled.Sub(t.resumed.Time) >= checkpoint.Interval && settled > s.Range.Start
 	if !isDue && !t.isReplay() {
