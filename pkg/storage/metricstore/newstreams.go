@@ -86,10 +86,15 @@ func (r *streamReader) intervalEndingAt(key metricKey, at int64) (found exportIn
 	if r.byMetric == nil {
 		r.byMetric = map[metricKey][]*storedStream{}
 		r.intervals = map[metricKey]map[int64]exportInterval{}
+	}
 
+	// A key is expensive, and few metrics have a new stream.
+	if r.byMetric[key] == nil {
 		for _, stored := range r.streams {
-			own := stored.metricKey()
-			r.byMetric[own] = append(r.byMetric[own], stored)
+			if stored.Name == key.name {
+				own := stored.metricKey()
+				r.byMetric[own] = append(r.byMetric[own], stored)
+			}
 		}
 	}
 

@@ -29,12 +29,7 @@ func (r *reader) readMetrics(ctx context.Context) error {
 		return err
 	}
 
-	others, err := r.streamSelector(ctx)
-	if err != nil {
-		return err
-	}
-
-	hasMoreOthers, err := r.readStreams(ctx, others)
+	hasMoreOthers, err := r.readStreams(ctx, r.streamSelector(ctx))
 	if err != nil {
 		return err
 	}
@@ -53,7 +48,7 @@ func (r *reader) readMetrics(ctx context.Context) error {
 }
 
 // readStreams adds up to maxStreams of the selected streams that the response does not have yet, and reports
-// whether there are more.
+// whether there are more. It then prefers the streams of the requested and the anomalous services.
 func (r *reader) readStreams(ctx context.Context, s selector) (truncated bool, err error) {
 	if len(s) == 0 {
 		return false, nil
@@ -70,6 +65,16 @@ func (r *reader) readStreams(ctx context.Context, s selector) (truncated bool, e
 	streams, truncated, err := r.store.ReadStreams(ctx, q)
 	if err != nil {
 		return false, err
+	}
+
+	// A selector with priorities visits many streams several times, and most reads do not need it.
+	if truncated {
+		if q.Matchers, err = r.byPriority(ctx, s); err != nil {
+			return false, err
+		}
+		if streams, _, err = r.store.ReadStreams(ctx, q); err != nil {
+			return false, err
+		}
 	}
 
 	byID := map[uint64]*evidencev1.Series{}

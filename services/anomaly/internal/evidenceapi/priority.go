@@ -42,8 +42,17 @@ func (r *reader) stateSelector(ctx context.Context) (states selector) {
 	return states
 }
 
-// streamSelector selects the streams that the request needs, most important first.
-func (r *reader) streamSelector(ctx context.Context) (selector, error) {
+// streamSelector selects the streams that the request needs.
+func (r *reader) streamSelector(ctx context.Context) selector {
+	if names := r.in.GetHealthMetrics(); len(names) > 0 {
+		return selector{{r.store.OnlyMetrics(ctx, names)}}
+	}
+
+	return selector{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
+}
+
+// byPriority returns a selector for the streams of s, with the most important ones first.
+func (r *reader) byPriority(ctx context.Context, s selector) (selector, error) {
 	anomalies, err := r.strongestAnomalies(ctx)
 	if err != nil {
 		return nil, err
@@ -61,14 +70,9 @@ func (r *reader) streamSelector(ctx context.Context) (selector, error) {
 	}
 
 	services := r.in.GetServices()
-	anyMetric := selector{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
-	all := slices.Concat(ofAnomalies, ofServices(services[:min(1, len(services))]), ofServices(services), ofServices(anomalous), anyMetric)
+	preferred := slices.Concat(ofAnomalies, ofServices(services[:min(1, len(services))]), ofServices(services), ofServices(anomalous))
 
-	if names := r.in.GetHealthMetrics(); len(names) > 0 {
-		return all.and(selector{{r.store.OnlyMetrics(ctx, names)}}), nil
-	}
-
-	return all, nil
+	return append(preferred.and(s), s...), nil
 }
 
 // strongestAnomalies returns the strongest anomalies in the range of the OTLP metrics.
