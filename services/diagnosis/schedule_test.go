@@ -147,6 +147,7 @@ func TestIncompleteWindowsEnterNoCheckpoint(t *testing.T) {
 	}
 
 	h.countAnalyses(0, 5)
+
 	before := checkpointAt(5)
 	require.Greater(t, before, at(2))
 
