@@ -92,7 +92,7 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 		isMinor := f.Harm > 0 && fs.shareOf(isSame) < minLabelShare*max(ownShare, callShare)
 
 		switch {
-		case !f.IsClear(), isMinor, kind == fact.Working, fs.isTimeout(f):
+		case !f.IsClear(), isMinor, kind == fact.Working:
 			continue
 		case f.Entity == c.Entity:
 		case f.Caller == c.Entity && f.Harm > 0 && callShare > ownShare:
@@ -123,13 +123,6 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 	}
 
 	return present
-}
-
-// isTimeout reports whether f is the duration of calls that get no answer. It then shows only how long their caller waits.
-func (fs *facts) isTimeout(f *fact.Fact) bool {
-	return f.Symptom == fact.CallLatency && slices.ContainsFunc(fs.Facts, func(other *fact.Fact) bool {
-		return other.Symptom == fact.Unanswered && other.Entity == f.Entity && other.Caller == f.Caller && other.IsClear()
-	})
 }
 
 // asCaller returns the symptom that a caller has if it is the cause of its own harmed calls.
