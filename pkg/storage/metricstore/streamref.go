@@ -43,6 +43,8 @@ type StreamRef struct {
 	Delta    bool // delta temporality
 
 	labels labels.Labels // of any of its series
+	// isOneSeries limits a read to the series of labels.
+	isOneSeries bool
 }
 
 // newStreamRef returns the stream of a series, or nil if its metric has no descriptor.
@@ -179,7 +181,7 @@ func (r *StreamRef) matchers() (sets [][]*labels.Matcher) {
 		}
 	})
 	names := []string{r.labels.Get(model.MetricNameLabel)}
-	if r.IsDistribution() {
+	if r.IsDistribution() && !r.isOneSeries {
 		names = []string{r.Family, r.Family + "_bucket", r.Family + "_count", r.Family + "_sum"}
 	}
 

@@ -33,6 +33,11 @@ type StreamQuery struct {
 	Keep func(id uint64) bool
 	// Limit is the maximum number of streams.
 	Limit int
+	// OmitBuckets reads only the count and the sum of a histogram with explicit buckets. Its quantiles then equal its mean,
+	// and it is omitted if it has no sum. The buckets are most of the series of many systems.
+	OmitBuckets bool
+	// OmitConstant omits the gauges that have one value throughout, and the sums that do not increase. They count toward Limit.
+	OmitConstant bool
 }
 
 // Stream is an OTLP stream with its original name, unit and point attributes.
@@ -85,6 +90,7 @@ func (s *Store) selectStreams(ctx context.Context, r *streamReader, read func(*s
 	defer func() { err = errors.Join(err, r.rows.Close()) }()
 
 	r.streams = map[uint64]*storedStream{}
+	r.names = map[string]seriesName{}
 	r.resources = map[uint64]*entity.Resource{}
 	if err := r.selectSeries(ctx, samples); err != nil {
 		return err
@@ -102,24 +108,40 @@ type streamReader struct {
 	tenant    *tenantStore
 	rows      *pointdb.Reader
 	streams   map[uint64]*storedStream
+	names     map[string]seriesName
 	resources map[uint64]*entity.Resource // by the hash of their labels
 	truncated bool
-
-	// Filled on demand by intervalEndingAt.
-	byMetric  map[metricKey][]*storedStream
-	intervals map[metricKey]map[int64]exportInterval
 
 	// Reused between series.
 	iterator chunkenc.Iterator
 	points   []pointdb.Point
+	parts    []restore.Series
 	joined   []Point
 	buf      []byte
 }
 
+// seriesName is the result of tenantStore.descriptor.
+type seriesName struct {
+	*translate.Descriptor
+	suffix string
+}
+
 type storedStream struct {
 	*translate.Descriptor
+	id     uint64
 	labels labels.Labels // of any of its series
-	series map[restore.Part]*storedSeries
+	series []storedSeries
+}
+
+// seriesOf returns the series of a part, or nil. The result is valid until a series is added.
+func (s *storedStream) seriesOf(part restore.Part) *storedSeries {
+	for i := range s.series {
+		if s.series[i].part == part {
+			return &s.series[i]
+		}
+	}
+
+	return nil
 }
 
 func (s *storedStream) isDelta() bool {
@@ -133,6 +155,7 @@ func (s *storedStream) isDelta() bool {
 
 // storedSeries locates a series in the TSDB, in Pebble or in both.
 type storedSeries struct {
+	part    restore.Part
 	samples storage.Series
 	rows    *pointdb.Series
 }
@@ -146,6 +169,10 @@ func (r *streamReader) selectSeries(ctx context.Context, samples storage.Querier
 	for _, matchers := range sets {
 		if r.truncated {
 			break
+		}
+
+		if r.OmitBuckets {
+			matchers = append(slices.Clip(matchers), &labels.Matcher{Name: model.BucketLabel})
 		}
 
 		set := samples.Select(ctx, false, nil, matchers...)
@@ -180,11 +207,13 @@ func (r *streamReader) admit(ls labels.Labels) *storedSeries {
 		return nil
 	}
 
-	d, suffix := r.tenant.descriptor(ls.Get(model.MetricNameLabel))
-	federated, federatedSuffix := r.tenant.federatedDescriptor(ls)
-	if federated != nil && r.federate {
-		d, suffix = federated, federatedSuffix
-		ls = labels.NewBuilder(ls).Set(translate.StreamLabel, d.Name).Labels()
+	d, suffix := r.descriptor(ls.Get(model.MetricNameLabel))
+
+	if r.federate && d.Type == model.MetricTypeGauge {
+		if federated, federatedSuffix := r.tenant.federatedDescriptor(ls); federated != nil {
+			d, suffix = federated, federatedSuffix
+			ls = labels.NewBuilder(ls).Set(translate.StreamLabel, d.Name).Labels()
+		}
 	}
 
 	part, boundLabel := restore.Part{Suffix: suffix}, d.BoundLabel()
@@ -194,51 +223,94 @@ func (r *streamReader) admit(ls labels.Labels) *storedSeries {
 
 	var id uint64
 	id, r.buf = ls.HashWithoutLabels(r.buf, boundLabel) // also omits the name, which StreamLabel covers
+
+	stream := r.streams[id]
+
 	switch {
-	case r.streams[id] != nil:
+	case stream != nil:
 	case r.Keep != nil && !r.Keep(id):
 		return nil
 	case len(r.streams) >= r.Limit:
 		r.truncated = true
 		return nil
 	default:
-		r.streams[id] = &storedStream{d, ls, map[restore.Part]*storedSeries{}}
+		stream = &storedStream{Descriptor: d, id: id, labels: ls}
+		r.streams[id] = stream
 	}
 
-	series := r.streams[id].series[part]
-	if series == nil {
-		series = new(storedSeries)
-		r.streams[id].series[part] = series
+	if series := stream.seriesOf(part); series != nil {
+		return series
 	}
-	return series
+
+	stream.series = append(stream.series, storedSeries{part: part})
+
+	return &stream.series[len(stream.series)-1]
+}
+
+// descriptor is like tenantStore.descriptor, but takes its lock once for each name.
+func (r *streamReader) descriptor(name string) (d *translate.Descriptor, suffix string) {
+	known, ok := r.names[name]
+	if !ok {
+		known.Descriptor, known.suffix = r.tenant.descriptor(name)
+		r.names[name] = known
+	}
+
+	return known.Descriptor, known.suffix
 }
 
 func (r *streamReader) readAll(ctx context.Context) (found []Stream, err error) {
 	values := 0
-	for id, stored := range r.streams {
-		columns, err := r.readStream(ctx, stored)
+
+	for _, streams := range r.byMetric() {
+		all, err := r.readMetric(ctx, streams, &values)
 		if err != nil {
 			return nil, err
 		}
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
 
-		if err := membudget.Hold(ctx, int64(len(columns.Times)*bytesPerStreamPoint)); err != nil {
-			return nil, err
-		}
+		for i, columns := range all {
+			if len(columns.Times) == 0 || r.OmitConstant && columns.IsConstant() {
+				continue
+			}
 
-		if values += len(columns.Times); values > max(maxReadValues, len(r.streams)*minStreamValues) {
-			return nil, ErrTooManyValues
-		}
-
-		if len(columns.Times) > 0 {
+			stored := streams[i]
 			attributes, rest := stored.Attributes(stored.labels)
-			found = append(found, Stream{id, stored.Name, stored.Unit, attributes, r.resource(rest), columns})
+			found = append(found, Stream{stored.id, stored.Name, stored.Unit, attributes, r.resource(rest), columns})
 		}
 	}
 
 	return found, nil
+}
+
+// readMetric returns the columns of the streams of one element of byMetric. It adds their points to values.
+func (r *streamReader) readMetric(ctx context.Context, streams []*storedStream, values *int) ([]restore.Columns, error) {
+	all := make([]restore.Columns, len(streams))
+	starts := newStreamStarts(len(streams))
+
+	for i, stored := range streams {
+		temporality, from := stored.Temporality(stored.isDelta()), r.Start
+		if temporality != translate.Instant {
+			from -= r.lookback
+		}
+
+		points, err := r.readPoints(stored, from)
+		if err != nil {
+			return nil, err
+		}
+		if temporality == translate.Cumulative {
+			starts.add(i, points, r.Start)
+		}
+
+		all[i] = restore.ToColumns(points, temporality, r.Start)
+
+		if *values += len(all[i].Times); *values > max(maxReadValues, len(r.streams)*minStreamValues) {
+			return nil, ErrTooManyValues
+		}
+		if err := cmp.Or(ctx.Err(), membudget.Hold(ctx, int64(len(all[i].Times)*bytesPerStreamPoint))); err != nil {
+			return nil, err
+		}
+	}
+
+	return all, r.addInitialZeros(ctx, streams, starts.late(), all)
 }
 
 func (r *streamReader) resource(ls labels.Labels) *entity.Resource {
@@ -250,25 +322,12 @@ func (r *streamReader) resource(ls labels.Labels) *entity.Resource {
 	return r.resources[id]
 }
 
-func (r *streamReader) readStream(ctx context.Context, stored *storedStream) (restore.Columns, error) {
-	temporality, from := stored.Temporality(stored.isDelta()), r.Start
-	if temporality != translate.Instant {
-		from -= r.lookback
-	}
-
-	points, err := r.readPoints(stored, from)
-	if err == nil && temporality == translate.Cumulative {
-		points, err = r.withInitialZero(ctx, stored, points)
-	}
-
-	return restore.ToColumns(points, temporality, r.Start), err
-}
-
 // readPoints returns the points of a stream after a time. They are valid until the next call.
 func (r *streamReader) readPoints(stored *storedStream, from int64) ([]Point, error) {
-	parts := map[restore.Part][]pointdb.Point{}
 	r.points = r.points[:0]
-	for part, series := range stored.series {
+	r.parts = r.parts[:0]
+
+	for _, series := range stored.series {
 		first := len(r.points)
 		if series.samples != nil {
 			r.iterator = series.samples.Iterator(r.iterator)
@@ -282,10 +341,10 @@ func (r *streamReader) readPoints(stored *storedStream, from int64) ([]Point, er
 			slices.SortStableFunc(r.points[first:], func(a, b pointdb.Point) int { return cmp.Compare(a.Time, b.Time) })
 		}
 
-		parts[part] = r.points[first:]
+		r.parts = append(r.parts, restore.Series{Part: series.part, Points: r.points[first:]})
 	}
 
-	r.joined = restore.Join(r.joined[:0], parts, stored.isDelta())
+	r.joined = restore.Join(r.joined[:0], r.parts, stored.isDelta())
 	return r.joined, nil
 }
 

@@ -1,7 +1,9 @@
 package metricstore
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,6 +61,33 @@ func TestReadStreamsRestoresOTLPAfterReorderingAndRestart(t *testing.T) {
 			require.InDeltaSlice(t, []float64{p90, p90}, got[name+suffix].P90, 1e-9)
 		}
 	}
+}
+
+func TestReadStreamsOmitsBucketsAndConstantStreams(t *testing.T) {
+	h := newHarness(t, 1000)
+
+	for i := uint64(1); i <= 3; i++ {
+		at := time.Duration(i) * 10 * time.Second
+
+		b := newBatch().gauge("limit", at, 8, nil).gauge("used", at, float64(i), nil)
+		b.sum("idle", cumulative, 0, at, 5).sum("steady", cumulative, 0, at, float64(10*i))
+		h.write(b.histograms("duration", cumulative, 0, at, i))
+	}
+
+	found, _, err := h.ReadStreams(h.ctx, StreamQuery{
+		Start: baseTime.Add(10 * time.Second).UnixMilli(), End: baseTime.Add(day).UnixMilli(), Limit: 100, OmitBuckets: true, OmitConstant: true,
+	})
+	require.NoError(t, err)
+
+	byName := map[string]Stream{}
+	for _, s := range found {
+		byName[s.Name] = s
+	}
+
+	require.ElementsMatch(t, []string{"used", "steady", "duration.classic", "duration.native"}, slices.Collect(maps.Keys(byName)))
+	require.Equal(t, []float64{1, 1}, byName["duration.classic"].Counts)
+	require.Equal(t, []float64{1.5, 1.5}, byName["duration.classic"].Values)
+	require.Equal(t, []float64{1.5, 1.5}, byName["duration.classic"].P90, "its buckets give 1.9")
 }
 
 func TestReadStreamsRestoresFederatedDistributions(t *testing.T) {

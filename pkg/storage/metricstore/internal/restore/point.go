@@ -149,47 +149,72 @@ type Part struct {
 	Bound  float64
 }
 
-// Join appends the points of a stream to dst, oldest first. parts holds the stored points of its
-// series, sorted by time, and is overwritten. Deltas that end in the same millisecond are added.
-func Join(dst []Point, parts map[Part][]pointdb.Point, delta bool) []Point {
-	var others []Part
-	for part, points := range parts {
-		parts[part] = onePerMillisecond(points, delta)
-		if part.Suffix != "_count" {
-			others = append(others, part)
-		}
+// Series holds the stored points of one part of a stream, sorted by time.
+type Series struct {
+	Part
+	Points []pointdb.Point
+}
+
+// Join appends the points of a stream to dst, oldest first. It overwrites parts. Deltas that end in the same
+// millisecond are added.
+func Join(dst []Point, parts []Series, delta bool) []Point {
+	for i := range parts {
+		parts[i].Points = onePerMillisecond(parts[i].Points, delta)
 	}
 
-	counts, isClassic := parts[Part{Suffix: "_count"}]
-	if !isClassic {
-		for _, p := range parts[Part{}] {
+	if at := slices.IndexFunc(parts, func(s Series) bool { return s.Suffix == "_count" }); at >= 0 {
+		counts := parts[at].Points
+		return joinClassic(dst, counts, slices.Delete(parts, at, at+1))
+	}
+
+	for _, s := range parts {
+		if s.Part != (Part{}) {
+			continue
+		}
+
+		for _, p := range s.Points {
 			dst = append(dst, Point{Point: p})
 		}
-		return dst
 	}
-	slices.SortFunc(others, func(a, b Part) int { return cmp.Compare(a.Bound, b.Bound) })
 
-	for _, count := range counts {
-		dst = append(dst, Point{count, classicAt(parts, others, count.Time)})
-	}
 	return dst
 }
 
-func classicAt(parts map[Part][]pointdb.Point, keys []Part, at int64) *Classic {
-	c := new(Classic)
-	for _, part := range keys {
-		i, found := slices.BinarySearchFunc(parts[part], at, func(p pointdb.Point, at int64) int { return cmp.Compare(p.Time, at) })
-		switch {
-		case !found:
-		case part.Suffix == "_sum":
-			c.Sum = parts[part][i].F
-			c.HasSum = true
-		default:
-			c.Buckets = append(c.Buckets, promql.Bucket{UpperBound: part.Bound, Count: parts[part][i].F})
-			c.IsSummary = part.Suffix == ""
+// joinClassic appends one point for each count. others has the sum and the buckets or quantiles.
+func joinClassic(dst []Point, counts []pointdb.Point, others []Series) []Point {
+	slices.SortFunc(others, func(a, b Series) int { return cmp.Compare(a.Bound, b.Bound) })
+
+	distributions := make([]Classic, len(counts))
+	buckets := make(promql.Buckets, 0, len(counts)*len(others))
+
+	for n, count := range counts {
+		c, first := &distributions[n], len(buckets)
+
+		for i := range others {
+			s := &others[i]
+			for len(s.Points) > 0 && s.Points[0].Time < count.Time {
+				s.Points = s.Points[1:]
+			}
+
+			switch {
+			case len(s.Points) == 0 || s.Points[0].Time != count.Time:
+			case s.Suffix == "_sum":
+				c.Sum = s.Points[0].F
+				c.HasSum = true
+			default:
+				buckets = append(buckets, promql.Bucket{UpperBound: s.Bound, Count: s.Points[0].F})
+				c.IsSummary = s.Suffix == ""
+			}
 		}
+
+		if len(buckets) > first {
+			c.Buckets = slices.Clip(buckets[first:])
+		}
+
+		dst = append(dst, Point{count, c})
 	}
-	return c
+
+	return dst
 }
 
 func onePerMillisecond(points []pointdb.Point, delta bool) []pointdb.Point {

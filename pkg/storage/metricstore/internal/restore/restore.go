@@ -4,6 +4,7 @@ package restore
 
 import (
 	"math"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 )
@@ -106,11 +107,28 @@ type Columns struct {
 	Counts, P50, P90 []float64
 }
 
+// IsConstant reports whether c is a gauge that has one value throughout, or a sum that does not increase.
+func (c *Columns) IsConstant() bool {
+	if len(c.Values) == 0 {
+		return true
+	}
+
+	hasEvents := len(c.Counts) > 0 || c.Rate && c.Values[0] > 0
+
+	return !hasEvents && slices.Min(c.Values) == slices.Max(c.Values)
+}
+
 // ToColumns converts the points of a stream that are after the given time.
 func ToColumns(points []Point, temporality translate.Temporality, after int64) (c Columns) {
+	c.Times = make([]int64, 0, len(points))
+	c.Values = make([]float64, 0, len(points))
+
 	converter := Converter{Temporality: temporality}
-	for _, p := range points {
-		if !p.IsFinite() {
+
+	for i, p := range points {
+		// Only the last point before the range contributes to it.
+		isEarlier := i+1 < len(points) && points[i+1].Time <= after && points[i+1].IsFinite()
+		if isEarlier || !p.IsFinite() {
 			continue
 		}
 

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -123,6 +124,14 @@ func (d *Descriptor) Attributes(ls labels.Labels) (attributes map[string]string,
 		}
 	}
 	return attributes, b.Labels()
+}
+
+// PointLabels returns the sorted names of the labels that Attributes omits from those of the resource and scope.
+func (d *Descriptor) PointLabels() []string {
+	names := slices.AppendSeq([]string{model.MetricNameLabel, StreamLabel, model.BucketLabel, model.QuantileLabel}, maps.Values(d.Labels))
+	slices.Sort(names)
+
+	return names
 }
 
 // Entities maps the labels of a resource and scope to entities. If an attribute has two spellings,
