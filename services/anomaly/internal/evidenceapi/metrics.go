@@ -61,6 +61,8 @@ func (r *reader) readStreams(ctx context.Context, s selector) (truncated bool, e
 
 	q := metricstore.StreamQuery{Start: r.start, End: r.end, Matchers: s, Limit: maxStreams}
 	q.Keep = func(id uint64) bool { return !isRead[id] }
+	q.OmitBuckets = q.End <= r.in.GetQuantilesAfter()
+	q.OmitConstant = r.in.GetOmitConstant()
 
 	streams, truncated, err := r.store.ReadStreams(ctx, q)
 	if err != nil {
@@ -101,6 +103,7 @@ func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuer
 		}
 
 		q.Start = q.End - length.Milliseconds()
+		q.OmitBuckets = q.End <= r.in.GetQuantilesAfter()
 
 		streams, _, err := r.store.ReadStreams(ctx, q)
 		if err != nil {

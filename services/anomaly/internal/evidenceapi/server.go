@@ -51,6 +51,10 @@ type reader struct {
 }
 
 func (srv *server) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest) (*evidencev1.ReadSeriesResponse, error) {
+	if in.GetOmitConstant() && in.GetHistory() {
+		return nil, rpc.InvalidArgument("omit_constant", "must not be set with history")
+	}
+
 	r := reader{
 		server: srv, in: in, out: &evidencev1.ReadSeriesResponse{},
 		start: in.GetRange().GetStart(), end: in.GetRange().GetEnd(), history: in.GetHistory(), preferred: setOf(in.GetServices()),

@@ -72,6 +72,11 @@ func (c *collection) newMetricsRequest(ctx context.Context) (*evidencev1.ReadSer
 
 	req.StateMetrics = c.knowledge.Metrics.StateMetrics(names)
 
+	// Detection has learned the usual durations up to its checkpoint.
+	if !c.needsWholeLedger() && !c.IsAdHoc {
+		req.QuantilesAfter = int64(c.Range.Start)
+	}
+
 	return req, nil
 }
 

@@ -233,8 +233,14 @@ type ReadSeriesRequest struct {
 	OptionalMetrics []string `protobuf:"bytes,13,rep,name=optional_metrics,json=optionalMetrics,proto3" json:"optional_metrics,omitempty"`
 	// Whether SOURCE_METRICS omits the series that count the points of each sender.
 	OmitTelemetryRates bool `protobuf:"varint,14,opt,name=omit_telemetry_rates,json=omitTelemetryRates,proto3" json:"omit_telemetry_rates,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// A time in Unix milliseconds. Until then, the quantiles of OTLP histograms may equal their means, and histograms
+	// without a sum may have no points.
+	QuantilesAfter int64 `protobuf:"varint,15,opt,name=quantiles_after,json=quantilesAfter,proto3" json:"quantiles_after,omitempty"`
+	// Whether SOURCE_METRICS omits the gauges that have one value throughout, and the sums that do not increase. It must not be
+	// set with history.
+	OmitConstant  bool `protobuf:"varint,16,opt,name=omit_constant,json=omitConstant,proto3" json:"omit_constant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadSeriesRequest) Reset() {
@@ -366,6 +372,20 @@ func (x *ReadSeriesRequest) GetOptionalMetrics() []string {
 func (x *ReadSeriesRequest) GetOmitTelemetryRates() bool {
 	if x != nil {
 		return x.OmitTelemetryRates
+	}
+	return false
+}
+
+func (x *ReadSeriesRequest) GetQuantilesAfter() int64 {
+	if x != nil {
+		return x.QuantilesAfter
+	}
+	return 0
+}
+
+func (x *ReadSeriesRequest) GetOmitConstant() bool {
+	if x != nil {
+		return x.OmitConstant
 	}
 	return false
 }
@@ -2604,7 +2624,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xce\x04\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\x9c\x05\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
@@ -2620,7 +2640,9 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x123\n" +
 	"\x13peripheral_services\x18\f \x03(\tB\x02\x18\x01R\x12peripheralServices\x12-\n" +
 	"\x10optional_metrics\x18\r \x03(\tB\x02\x18\x01R\x0foptionalMetrics\x120\n" +
-	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\"\x87\x01\n" +
+	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\x12'\n" +
+	"\x0fquantiles_after\x18\x0f \x01(\x03R\x0equantilesAfter\x12#\n" +
+	"\romit_constant\x18\x10 \x01(\bR\fomitConstant\"\x87\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12 \n" +
