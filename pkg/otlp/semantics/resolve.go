@@ -39,7 +39,7 @@ func (t *Table) Resolve(s Series) *Meaning {
 		m.Counter = m.Counter && !isRate
 		m.PerSecond = m.PerSecond || isRate
 	} else {
-		m = t.words.guess(s, labels)
+		m = t.guesses.get(s, func() *Meaning { return t.words.guess(s, labels) })
 	}
 	if s.Unit != "" && s.Unit != "1" || m.Unit == "" {
 		m.Unit = s.Unit

@@ -99,6 +99,14 @@ func TestClassOfOtherMetricsIsGuessed(t *testing.T) {
 	}
 }
 
+func TestKeptGuessDependsOnTheAttributesAndCannotBeModified(t *testing.T) {
+	resolve("checkout_calls_total status=200").Class = Memory
+
+	assert.Equal(t, Traffic, resolve("checkout_calls_total status=200").Class)
+	assert.False(t, resolve("checkout_calls_total status=200").Failed)
+	assert.True(t, resolve("checkout_calls_total status=500").Failed)
+}
+
 func TestGuessedProperties(t *testing.T) {
 	for text, want := range map[string]Properties{
 		"latency quantile=0.95":         {Class: Latency, Harmful: Up, Quantile: 0.95},

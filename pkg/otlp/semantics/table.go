@@ -46,10 +46,12 @@ var builtIn = sync.OnceValue(func() *Table {
 	return t
 })
 
-// Table maps metrics to their meaning. It is immutable and safe for concurrent use.
+// Table maps metrics to their meaning. Its results never change, and it is safe for concurrent use.
 type Table struct {
 	rules map[string]*rule // by normalized name, or by prefix followed by "*"
 	words *vocabulary
+	// guesses holds the results of words.guess.
+	guesses guessCache
 }
 
 // rule is an entry of a table.

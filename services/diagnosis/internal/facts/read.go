@@ -5,12 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/facts/diff"
@@ -217,20 +215,12 @@ func (in *reading) readMetrics(ctx context.Context) error {
 	out, err := in.Series.ReadSeries(ctx, &evidencev1.ReadSeriesRequest{
 		Source: evidencev1.Source_SOURCE_METRICS, Range: &evidencev1.Range{Start: in.whole().Start, End: in.Period.End},
 		Services: in.preferredSenders(), StateMetrics: in.Meanings.StateMetrics(names), OmitTelemetryRates: true,
-		HealthMetrics: in.rankedMetrics(listed.GetMetrics()),
+		HealthMetrics: in.rankedMetrics(listed.GetMetrics()), QuantilesAfter: in.Period.End, OmitConstant: true,
 	})
 
-	meanings := map[string]*semantics.Meaning{}
-
 	for _, s := range out.GetSeries() {
-		values := s.GetValues()
-		if len(values) == 0 {
-			continue
-		}
-
-		// Most series are constant. The series of a status code appears with its first request.
-		if mayCountRequests := len(s.GetCounts()) > 0 || s.GetRate() && values[0] > 0; mayCountRequests || slices.Min(values) != slices.Max(values) {
-			in.Metrics = append(in.Metrics, toMetric(s, in.meaningOf(s, meanings)))
+		if len(s.GetValues()) > 0 {
+			in.Metrics = append(in.Metrics, toMetric(s, in.meaningOf(s)))
 		}
 	}
 
@@ -278,22 +268,11 @@ func (in *reading) preferredSenders() []string {
 	return preferred
 }
 
-// meaningOf resolves the series that many senders share once, because a guess takes longer than a comparison.
-func (in *reading) meaningOf(s *evidencev1.Series, known map[string]*semantics.Meaning) *semantics.Meaning {
-	series := semantics.Series{Name: s.GetName(), Unit: s.GetUnit(), Attributes: s.GetAttributes(), Distribution: len(s.GetCounts()) > 0}
-
-	// The name of the sender matters only if the name of the metric may begin with it.
-	service := entity.ServiceName(s.GetResource().GetServiceId())
-	if strings.EqualFold(truncate.Prefix(service, 1), truncate.Prefix(series.Name, 1)) {
-		series.Service = service
-	}
-
-	key := fmt.Sprint(series)
-	if known[key] == nil {
-		known[key] = in.Meanings.Resolve(series)
-	}
-
-	return known[key]
+func (in *reading) meaningOf(s *evidencev1.Series) *semantics.Meaning {
+	return in.Meanings.Resolve(semantics.Series{
+		Name: s.GetName(), Unit: s.GetUnit(), Attributes: s.GetAttributes(), Distribution: len(s.GetCounts()) > 0,
+		Service: entity.ServiceName(s.GetResource().GetServiceId()),
+	})
 }
 
 func toMetric(s *evidencev1.Series, meaning *semantics.Meaning) diff.Metric {
