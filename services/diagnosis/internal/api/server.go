@@ -226,13 +226,19 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {
 	var tenants []string
+
+	revisions := map[string]uint64{}
+
 	for _, name := range srv.Store.Tenants() {
+		revisions[name] = srv.Store.View(name).Revision
+
 		if srv.hasRecentIncident(name) {
 			tenants = append(tenants, name)
 		}
 	}
 	return &diagnosisv1.ListTenantsResponse{
-		Tenants: tenants, AnalysisDelay: durationpb.New(srv.Monitor.Delay()), IdleTime: durationpb.New(srv.Monitor.ShortestIdleTime()),
+		Tenants: tenants, Revisions: revisions,
+		AnalysisDelay: durationpb.New(srv.Monitor.Delay()), IdleTime: durationpb.New(srv.Monitor.ShortestIdleTime()),
 	}, nil
 }
 

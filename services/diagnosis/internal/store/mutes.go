@@ -72,6 +72,8 @@ func (s *Store) commitMutes(tenant string, rows map[string]*diagnosisv1.Mute, no
 		return err
 	}
 
+	s.revise(tenant)
+
 	for _, e := range s.views[tenant].Entries {
 		if e.Ongoing {
 			s.onChange(tenant, e.ID)

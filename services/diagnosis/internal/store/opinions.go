@@ -37,6 +37,8 @@ func (s *Store) PutOpinion(tenant string, base View, id string, o *diagnosisv1.S
 		o = redactOpinion(o)
 	}
 
+	s.revise(tenant)
+
 	return s.opinions.Put(tenant, id, o)
 }
 

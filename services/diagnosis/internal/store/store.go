@@ -71,6 +71,8 @@ type View struct {
 	Rules rules.List
 	// Edits increases with each call of Edit and UpdateRules, and Redactions with each call of Redact.
 	Edits, Redactions int
+	// Revision increases with each write of an incident, a mute or an opinion.
+	Revision uint64
 }
 
 // Store is safe for concurrent use. Writes of incidents and changes are durable on return.
@@ -147,7 +149,9 @@ func (s *Store) loadViews() error {
 			return err
 		}
 		slices.Reverse(entries)
-		s.views[name] = View{Entries: entries, Edits: s.views[name].Edits + 1, Redactions: s.views[name].Redactions}
+
+		old := s.views[name]
+		s.views[name] = View{Entries: entries, Edits: old.Edits + 1, Redactions: old.Redactions, Revision: old.Revision + 1}
 	}
 	return s.loadRules()
 }
@@ -417,6 +421,8 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 	}
 
 	v := s.views[tenant].With(rows)
+	v.Revision++
+
 	for id := range rows {
 		s.onChange(tenant, id)
 	}
@@ -428,6 +434,14 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 
 	s.views[tenant] = v
 	return err
+}
+
+// revise increases the revision of a tenant that has incidents. The caller holds s.mu.
+func (s *Store) revise(tenant string) {
+	if v, ok := s.views[tenant]; ok {
+		v.Revision++
+		s.views[tenant] = v
+	}
 }
 
 // Checkpoint returns the value of the last SetCheckpoint, or nil.

@@ -2,6 +2,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ const (
 	maxOpen     = 1000
 	maxResolved = 20
 	maxPageSize = 200
+	// maxListAge is the time after which incidents are listed although their revision is unchanged. Mutes end without a write.
+	maxListAge = 10 * time.Second
 )
 
 // Diagnosis is the part of the diagnosis client that a Watcher uses.
@@ -46,7 +49,7 @@ type Deps struct {
 	Tenants func() []string
 	// Plans returns the plans of a tenant, latest first.
 	Plans func(tenant string) []*remediationv1.Remediation
-	// Notify receives the open and recently resolved incidents of a tenant.
+	// Notify receives the open and recently resolved incidents of a tenant. It must not modify them.
 	Notify func(context.Context, []*diagnosisv1.Incident, []*remediationv1.Remediation) error
 	// NotifyPlans is called instead if they are unavailable.
 	NotifyPlans func(context.Context, []*remediationv1.Remediation) error
@@ -61,8 +64,18 @@ type Watcher struct {
 	deps    Deps
 	workers sync.WaitGroup
 
+	// lists has the incidents of the last poll by tenant. Only Run uses it.
+	lists map[string]*incidentList
+
 	mu    sync.Mutex                  // guards tasks and their fields
 	tasks map[string]map[string]*task // by tenant and incident ID
+}
+
+// incidentList holds the incidents of a tenant at a revision of ListTenantsResponse, which is 0 if it is unknown.
+type incidentList struct {
+	open, resolved []*diagnosisv1.Incident
+	revision       uint64
+	listed         time.Time
 }
 
 // New returns a Watcher.
@@ -96,10 +109,16 @@ func (w *Watcher) poll(ctx context.Context) error {
 	var g errgroup.Group
 	g.SetLimit(parallelTenants)
 
+	previous := w.lists
+	w.lists = map[string]*incidentList{}
+
 	for _, name := range slices.Compact(tenants) {
+		list := cmp.Or(previous[name], new(incidentList))
+		w.lists[name] = list
+
 		g.Go(func() error {
 			ctx := tenant.NewContext(ctx, name)
-			if err := w.pollTenant(ctx); err != nil {
+			if err := w.pollTenant(ctx, list, out.GetRevisions()[name]); err != nil {
 				return errors.Join(err, w.deps.NotifyPlans(ctx, w.deps.Plans(name)))
 			}
 			return nil
@@ -108,25 +127,39 @@ func (w *Watcher) poll(ctx context.Context) error {
 	return errors.Join(err, g.Wait())
 }
 
-func (w *Watcher) pollTenant(ctx context.Context) error {
+func (w *Watcher) pollTenant(ctx context.Context, list *incidentList, revision uint64) (err error) {
 	pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 
-	open, err := w.list(pollCtx, diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, maxOpen)
-	w.schedule(ctx, open) // plans expire even if diagnosis is unavailable
+	if isCurrent := revision != 0 && revision == list.revision && w.deps.Now().Sub(list.listed).Abs() < maxListAge; !isCurrent {
+		*list, err = w.listAll(pollCtx, revision)
+	}
+
+	w.schedule(ctx, list.open) // plans expire even if diagnosis is unavailable
 	if err != nil {
 		return err
 	}
 
-	resolved, err := w.list(pollCtx, diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, maxResolved)
-	if err != nil {
-		return err
+	return w.deps.Notify(pollCtx, slices.Concat(list.open, list.resolved), w.deps.Plans(tenant.FromContext(ctx)))
+}
+
+// listAll returns the incidents of a revision. After an error, the result has no revision, but may have the open incidents.
+func (w *Watcher) listAll(ctx context.Context, revision uint64) (list incidentList, err error) {
+	if list.open, err = w.list(ctx, diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, maxOpen); err != nil {
+		return list, err
+	}
+	if list.resolved, err = w.list(ctx, diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, maxResolved); err != nil {
+		return list, err
 	}
 
-	for _, r := range resolved { // an incident may have been resolved between the calls
-		open = slices.DeleteFunc(open, func(i *diagnosisv1.Incident) bool { return i.GetId() == r.GetId() })
+	for _, r := range list.resolved { // an incident may have been resolved between the calls
+		list.open = slices.DeleteFunc(list.open, func(i *diagnosisv1.Incident) bool { return i.GetId() == r.GetId() })
 	}
-	return w.deps.Notify(pollCtx, append(open, resolved...), w.deps.Plans(tenant.FromContext(ctx)))
+
+	list.revision = revision
+	list.listed = w.deps.Now()
+
+	return list, nil
 }
 
 func (w *Watcher) list(ctx context.Context, state diagnosisv1.IncidentState, limit int) ([]*diagnosisv1.Incident, error) {

@@ -86,3 +86,67 @@ func TestSlowPlanningDelaysNothingElse(t *testing.T) {
 		require.Empty(t, w.tasks)
 	})
 }
+
+// revisedIncidents counts the calls of ListIncidents, and has a revision.
+type revisedIncidents struct {
+	openIncidents
+	revision uint64
+	lists    int
+}
+
+func (r *revisedIncidents) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest, ...grpc.CallOption) (*diagnosisv1.ListTenantsResponse, error) {
+	return &diagnosisv1.ListTenantsResponse{Tenants: []string{"acme"}, Revisions: map[string]uint64{"acme": r.revision}}, nil
+}
+
+func (r *revisedIncidents) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncidentsRequest, _ ...grpc.CallOption) (*diagnosisv1.ListIncidentsResponse, error) {
+	if in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN {
+		r.lists++
+	}
+
+	return r.openIncidents.ListIncidents(ctx, in)
+}
+
+func TestIncidentsAreListedAgainAfterAWriteOrTenSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		diagnosis := &revisedIncidents{openIncidents: openIncidents{"acme": {{Id: "first"}}}, revision: 1}
+
+		var notified []*diagnosisv1.Incident
+
+		w := New(Deps{
+			Log: slog.New(slog.DiscardHandler), Now: time.Now, Diagnosis: diagnosis,
+			Tenants:   func() []string { return nil },
+			Plans:     func(string) []*remediationv1.Remediation { return nil },
+			Reconcile: func(context.Context, string) (string, error) { return "", nil },
+			Notify: func(_ context.Context, incidents []*diagnosisv1.Incident, _ []*remediationv1.Remediation) error {
+				notified = incidents
+				return nil
+			},
+		})
+
+		poll := func(wantLists, wantIncidents int) {
+			t.Helper()
+
+			notified = nil
+
+			require.NoError(t, w.poll(t.Context()))
+			synctest.Wait()
+			require.Equal(t, wantLists, diagnosis.lists)
+			require.Len(t, notified, wantIncidents)
+		}
+
+		poll(1, 1)
+		poll(1, 1)
+
+		diagnosis.openIncidents["acme"] = []*diagnosisv1.Incident{{Id: "second"}, {Id: "first"}}
+		diagnosis.revision++
+		poll(2, 2)
+
+		time.Sleep(10 * time.Second)
+		poll(3, 2)
+
+		// An older server has no revisions.
+		diagnosis.revision = 0
+		poll(4, 2)
+		poll(5, 2)
+	})
+}
