@@ -29,6 +29,7 @@ type fakeStores struct {
 	evidencev1.LogEvidenceServiceClient
 	values    map[evidencev1.Source]map[int64]float64
 	written   []*evidencev1.Update
+	revision  uint64 // in microseconds
 	watermark int64
 	now       time.Time
 	traceErr  error
@@ -64,7 +65,8 @@ func windows(from, to int) evidence.Range {
 func (f *fakeStores) write(n int, sources ...evidencev1.Source) {
 	for _, source := range sources {
 		f.values[source][int64(window(n))]++
-		f.written = append(f.written, &evidencev1.Update{Tenant: "a", Source: source, Range: toProto(windows(n-1, n)), Revision: uint64(len(f.written) + 1)})
+		f.revision++
+		f.written = append(f.written, &evidencev1.Update{Tenant: "a", Source: source, Range: toProto(windows(n-1, n)), Revision: f.revision})
 	}
 }
 
@@ -73,7 +75,17 @@ func (f *fakeStores) times(source evidencev1.Source, start, end int64) []int64 {
 }
 
 func (f *fakeStores) ListUpdates(_ context.Context, in *evidencev1.ListUpdatesRequest, _ ...grpc.CallOption) (*evidencev1.ListUpdatesResponse, error) {
-	return &evidencev1.ListUpdatesResponse{Updates: f.written[in.GetAfterRevision():], Revision: uint64(len(f.written)), Watermark: f.watermark}, nil
+	out := &evidencev1.ListUpdatesResponse{Watermark: f.watermark}
+
+	for _, u := range f.written {
+		out.Revision = u.GetRevision()
+
+		if u.GetRevision() > in.GetAfterRevision() {
+			out.Updates = append(out.Updates, u)
+		}
+	}
+
+	return out, nil
 }
 
 func (f *fakeStores) ListMetrics(context.Context, *evidencev1.ListMetricsRequest, ...grpc.CallOption) (*evidencev1.ListMetricsResponse, error) {
@@ -235,7 +247,7 @@ func TestCompleteFollowsWatermarkUntilWritesEnd(t *testing.T) {
 
 func TestUpdatesMergesRangesSinceCursor(t *testing.T) {
 	f, c := newFakeStores()
-	f.write(50, spans)
+	f.write(9, spans)
 
 	_, cursor, err := c.Updates(t.Context(), 0)
 	require.NoError(t, err)
@@ -246,6 +258,22 @@ func TestUpdatesMergesRangesSinceCursor(t *testing.T) {
 	got, _, err := c.Updates(t.Context(), cursor)
 	require.NoError(t, err)
 	require.Equal(t, map[string][]evidence.Range{"a": {windows(0, 2), windows(8, 9)}}, got)
+}
+
+func TestLateSpanOfAnOldTraceUpdatesOnlyItsOwnTime(t *testing.T) {
+	f, c := newFakeStores()
+	f.write(1, spans, traces)
+
+	_, cursor, err := c.Updates(t.Context(), 0)
+	require.NoError(t, err)
+
+	f.revision += uint64((10 * time.Minute).Microseconds())
+	f.write(120, spans)
+	f.write(1, traces)
+
+	got, _, err := c.Updates(t.Context(), cursor)
+	require.NoError(t, err)
+	require.Equal(t, map[string][]evidence.Range{"a": {windows(119, 120)}}, got)
 }
 
 func TestLeastRecentlyUsedAndIdleStrataAreEvicted(t *testing.T) {

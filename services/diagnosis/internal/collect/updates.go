@@ -14,26 +14,60 @@ import (
 // twice the default export interval of spans.
 const SettleTime = 10 * time.Second
 
+// maxStoreRevisions is the time from counting a trace to storing it. Revisions are microseconds.
+const maxStoreRevisions = uint64(time.Minute / time.Microsecond)
+
 // Updates returns, by tenant, sorted and disjoint ranges that cover the telemetry stored since the
 // call that returned cursor. A cursor stays valid across restarts, and 0 selects all telemetry. The
-// older a cursor is, the more unchanged time the ranges may include.
+// older a cursor is, the more unchanged time the ranges may include. They omit the start of an old trace that has got more spans.
 func (c *Collector) Updates(ctx context.Context, cursor uint64) (ranges map[string][]evidence.Range, next uint64, err error) {
 	c.opened.expire()
 
-	out, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{AfterRevision: cursor, AllTenants: true})
+	req := &evidencev1.ListUpdatesRequest{AfterRevision: cursor - min(cursor, maxStoreRevisions), AllTenants: true}
+
+	out, err := call(ctx, "list updates", c.clients.Series.ListUpdates, req)
 	if err != nil {
 		return nil, cursor, err
 	}
 
 	ranges = map[string][]evidence.Range{}
+
 	for _, u := range out.GetUpdates() {
-		ranges[u.GetTenant()] = append(ranges[u.GetTenant()], fromProto(u.GetRange()))
+		switch name := u.GetTenant(); {
+		case u.GetRevision() <= cursor:
+		case u.GetSource() == evidencev1.Source_SOURCE_STORED_TRACES && cursor != 0:
+			if parts := withNewCounts(u, out.GetUpdates()); len(parts) > 0 {
+				ranges[name] = append(ranges[name], parts...)
+			}
+		default:
+			ranges[name] = append(ranges[name], fromProto(u.GetRange()))
+		}
 	}
 
 	for name := range ranges {
 		ranges[name] = Union(ranges[name])
 	}
 	return ranges, out.GetRevision(), nil
+}
+
+// withNewCounts returns the parts of an update of stored traces whose spans were counted shortly before it. A trace is stored at
+// its start, and may get spans for as long as its process runs. Each of them would otherwise repeat the analysis of all that time.
+func withNewCounts(stored *evidencev1.Update, all []*evidencev1.Update) (parts []evidence.Range) {
+	r := fromProto(stored.GetRange())
+
+	for _, u := range all {
+		isRecent := u.GetRevision()+maxStoreRevisions >= stored.GetRevision()
+		if u.GetSource() != evidencev1.Source_SOURCE_SPANS || u.GetTenant() != stored.GetTenant() || !isRecent {
+			continue
+		}
+
+		counted := fromProto(u.GetRange())
+		if part := (evidence.Range{Start: max(r.Start, counted.Start), End: min(r.End, counted.End)}); part.Start < part.End {
+			parts = append(parts, part)
+		}
+	}
+
+	return parts
 }
 
 // Extent returns a range that covers all telemetry of the context's tenant. It is zero if there is
