@@ -86,10 +86,11 @@ func detectMemory() (limit int64, source string) {
 	return int64(machine), "machine"
 }
 
-// manageMemory tunes the garbage collector, unless GOGC is set, and updates the memory pressure until
+// manageMemory tunes the garbage collector, unless GOGC is set or the input is finite, and updates the memory pressure until
 // ctx is done.
 func (p *process) manageMemory(ctx context.Context) error {
-	mayTune := os.Getenv("GOGC") == ""
+	// Tuning spends CPU to keep a server small, which a command that ends does not need.
+	mayTune := os.Getenv("GOGC") == "" && p.inputEnd == nil
 	if mayTune {
 		defer debug.SetGCPercent(defaultGCPercent)
 		defer debug.SetMemoryLimit(p.limit.runtime)
