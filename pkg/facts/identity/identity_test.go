@@ -50,6 +50,27 @@ func TestSharedHostJoinsOnlyTheStore(t *testing.T) {
 	require.Equal(t, "postgresql@box", table.Sender("postgres", "box").Label)
 }
 
+func TestIPAddressInAnErrorIsTheOnlyStoreWithItsPort(t *testing.T) {
+	mentionsOf := func(text string, hosts ...string) (labels []string) {
+		var rows []*summary.Row
+		for _, host := range hosts {
+			rows = append(rows, query(host))
+		}
+
+		table := New(nil, rows, nil)
+		for _, e := range table.Mentions(table.Sender(app, ""), text) {
+			labels = append(labels, e.Label)
+		}
+
+		return labels
+	}
+
+	require.Equal(t, []string{"postgresql@orders"}, mentionsOf("connect ECONNREFUSED 10.0.0.7:5432", "orders"))
+	require.Empty(t, mentionsOf("connect ECONNREFUSED 10.0.0.7:6379", "orders"))
+	require.Empty(t, mentionsOf("connect ECONNREFUSED 10.0.0.7:5432", "orders", "users"))
+	require.Empty(t, mentionsOf("connect ECONNREFUSED 10.0.0.7:5432", "10.0.0.8"))
+}
+
 func TestUnnamedStore(t *testing.T) {
 	unnamed := query("")
 	both := []Sender{exporterOn("orders"), exporterOn("users")}

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"cmp"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -166,10 +167,36 @@ func (t *Table) Mentions(author *Entity, text string) (found []*Entity) {
 			return e.isAt(host) || e.Name == host || e.Replicas[host] || e.Aliases[match[0]] != ""
 		})
 
+		if e == nil {
+			e = t.storeAt(author, match[0])
+		}
 		if e != nil && e != author && !slices.Contains(found, e) {
 			found = append(found, e)
 		}
 	}
 
 	return found
+}
+
+// storeAt returns the only store of an entity that may be at an IP address and port, or nil. Spans often have the name of a
+// host, whereas the error of a connection has its IP address.
+func (t *Table) storeAt(user *Entity, address string) *Entity {
+	at, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return nil
+	}
+
+	return t.only(user.Service, func(e *Entity) bool {
+		if _, isUsed := user.Dependencies[e]; !isUsed || e.Kind != entity.Database || e.IsUnnamed() {
+			return false
+		}
+
+		_, errIP := netip.ParseAddr(e.Host())
+		hasName := errIP != nil
+
+		system, _, _ := strings.Cut(e.Name, "@")
+		hasDefaultPort := strings.HasSuffix(e.Name, "@"+e.Host()) && int(spanclass.DefaultPort(system)) == int(at.Port())
+
+		return hasName && (hasDefaultPort || strings.HasSuffix(e.Name, ":"+strconv.Itoa(int(at.Port()))))
+	})
 }
