@@ -2,6 +2,7 @@ package group
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -43,5 +44,30 @@ func TestAlertsShareAnIncidentOnlyWithTheirOwner(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			require.Len(t, Assign(nil, []*Member{test.first, test.second}, noEvidence{}), test.wantIncidents)
 		})
+	}
+}
+
+// firstFollowsSecond says that run 0 follows from run 1.
+type firstFollowsSecond struct{ noEvidence }
+
+func (firstFollowsSecond) RunFollows(effect, cause int) string {
+	if effect == 0 && cause == 1 {
+		return "it waits"
+	}
+
+	return ""
+}
+
+func TestCauseDoesNotJoinAnAlertThatPagedLongBeforeIt(t *testing.T) {
+	const start = 60_000
+
+	for delay, wantIncidents := range map[time.Duration]int{time.Minute: 1, 5 * time.Minute: 2} {
+		effect := failure(0, "web", "web", start)
+		effect.Announced = true
+
+		cause := failure(1, "web", "cache", evidence.Time(start).Add(delay))
+		open := &Incident{Members: []*Member{effect}, HasPaged: true}
+
+		require.Len(t, Assign([]*Incident{open}, []*Member{cause}, firstFollowsSecond{}), wantIncidents, delay)
 	}
 }

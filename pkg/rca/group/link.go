@@ -96,6 +96,11 @@ func (l linker) follows(m, other *Member, _ *Incident) string {
 
 // causes links the cause of an alert that has none yet. Minor harm that follows from two faults does not relate them.
 func (l linker) causes(m, other *Member, in *Incident) string {
+	// A later fault may worsen an old alert, but it is not what that alert has paged for.
+	if other.Announced && m.Range.Start.Sub(other.Range.Start) > baseline.MaxSpread {
+		return ""
+	}
+
 	reason := l.follows(other, m, in)
 	if reason == "" || l.isEffect(other, in) || !slices.Contains(in.Deciding(), other) {
 		return ""
