@@ -100,10 +100,13 @@ func (c *collector) newCharge(share share, charge *evidence.Charge, kind fact.Sy
 
 func (c *collector) failureFact(share share, charge *evidence.Charge) *fact.Fact {
 	sum := func(column []float64) float64 { return share.Entry.Sum(column, share.Window.Fault) }
-	harmed := share.Excess(charge)
 
-	f := c.newCharge(share, charge, failureSymptom(share.Kind, charge, sum(charge.FailedSeconds)/harmed))
+	harmed := share.Excess(charge)
+	seconds := sum(charge.FailedSeconds) / harmed
+
+	f := c.newCharge(share, charge, failureSymptom(share.Kind, charge, seconds))
 	f.Harm = harmed
+	f.FailedSeconds = seconds
 	f.Text = fmt.Sprintf("%.0f harmed requests to %s lead to %s.", harmed, share.Entry.Name(), placeOf(charge))
 
 	if f.Caller != "" {
@@ -139,8 +142,10 @@ func failureSymptom(kind harm.Kind, charge *evidence.Charge, seconds float64) fa
 	switch {
 	case charge.Part == evidence.PartQueue:
 		return fact.Lag
-	case charge.Part == evidence.PartSelf, kind == harm.Unfinished: // the client has not sent its usual messages
+	case charge.Part == evidence.PartSelf:
 		return fact.OwnErrors
+	case kind == harm.Unfinished: // the usual messages have no span
+		return fact.TrafficDown
 	case charge.Part == evidence.PartPool && seconds >= minPoolWaitSeconds:
 		return fact.PoolWait
 	case kind == harm.Rejected:
@@ -170,8 +175,7 @@ func (c *collector) timeFacts(share share, charge *evidence.Charge) []*fact.Fact
 
 	var inAddedCalls float64
 
-	client := clientOf(share, charge)
-	if client != "" && calls > max(2*usualCalls, usualCalls+1)*requests {
+	if charge.Client != "" && calls > max(2*usualCalls, usualCalls+1)*requests {
 		inAddedCalls = min(added, (calls-usualCalls*requests)*usualSeconds)
 	}
 
@@ -188,31 +192,11 @@ func (c *collector) timeFacts(share share, charge *evidence.Charge) []*fact.Fact
 	}
 
 	more := c.newCharge(share, charge, fact.MoreCalls)
-	more.Entity = client
 	more.Harm = inAddedCalls * perSecond
 	more.Text = fmt.Sprintf("Each request to %s leads to %.1f calls from %s to %s instead of %.1f.",
-		share.Entry.Name(), calls/requests, entity.ServiceName(client), entity.ServiceName(charge.Owner), usualCalls)
+		share.Entry.Name(), calls/requests, entity.ServiceName(charge.Client), entity.ServiceName(charge.Owner), usualCalls)
 
 	return []*fact.Fact{slower, more}
-}
-
-// clientOf returns the client of a charge. For the own work of a service, that is its only caller in the entry, or "".
-func clientOf(share share, charge *evidence.Charge) (client string) {
-	if charge.Part != evidence.PartSelf {
-		return charge.Client
-	}
-
-	for _, other := range share.Entry.Charges {
-		switch {
-		case other.Owner != charge.Owner, other.Client == "", other.Part == evidence.PartQueue:
-		case client != "" && client != other.Client:
-			return ""
-		default:
-			client = other.Client
-		}
-	}
-
-	return client
 }
 
 // placeOf returns a noun phrase for the work in a charge.
@@ -248,19 +232,26 @@ func exampleOf(s *evidence.Snapshot, r evidence.Range, matches func(*evidence.Sp
 
 	var examples []example
 
-	counts := map[string]int{}
+	counts, specificity := map[string]int{}, map[string]int{}
 
 	for i := range s.Traces {
 		t := &s.Traces[i]
+		if t.Start > r.End {
+			break
+		}
 
 		var best *evidence.Span
 
 		for j := range t.Spans {
 			span := &t.Spans[j]
-			if !matches(span) || span.Error == "" || !r.Contains(t.Start.Add(span.Offset+span.Duration)) {
+			if span.Error == "" || !matches(span) || !r.Contains(t.Start.Add(span.Offset+span.Duration)) {
 				continue
 			}
-			if best == nil || fact.Specificity(span.Error) >= fact.Specificity(best.Error) {
+
+			if _, isGraded := specificity[span.Error]; !isGraded {
+				specificity[span.Error] = fact.Specificity(span.Error)
+			}
+			if best == nil || specificity[span.Error] >= specificity[best.Error] {
 				best = span
 			}
 		}

@@ -216,7 +216,7 @@ func (c *collector) addNamedDependencies(f *fact.Fact) {
 		system, host, _ := strings.Cut(entity.ServiceName(id), "@")
 		isNamed := wordmatch.ContainsName(f.Quote, system) || host != "" && wordmatch.ContainsName(f.Quote, host)
 
-		if isNamed && !works && id != f.Entity && c.Entities[id].Kind != evidence.Host && !slices.Contains(f.Mentions, id) {
+		if isNamed && !works && id != f.Entity && system != entity.ServiceName(author) && c.Entities[id].Kind != evidence.Host && !slices.Contains(f.Mentions, id) {
 			f.Mentions = append(f.Mentions, id)
 		}
 	}

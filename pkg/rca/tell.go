@@ -190,10 +190,18 @@ func errorTextOf(facts []*fact.Fact) (text string) {
 
 // hotspotOf returns the source of the added load of a candidate, or else the step with its largest harm, or nil.
 func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
-	for _, f := range c.Facts {
-		if f.Symptom == fact.TrafficUp && c.Mechanism.Kind == knowledge.Overload {
-			return t.sourceOf(f)
+	// The added requests may enter the system at a caller of the candidate.
+	if c.Mechanism.Kind == knowledge.Overload {
+		for _, f := range t.Facts {
+			if f.Symptom != fact.TrafficUp || f.Caller != "" || !f.IsClear() {
+				continue
+			}
+			if source := t.sourceOf(f); source != nil {
+				return source
+			}
 		}
+
+		return nil
 	}
 
 	at := slices.IndexFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Spans && f.Harm > 0 })
@@ -373,7 +381,10 @@ func (t *teller) addWitnesses(out *result.Cause, c *cause.Candidate) {
 		out.Witnesses = append(out.Witnesses, result.Witness{Kind: kind, Statement: statement})
 	}
 
-	if t.hasCharges() && c.Share >= minChargedShare {
+	// The causal graph alone is no witness, because its edges rest on the facts of the other witnesses.
+	isCharged := slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Ledger && f.Entity == c.Entity })
+
+	if isCharged && c.Share >= minChargedShare {
 		add(result.ChargeWitness, out.HarmShare)
 	}
 

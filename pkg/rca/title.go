@@ -43,7 +43,10 @@ func (t *teller) title(harm *fact.Fact, c *cause.Candidate, errorText string) st
 		headline = cmp.Or(definition.Title, "{entity} has "+definition.Description)
 	}
 
-	if harm.Caller == "" {
+	switch {
+	case harm.Caller != "" && harm.Symptom == fact.TrafficDown:
+		headline = "Messages from {caller} to {entity} are missing"
+	case harm.Caller == "":
 		headline = strings.Replace(headline, " from {caller}", "", 1)
 	}
 

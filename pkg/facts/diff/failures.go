@@ -224,7 +224,7 @@ func (c *comparison) compareFailures(logs []*finding) {
 			text := w.messageIn(f.examples)
 			fact.Text += fmt.Sprintf(" In the same traces, %s reports %s.", w.rows[0].sender.Label, quote(text))
 			fact.quote += " " + text
-			fact.Symptoms[0].Quote = text
+			fact.Symptoms[0].Related = text
 		}
 
 		fact.Entities = c.withMentions(fact.Entities, f.rows[0].sender, fact.quote)
@@ -319,6 +319,7 @@ func (c *comparison) failureFact(f *finding) *Fact {
 	symptom.Harm = fact.harm
 	symptom.Strength = strengthOf(fact)
 	symptom.Status = top.Status
+	symptom.FailedSeconds = max(c.durationOf(f), f.now.Mean())
 	symptom.locate(f.current(), Step{Calls: spans.now.Count, Harmed: f.now.Count}, concentration)
 
 	if f.text != summary.Overflow {

@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -22,11 +23,15 @@ type Symptom struct {
 	// Strength is the clarity of the difference, from 0 to 1.
 	Strength float64
 
+	// FailedSeconds is the mean duration of the spans that fail, or 0 if it is unknown.
+	FailedSeconds float64
 	// Text replaces the text of a fact that has several symptoms.
 	Text string
 	// Quote is the error or the log line, and Status its status code.
 	Quote, Status string
-	// Mentions lists the other entities whose addresses are in Quote.
+	// Related is a longer message in the same traces, if Quote is short or empty.
+	Related string
+	// Mentions lists the other entities whose addresses are in these messages.
 	Mentions []*identity.Entity
 	// Step is set if one step has the symptom.
 	Step *Step
@@ -72,7 +77,7 @@ func stepOf(r *row, figures Step) *Step {
 
 // Key returns a text that is the same for this symptom in other periods. It does not reveal the message.
 func (s *Symptom) Key() string {
-	parts := []string{s.Name, s.Entity.ID(), string(summary.AppendTemplate(nil, []byte(s.Quote)))}
+	parts := []string{s.Name, s.Entity.ID(), string(summary.AppendTemplate(nil, []byte(cmp.Or(s.Related, s.Quote))))}
 
 	if s.Caller != nil {
 		parts = append(parts, s.Caller.ID())

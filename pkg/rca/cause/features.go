@@ -66,13 +66,13 @@ func (s scores) raise(id string, value float64, used ...*fact.Fact) {
 	}
 }
 
-// charges scores the part of the alerts' harm that arises in an entity. A wait counts half.
+// charges scores the part of the alerts' harm that arises in an entity. Work that waits or stops counts half.
 func charges(fs *facts, s scores) {
 	total := fs.shareOf((*fact.Fact).IsAlert)
 
 	for _, f := range fs.where((*fact.Fact).IsAlert) {
 		share := fs.shares[f] / total
-		if f.Symptom == fact.PoolWait || f.Symptom == fact.Unfinished {
+		if f.Symptom == fact.PoolWait || f.Symptom == fact.Unfinished || f.Symptom == fact.TrafficDown {
 			share /= 2
 		}
 
@@ -80,13 +80,22 @@ func charges(fs *facts, s scores) {
 	}
 }
 
-// silence scores an entity that has stopped sending telemetry.
+// silence scores an entity that has stopped sending telemetry, unless it answers calls.
 func silence(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		if f.Symptom == fact.Silence {
+		if f.Symptom == fact.Silence && !fs.answers(f) {
 			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
 		}
 	}
+}
+
+// answers reports whether the callers of a silent entity still get responses from it. The silence of one replica says nothing
+// about the others.
+func (fs *facts) answers(silence *fact.Fact) bool {
+	return silence.Replica == "" && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
+		isResponse := f.Symptom == fact.Working || f.Symptom == fact.CallLatency || f.Symptom == fact.FailedCalls && !fact.IsUnprocessed(f.Quote)
+		return f.Entity == silence.Entity && f.Source == fact.Spans && f.IsClear() && isResponse
+	})
 }
 
 // states scores an entity in a bad state.
@@ -155,12 +164,35 @@ func mentions(fs *facts, s scores) {
 	for _, f := range fs.Facts {
 		share := fs.shareOf(func(harm *fact.Fact) bool { return harm.Entity == f.Entity || harm.Caller == f.Entity })
 
-		for _, id := range f.Mentions {
+		for _, id := range fs.blamedBy(f) {
 			if !fs.hasHarmedCalls(cmp.Or(f.Caller, f.Entity), id) { // these have been charged
 				s.raise(id, f.Strength*share, f)
 			}
 		}
 	}
+}
+
+// blamedBy returns the entities that the error of a fact names. One that has no harm itself is replaced by the targets of its
+// harmed calls, because a circuit breaker or a status code hides those.
+func (fs *facts) blamedBy(f *fact.Fact) (ids []string) {
+	for _, id := range f.Mentions {
+		var targets []string
+
+		for _, call := range fs.Facts {
+			if call.Caller == id && fs.shares[call] > 0 && call.IsClear() && !slices.Contains(targets, call.Entity) {
+				targets = append(targets, call.Entity)
+			}
+		}
+
+		isHarmed := slices.ContainsFunc(fs.Facts, func(own *fact.Fact) bool { return own.Entity == id && fs.shares[own] > 0 && own.IsClear() })
+		if isHarmed || len(targets) == 0 {
+			targets = []string{id}
+		}
+
+		ids = append(ids, targets...)
+	}
+
+	return ids
 }
 
 // stoppedCalls scores a dependency that gets no more calls from a harmed service. A call that hangs, or that cannot connect,
@@ -197,7 +229,7 @@ func changes(fs *facts, s scores) {
 			value := f.Strength * max(fs.reach(f.Entity), minReach+(1-minReach)*indirect*inCallers)
 
 			if isOnlyTiming := f.Source == fact.Change && f.Strength < 1; isOnlyTiming {
-				value *= 1 - refusedFactor*fs.shareOf(func(harm *fact.Fact) bool { return harm.Entity != f.Entity && harm.IsRefused() })
+				value *= 1 - refusedFactor*fs.shareOf(func(harm *fact.Fact) bool { return (harm.Entity != f.Entity || harm.Caller == "") && harm.IsRefused() })
 			}
 
 			s.raise(f.Entity, value, f)
@@ -207,8 +239,8 @@ func changes(fs *facts, s scores) {
 	}
 }
 
-// load scores a service that has far more requests than usual, or that makes far more calls for each of them, unless its
-// caller has that load too.
+// load scores a service that has far more requests than usual, or that makes far more calls for each of them, by the harm in
+// itself and in its calls. Requests that a caller has multiplied count for that caller.
 func load(fs *facts, s scores) {
 	// Failures cause retries, whereas load first causes delays.
 	const minFactor = 0.3
@@ -216,17 +248,16 @@ func load(fs *facts, s scores) {
 	factor := minFactor + (1-minFactor)*fs.shareOf((*fact.Fact).IsDelay)
 
 	for _, f := range fs.Facts {
-		isOfCaller := func(other *fact.Fact) bool { return addsLoad(other) && fs.dependsOn(other.Entity, f.Entity) }
+		isMultiplied := func(other *fact.Fact) bool { return makesMoreCalls(other) && fs.dependsOn(other.Entity, f.Entity) }
+		addsLoad := makesMoreCalls(f) || f.Symptom == fact.TrafficUp && f.Caller == ""
 
-		if addsLoad(f) && !slices.ContainsFunc(fs.Facts, isOfCaller) {
+		if addsLoad && !slices.ContainsFunc(fs.Facts, isMultiplied) {
 			s.raise(f.Entity, factor*f.Strength*fs.reach(f.Entity), f)
 		}
 	}
 }
 
-func addsLoad(f *fact.Fact) bool {
-	return f.Symptom == fact.TrafficUp && f.Caller == "" || f.Symptom == fact.MoreCalls && f.Source == fact.Spans
-}
+func makesMoreCalls(f *fact.Fact) bool { return f.Symptom == fact.MoreCalls && f.Source == fact.Spans }
 
 // replicas scores an entity of which one replica or version has the harm, while the others work.
 func replicas(fs *facts, s scores) {

@@ -15,14 +15,17 @@ import (
 
 // The strengths of the edges of the causal graph. They are guesses.
 const (
-	// strongEdge leads to a dependency that is harmed or down, and to a caller whose harmed calls have a new address,
-	// come from one replica, or are repeated although the callee works.
+	// strongEdge leads to a dependency that is harmed or down, to the probable target of calls without an address, to a producer
+	// whose messages have stopped, and to a caller whose harmed calls have a new address or come from one replica.
 	strongEdge = 0.9
-	// weakEdge leads to an entity that an error names, to a possible dependency that is harmed or down, to the callee whose
-	// calls have stopped while requests hang, to a caller whose requests have stopped, and to a changed caller whose
-	// statements are refused.
+	// weakEdge leads to an entity that an error names, to a possible dependency that is harmed or down or holds locks, to the
+	// callee whose calls have stopped while requests hang, to a caller whose requests have stopped, and to a changed caller
+	// whose calls are rejected.
 	weakEdge = 0.7
 )
+
+// minExplainingShare is the part of all harm below which a fact explains no other. Under load, most calls are slightly slower.
+const minExplainingShare = 0.005
 
 // graph scores the part of the harm that has its root in an entity.
 func graph(fs *facts, s scores) {
@@ -36,10 +39,17 @@ func graph(fs *facts, s scores) {
 			if root.id == effect {
 				s.add(effect, share*root.strength, harms...)
 			} else {
-				s.add(root.id, share*root.strength)
+				s.add(root.id, share*root.strength, fs.stoppedMessagesOf(root.id)...)
 			}
 		}
 	}
+}
+
+// stoppedMessagesOf returns the facts that lead to a producer. It may have no other, because it is idle.
+func (fs *facts) stoppedMessagesOf(id string) []*fact.Fact {
+	return fs.where(func(f *fact.Fact) bool {
+		return f.Caller == id && f.Symptom == fact.TrafficDown && fs.Entities[f.Entity].Kind == evidence.Queue
+	})
 }
 
 // causalGraph returns the graph in which each harmed entity leads to the entities that explain its harm.
@@ -73,17 +83,15 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 		}
 
 		isDown := f.Symptom == fact.Silence || f.Source == fact.State
-		isHarmed := f.Harm > 0
+		isHarmed := fs.shares[f] >= minExplainingShare && f.Symptom != fact.TrafficDown
 
 		switch {
 		case f.Symptom == fact.NewAddress && f.Entity == harm.Caller:
 			causes[f.Entity] = strongEdge
-		case f.Symptom == fact.MoreCalls && f.Entity == harm.Caller && fs.servesMore(harm.Entity):
-			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
-		case f.Source == fact.Change && f.Entity == harm.Caller && fs.isRefusedStatement(harm):
+		case f.Source == fact.Change && f.Entity == harm.Caller && harm.IsAnswered():
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case f.Entity == harm.Entity:
-			for _, id := range f.Mentions {
+			for _, id := range fs.blamedBy(f) {
 				causes[id] = max(causes[id], weakEdge*f.Strength)
 			}
 
@@ -91,8 +99,12 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 			if f.Confined != "" && f.Confined == f.Caller && f.Caller == harm.Caller && isHarmed && !f.BlamesOther() {
 				causes[f.Caller] = strongEdge
 			}
-		case fs.Entities[harm.Entity].IsUnnamed && fs.Entities[f.Entity].Kind == evidence.Database && !fs.isUsed[f.Entity] && f.Symptom != fact.Metric:
+		case fs.mayBeSame(harm, f):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
+		case hasNoWork && f.Symptom == fact.TrafficDown && f.Caller != "" && fs.consumes(harm.Entity, f.Entity):
+			causes[f.Caller] = strongEdge
+		case f.Symptom == fact.HeldLocks && harm.Caller == "" && harm.IsWait() && fs.mayUse(harm.Entity, f.Entity):
+			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case harm.Symptom == fact.Unfinished && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity,
 			(isDown || isHarmed) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
@@ -106,20 +118,17 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 	return causes
 }
 
-// servesMore reports whether a service handles more requests than usual, with little harm in its own work or calls.
-func (fs *facts) servesMore(id string) bool {
-	const maxShare = 0.2
+// mayBeSame reports whether a harm is in calls without an address, and another fact may be about their target: a store that
+// has no known user, or the target of other harmed calls of the same caller.
+func (fs *facts) mayBeSame(harm, f *fact.Fact) bool {
+	isUnusedStore := fs.Entities[f.Entity].Kind == evidence.Database && !fs.isUsed[f.Entity] && f.Symptom != fact.Metric
+	isHarmedToo := f.Caller == harm.Caller && f.Entity != f.Caller && !fs.Entities[f.Entity].IsUnnamed && fs.shares[f] >= minExplainingShare
 
-	hasMore := slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool { return f.Entity == id && f.Symptom == fact.TrafficUp && f.IsClear() })
-	inOwnWork := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == id && f.Caller == "" || f.Caller == id })
-
-	return hasMore && fs.Entities[id].IsTraced && inOwnWork < maxShare
+	return fs.Entities[harm.Entity].IsUnnamed && (isUnusedStore || isHarmedToo)
 }
 
-// isRefusedStatement reports whether a store has answered the calls of a fact with an error. It then works itself.
-func (fs *facts) isRefusedStatement(f *fact.Fact) bool {
-	hasReason := fact.Specificity(f.Quote) == fact.ReasonText && !fact.IsUnprocessed(f.Quote)
-	return fs.Entities[f.Entity].Kind == evidence.Database && !f.IsDelay() && hasReason
+func (fs *facts) consumes(id, queue string) bool {
+	return fs.Entities[queue].Kind == evidence.Queue && fs.dependsOn(queue, id)
 }
 
 type edge struct{ effect, cause string }

@@ -226,7 +226,7 @@ func (fs *facts) controlOf(c *Candidate) *fact.Fact {
 // ownSignalOf returns a fact in which a candidate reports its fault itself, or nil.
 func ownSignalOf(c *Candidate) *fact.Fact {
 	// The fault of a dependency causes these too.
-	passedOn := []fact.Symptom{fact.Lag, fact.Errors, fact.Latency, fact.TrafficUp}
+	passedOn := []fact.Symptom{fact.Lag, fact.Errors, fact.Latency, fact.TrafficUp, fact.PoolWait}
 
 	for _, f := range c.Defining {
 		// Missing telemetry has no series, and may have been lost on its way.

@@ -153,15 +153,105 @@ func TestChangeOfAnUnrelatedEntityIsNoCause(t *testing.T) {
 	assert.Greater(t, Lead(candidates), ClearLead)
 }
 
-func TestRepeatedCallsAreTheFaultOfTheCallerIfTheCalleeWorks(t *testing.T) {
-	for calleeHarm, want := range map[float64]string{1: "web", 200: "orders"} {
-		in := shop(
-			newFact(fact.Ledger, fact.CallLatency, "orders", 100, from("web")), newFact(fact.Ledger, fact.SelfTime, "orders", calleeHarm),
-			newFact(fact.Spans, fact.MoreCalls, "web", 0), newFact(fact.Spans, fact.TrafficUp, "orders", 0),
-		)
+func TestHarmLeadsToItsRoot(t *testing.T) {
+	failsAfter := func(seconds float64) func(*fact.Fact) { return func(f *fact.Fact) { f.FailedSeconds = seconds } }
+
+	tests := []struct {
+		name  string
+		facts []*fact.Fact
+		want  string
+	}{
+		{
+			name: "a failure after a wait leads to a slow dependency",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.OwnErrors, "web", 16, failsAfter(15)), newFact(fact.Spans, fact.Transit, "orders", 16, from("web")),
+			},
+			want: "orders",
+		},
+		{
+			name: "an immediate failure does not",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.OwnErrors, "web", 16, failsAfter(0.01)), newFact(fact.Spans, fact.Transit, "orders", 16, from("web")),
+			},
+			want: "web",
+		},
+		{
+			name: "a failure after a wait leads to a store that holds locks",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.OwnErrors, "orders", 50, failsAfter(30)), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries),
+			},
+			want: "db",
+		},
+		{
+			name: "locks do not explain an immediate failure",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.OwnErrors, "orders", 50, failsAfter(0.01)), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries),
+			},
+			want: "orders",
+		},
+		{
+			name: "slightly slower queries do not explain a full pool",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.PoolWait, "orders", 1000), newFact(fact.Ledger, fact.CallLatency, "db", 0.2, from("orders")),
+			},
+			want: "orders",
+		},
+		{
+			name: "an error that names a service leads to the target of its failed calls",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.OwnErrors, "web", 120, quoting("circuit breaker is open for orders", "orders")),
+				newFact(fact.Spans, fact.OwnErrors, "web", 120, quoting("circuit breaker is open for orders", "orders")),
+				newFact(fact.Spans, fact.CallErrors, "db", 11, from("orders")),
+			},
+			want: "db",
+		},
+		{
+			name: "a service that answers has lost only its telemetry",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.CallLatency, "orders", 100, from("web")), newFact(fact.Spans, fact.CallLatency, "orders", 100, from("web")),
+				newFact(fact.Metrics, fact.Silence, "orders", 0), newFact(fact.Spans, fact.CallLatency, "db", 100, from("orders")),
+			},
+			want: "db",
+		},
+		{
+			name: "added requests explain slow queries",
+			facts: []*fact.Fact{
+				newFact(fact.Ledger, fact.CallLatency, "db", 60, from("search")), newFact(fact.Ledger, fact.SelfTime, "search", 40),
+				newFact(fact.Spans, fact.TrafficUp, "web", 0), newFact(fact.Spans, fact.TrafficUp, "search", 0),
+			},
+			want: "search",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			assert.Equal(t, test.want, firstOf(t, shop(test.facts...), Model{}).Entity)
+		})
+	}
+}
+
+func TestIdleConsumerIsTheCauseOnlyWhileMessagesAreSent(t *testing.T) {
+	idle := newFact(fact.Detector, fact.TrafficDown, "search", 1)
+
+	for want, messages := range map[string]*fact.Fact{
+		"orders": newFact(fact.Spans, fact.TrafficDown, "events", 0, from("orders")),
+		"events": newFact(fact.Spans, fact.CallErrors, "events", 170, from("orders")),
+		"search": newFact(fact.Spans, fact.Working, "events", 0, from("orders")),
+	} {
+		in := Input{Facts: []*fact.Fact{idle, messages}, Entities: map[string]Entity{
+			"orders": {Kind: evidence.Service, IsTraced: true, Dependencies: []string{"events"}},
+			"events": {Kind: evidence.Queue, Dependencies: []string{"search"}},
+			"search": {Kind: evidence.Service, IsTraced: true, Dependencies: []string{"events"}},
+		}}
 
 		assert.Equal(t, want, firstOf(t, in, Model{}).Entity)
 	}
+}
+
+func TestCallsWithoutAnAddressLeadToTheHarmedStoreOfTheirCaller(t *testing.T) {
+	in := shop(newFact(fact.Ledger, fact.CallLatency, "unnamed", 50, from("orders")), newFact(fact.Spans, fact.CallLatency, "db", 50, from("orders")))
+	in.Entities["unnamed"] = Entity{Kind: evidence.External, IsUnnamed: true}
+
+	assert.Equal(t, "db", firstOf(t, in, Model{}).Entity)
 }
 
 func TestChangedCallerIsTheCauseOfRefusedStatementsButNotOfRefusedConnections(t *testing.T) {

@@ -29,8 +29,12 @@ const (
 	Correction Source = "correction"
 )
 
-// clearStrength is the strength from which a symptom is present.
-const clearStrength = 0.5
+const (
+	// clearStrength is the strength from which a symptom is present.
+	clearStrength = 0.5
+	// minWaitSeconds separates a timeout from an error that occurs at once.
+	minWaitSeconds = 1
+)
 
 // Fact is one symptom of one entity. Entities are identified by their IDs.
 type Fact struct {
@@ -43,6 +47,8 @@ type Fact struct {
 	Harm float64 `json:"harm,omitempty"`
 	// Strength is the clarity of the symptom, from 0 to 1.
 	Strength float64 `json:"strength"`
+	// FailedSeconds is the mean duration of the work that fails, or 0 if it is unknown.
+	FailedSeconds float64 `json:"failedSeconds,omitempty"`
 	// Text states the fact with its figures.
 	Text string `json:"text"`
 	// Key is the same for this fact in other incidents. It may be empty.
@@ -51,13 +57,13 @@ type Fact struct {
 	// Quote is an error or a log line, and Mentions lists the other entities whose addresses it has.
 	Quote    string   `json:"quote,omitempty"`
 	Mentions []string `json:"mentions,omitempty"`
-	// Step is set if one statement, route, job or span has the
+	// Step is set if one statement, route, job or span has the symptom.
 	Step *diff.Step `json:"step,omitempty"`
 	// Confined is an entity of which only Version or Replica has the symptom, while others do the same work.
 	Confined string `json:"confined,omitempty"`
 	Version  string `json:"version,omitempty"`
 	Replica  string `json:"replica,omitempty"`
-	// Versions lists the versions of Entity that have a relevant part of the
+	// Versions lists the versions of Entity that have a relevant part of the symptom.
 	Versions []string `json:"versions,omitempty"`
 	// IsGuessed is true if the symptom rests on a metric whose meaning was inferred from its name.
 	IsGuessed bool `json:"isGuessed,omitempty"`
@@ -78,10 +84,19 @@ func (f *Fact) IsClear() bool { return f.Strength >= clearStrength }
 // IsAlert reports whether an alert has counted f.
 func (f *Fact) IsAlert() bool { return f.Harm > 0 && f.Source != Spans }
 
-// IsWait reports whether the entity of f may only wait for another one. Otherwise the harm begins in the entity, or in
-// work of it that has no spans.
+// IsWait reports whether the entity of f may only wait for another one: it has no span that shows otherwise, or that span fails
+// only after a long time. Otherwise the harm begins in the entity, or in work of it that has no spans.
 func (f *Fact) IsWait() bool {
-	return !slices.Contains([]Symptom{OwnErrors, SelfTime, MoreCalls, FailedCalls}, f.Symptom)
+	if f.Symptom == OwnErrors {
+		return f.FailedSeconds >= minWaitSeconds
+	}
+
+	return f.Symptom != SelfTime && f.Symptom != MoreCalls
+}
+
+// IsAnswered reports whether f is about calls that their target has processed, and has rejected with a reason.
+func (f *Fact) IsAnswered() bool {
+	return !f.IsDelay() && Specificity(f.Quote) == ReasonText && !IsUnprocessed(f.Quote)
 }
 
 // IsRefused reports whether f is about connections that could not be made.

@@ -55,6 +55,7 @@ const (
 	NewAddress    Symptom = "new_address"
 	Restart       Symptom = "restart"
 	Working       Symptom = "working"
+	HeldLocks     Symptom = "held_locks"
 	NewVersion    Symptom = "new_version"
 	NewConfig     Symptom = "new_config"
 	SomeInstances Symptom = "some_instances"

@@ -53,7 +53,7 @@ symptoms:
     text: '(?i)no space left|\bENOSPC\b|disk (is )?full\b'
   - name: pool_timeout
     description: connection pool errors
-    text: '(?i)(conn(ection)?|thread|pgx)?pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)|connection is not available, request timed out|QueuePool limit'
+    text: '(?i)(conn(ection)?|thread|pgx)?pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,60}(acquir\w+ (a )?connection|from (the )?(connection )?pool)|connection is not available, request timed out|QueuePool limit'
   - name: timed_out_calls
     description: calls that get no answer
     title: '{entity} does not answer in time'
@@ -93,7 +93,7 @@ symptoms:
     text: '(?i)upstream overflow|reset reason: overflow'
   - name: access_errors
     description: refused credentials
-    text: '(?i)^HTTP 40[13]$|^gRPC status (7|16|permission_?denied|unauthenticated)$'
+    text: '(?i)^HTTP 40[13]$|\bstatus( code)?:? 40[13]\b|^gRPC status (7|16|permission_?denied|unauthenticated)$'
 
   # Bad states. The table of metrics defines their conditions, and text those of Kubernetes events.
   - {name: crash_loop, description: repeated crashes, severity: warning, text: '^BackOff Back-off restarting failed container', for: 3m}
@@ -261,7 +261,7 @@ faults:
     title: '{entity} responds slowly'
     entities: [database, queue, external]
     required: [[lock_errors, held_locks, in_progress, timed_out_calls, call_latency, latency, critical_path]]
-    expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
+    expected: {self_time: 0.8, errors: 0.1, call_errors: 0.4, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:
       - flame_graph: Check the load and the limits of {entity}, or its status page if a provider runs it.
@@ -270,7 +270,7 @@ faults:
     title: '{entity} is unavailable'
     entities: [database, queue, external]
     required: [[connection_limit, memory_limit, read_only, failed_calls, unreachable, unroutable, call_errors, errors, unanswered, error_origin, silence]]
-    expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.7, call_latency: 0.7, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
+    expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.3, call_latency: 0.3, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
     why: 'Calls to {entity} fail.'
     next_steps:
       - traces: Check that {entity} is running, is reachable and accepts the credentials of its callers.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/facts/diff"
@@ -116,8 +117,8 @@ func (in *reading) instancesByReplica() map[string]string {
 func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.Fact {
 	out := &fact.Fact{
 		Source: fact.Spans, Symptom: fact.Symptom(s.Name), Entity: s.Entity.ID(), Caller: idOf(s.Caller), Key: s.Key(),
-		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset),
-		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(s.Quote),
+		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset), FailedSeconds: s.FailedSeconds,
+		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(quoteOf(s)),
 		Confined: idOf(s.Confined), Version: s.Version, Versions: s.Versions,
 	}
 
@@ -149,6 +150,16 @@ func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.
 	}
 
 	return out
+}
+
+// quoteOf prefers the related message of a symptom, unless that lacks the reason that its own message gives.
+func quoteOf(s *diff.Symptom) string {
+	givesReason := fact.Specificity(s.Quote) == fact.ReasonText && strings.Contains(s.Quote, " ")
+	if s.Related == "" || givesReason && !strings.Contains(s.Related, s.Quote) {
+		return s.Quote
+	}
+
+	return s.Related
 }
 
 // idOf returns "" for nil.
