@@ -71,6 +71,24 @@ func TestIPAddressInAnErrorIsTheOnlyStoreWithItsPort(t *testing.T) {
 	require.Empty(t, mentionsOf("connect ECONNREFUSED 10.0.0.7:5432", "10.0.0.8"))
 }
 
+func TestErrorWithAnotherPortDoesNotNameAStore(t *testing.T) {
+	store := query("box")
+	store.Peer.ID = "postgresql@box:21900,environment=prod"
+	store.Peer.Address = "box:21900"
+
+	table := New(nil, []*summary.Row{store}, nil)
+
+	for text, isNamed := range map[string]bool{
+		"HTTPConnectionPool(host='box', port=21212): Read timed out":  false,
+		"500 Server Error for url: http://box:21212/price":            false,
+		`connection to server at "box" (10.0.0.7), port 21900 failed`: true,
+		"dial tcp box:21900: connection refused":                      true,
+		"could not connect to host=box":                               true,
+	} {
+		require.Equal(t, isNamed, len(table.Mentions(table.Sender(app, ""), text)) > 0, text)
+	}
+}
+
 func TestUnnamedStore(t *testing.T) {
 	unnamed := query("")
 	both := []Sender{exporterOn("orders"), exporterOn("users")}

@@ -159,16 +159,33 @@ func (t *Table) storeOf(c call, target *Entity) *Entity {
 // A bare word would also match the names of tables and users.
 var hostPattern = regexp.MustCompile(`([\w.-]+)(?:(?:/[\d.]*)?:\d{2,5}\b|"? \(\d+\.)|(?:://|\bhost[=: ]+['"]?|\d \()([\w.-]+)`)
 
+// portPattern matches the port that follows a host name.
+var portPattern = regexp.MustCompile(`^(?:/[\d.]*)?['"]?(?: \([\d.]+\))?(?::|,? port[ =])(\d{2,5})\b`)
+
+// hasOtherPort reports whether the name of e and an address of its host have different ports. One host may run many servers.
+func (e *Entity) hasOtherPort(address string) bool {
+	return address != e.Host() && !strings.HasSuffix(e.Name, e.Host()) && !strings.HasSuffix(e.Name, address)
+}
+
 // Mentions returns the other entities whose hosts appear in a text of an entity.
 func (t *Table) Mentions(author *Entity, text string) (found []*Entity) {
-	for _, match := range hostPattern.FindAllStringSubmatch(strings.ToLower(text), -1) {
-		host := match[1] + match[2]
+	text = strings.ToLower(text)
+
+	for _, at := range hostPattern.FindAllStringSubmatchIndex(text, -1) {
+		start, end := max(at[2], at[4]), max(at[3], at[5]) // one of the two groups has matched
+		host := text[start:end]
+
+		address := host
+		if port := portPattern.FindStringSubmatch(text[end:]); port != nil {
+			address += ":" + port[1]
+		}
+
 		e := t.only(author.Service, func(e *Entity) bool {
-			return e.isAt(host) || e.Name == host || e.Replicas[host] || e.Aliases[match[0]] != ""
+			return e.isAt(host) && !e.hasOtherPort(address) || e.Name == host || e.Replicas[host] || address != host && e.Aliases[address] != ""
 		})
 
 		if e == nil {
-			e = t.storeAt(author, match[0])
+			e = t.storeAt(author, address)
 		}
 		if e != nil && e != author && !slices.Contains(found, e) {
 			found = append(found, e)
