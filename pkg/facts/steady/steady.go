@@ -109,6 +109,8 @@ func Find(windows []*Window) (found []Harm) {
 			found = append(found, findNewLogs(windows, s)...)
 		case backgroundCall:
 			found = slices.Concat(found, findSilences(windows, s, nil), findFailures(windows, s))
+		case detachedCall: // it follows backgroundCall, whose calls it may include
+			found = appendOthers(found, findFailures(windows, s))
 		case requestCall:
 			found = append(found, findSkips(windows, s)...)
 		case answeredCall:
@@ -130,7 +132,7 @@ func Find(windows []*Window) (found []Harm) {
 func appendOthers(found, more []Harm) []Harm {
 	for _, h := range more {
 		isSame := func(other Harm) bool {
-			hasKey := other.Kind == h.Kind && other.Service == h.Service && other.Name == h.Name
+			hasKey := other.Kind == h.Kind && other.Service == h.Service && other.Name == h.Name && other.Peer == h.Peer
 			return hasKey && other.Range.Start < h.Range.End && h.Range.Start < other.Range.End
 		}
 
@@ -176,7 +178,7 @@ func (r *run) end(found []Harm, s subject, kind Kind, isOngoing bool) []Harm {
 	h.Ongoing = isOngoing
 
 	switch s.class {
-	case backgroundCall:
+	case backgroundCall, detachedCall:
 		h.Peer = s.name
 	case requestCall:
 		h.Name = s.request

@@ -27,9 +27,9 @@ type counts struct {
 	// calls and failedCalls are made by the jobs.
 	calls, failedCalls float64
 	// detachedCalls belong to detachedRequest, which may be empty.
-	detachedCalls   float64
-	detachedRequest string
-	errorLogs       float64
+	detachedCalls, failedDetachedCalls float64
+	detachedRequest                    string
+	errorLogs                          float64
 }
 
 func healthy() counts { return counts{requestsOnA: 20, requestsOnB: 20, jobs: 10, calls: 10} }
@@ -56,6 +56,10 @@ func (c counts) rows() (rows []*summary.Row) {
 
 	call := summary.Key{Step: summary.Step{Peer: summary.Peer{ID: "crm"}}, Role: summary.Call, Request: c.detachedRequest}
 	add(call, c.detachedCalls)
+
+	failed := call
+	failed.Outcome = summary.Failed
+	add(failed, c.failedDetachedCalls)
 
 	call.Request = "sync"
 	call.Flags = summary.Background
@@ -169,6 +173,18 @@ func TestReplicaBehindACallerIsSilentOnlyIfOthersTakeItsRequests(t *testing.T) {
 
 	require.Equal(t, []string{"Replica b of app is silent, and others have taken its requests"}, titles(40))
 	require.Empty(t, titles(20))
+}
+
+func TestCallsOfATraceThatNeverEndsAreTestedForFailures(t *testing.T) {
+	found := find(lastSecond, func(second int64) counts {
+		if second > onset {
+			return counts{failedDetachedCalls: 10}
+		}
+
+		return counts{detachedCalls: 10}
+	})
+
+	require.Equal(t, []string{"Background calls from app to crm fail: 600-900, fired at 660, ongoing true"}, found)
 }
 
 func TestCallsThatResumeInAnOldTraceEndTheHarm(t *testing.T) {

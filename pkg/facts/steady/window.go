@@ -70,7 +70,8 @@ func (s subject) pool() subject { return subject{class: allJobs + s.class, servi
 func (s subject) isReplica() bool { return s.class == replica || s.class == handler }
 
 func (s subject) isTested() bool {
-	return (s.class <= handler || s.class == errorLog || s.class == answeredCall || s.class == requestCall) && s.name != "" && s.name != summary.Overflow
+	hasTest := s.class <= handler || slices.Contains([]class{errorLog, detachedCall, answeredCall, requestCall}, s.class)
+	return hasTest && s.name != "" && s.name != summary.Overflow
 }
 
 func demandOf(service string) subject {
