@@ -17,6 +17,8 @@ import (
 const (
 	// timingStrength is the strength of a change that only timing connects with the harm.
 	timingStrength = 0.8
+	// offPathStrength replaces timingStrength if the harmed requests do not reach the changed entity. It is too low for a trigger.
+	offPathStrength = 0.4
 	// minHealthyTime is the time without harm that clears a version.
 	minHealthyTime = baseline.Smoothing
 	// maxChangeDelay is the time that a change may need to cause harm.
@@ -149,7 +151,12 @@ func (c *collector) assess(next evidence.Change, fault evidence.Range, lastHarm 
 		subject = "the deploy of version " + cmp.Or(next.Version, "unknown") + " of " + name
 	}
 
-	return fmt.Sprintf("The harm began within %s of %s.", max(delay.Abs(), baseline.Resolution), subject), timingStrength
+	timing := fmt.Sprintf("The harm began within %s of %s", max(delay.Abs(), baseline.Resolution), subject)
+	if len(c.onPath) > 0 && !c.onPath[next.Entity] {
+		return timing + ", but no span of the harmed operations leads there.", offPathStrength
+	}
+
+	return timing + ".", timingStrength
 }
 
 // versionOutcome is the result of comparing the version of a deploy with the other versions.

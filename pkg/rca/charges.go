@@ -30,8 +30,17 @@ func (c *collector) addCharges(f *fault) {
 
 	bySite := map[site]*fact.Fact{}
 
+	c.onPath = map[string]bool{}
+
 	// The shares are sorted by severity, so the worst operation describes each site.
 	for _, share := range f.shares {
+		c.onPath[share.Entry.Entity] = true
+
+		for _, charge := range share.Entry.Charges {
+			c.onPath[charge.Owner] = true
+			c.onPath[c.resolve(charge.Owner, charge.Client)] = true
+		}
+
 		for _, next := range c.factsOf(share) {
 			if share.grade == harm.Info {
 				next.Harm *= minorFactor

@@ -68,6 +68,8 @@ type collector struct {
 	inSnapshot map[string]bool
 	// measured is set if metrics show the harm. It has the entities whose requests have metrics.
 	measured map[string]bool
+	// onPath is set if the ledger shows the harm. It has the entities that the harmed operations reach, or have reached before.
+	onPath map[string]bool
 }
 
 // newCollector returns a collector with the entities of the snapshot and of the comparison, which may be nil.
