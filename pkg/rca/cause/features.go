@@ -313,9 +313,18 @@ func corrections(fs *facts, s scores) {
 		}
 
 		// One common fact does not make two incidents the same.
-		if share := found / float64(max(1, len(e.Keys))); share > 0.5 {
+		if share := found / float64(max(1, len(e.Keys))); share > 0.5 && !fs.hasNewCallHarm(e) {
 			text := fmt.Sprintf("A user named this cause for %.0f of these facts in incident %s.", found, e.IncidentID)
 			s.raise(e.Entity, share, &fact.Fact{Source: fact.Correction, Symptom: fact.Symptom(e.Kind), Entity: e.Entity, Strength: share, Text: text})
 		}
 	}
+}
+
+// hasNewCallHarm reports whether the cause of a correction now makes harmed calls that its incident did not show. Another fault,
+// in their target, then has the same effects.
+func (fs *facts) hasNewCallHarm(e Example) bool {
+	return len(e.OtherKeys) > 0 && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
+		isNew := f.Key != "" && !slices.Contains(e.Keys, f.Key) && !slices.Contains(e.OtherKeys, f.Key)
+		return isNew && f.Caller == e.Entity && f.Harm > 0 && f.IsClear()
+	})
 }

@@ -95,6 +95,9 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 		case !f.IsClear(), isMinor, kind == fact.Working:
 			continue
 		case f.Entity == c.Entity:
+			if kind == fact.CallErrors && f.IsAnswered() && fs.Entities[c.Entity].Kind == evidence.Database {
+				kind = fact.FailedCalls
+			}
 		case f.Caller == c.Entity && f.Harm > 0 && callShare > ownShare:
 			kind = asCaller(f)
 		case slices.Contains(f.Mentions, c.Entity):

@@ -33,6 +33,8 @@ type Example struct {
 	// Keys has Fact.Key of the facts that a correction ties to the cause. IncidentID is then set too.
 	Keys       []string `json:"keys,omitempty"`
 	IncidentID string   `json:"incidentId,omitempty"`
+	// OtherKeys has Fact.Key of the other facts that the corrected incident has shown.
+	OtherKeys []string `json:"otherKeys,omitempty"`
 }
 
 // Outcome is the result of a remediation that addressed a cause.

@@ -308,6 +308,29 @@ func TestLatestCorrectionOfAFactApplies(t *testing.T) {
 	assert.Equal(t, "orders", firstOf(t, in, Model{Examples: []Example{correction("db", "a", "b")}}).Entity, "half of the facts")
 }
 
+func TestCorrectionDoesNotApplyIfItsCauseHasNewFailedCalls(t *testing.T) {
+	withKey := func(key string) func(*fact.Fact) { return func(f *fact.Fact) { f.Key = key } }
+
+	in := shop(
+		newFact(fact.Ledger, fact.OwnErrors, "web", 10, withKey("breaker is open")),
+		newFact(fact.Spans, fact.CallErrors, "db", 100, from("orders"), withKey("refused")),
+	)
+
+	for otherKey, applies := range map[string]bool{"refused": true, "orders is slow": false} {
+		correction := Example{Entity: "orders", Kind: knowledge.Unknown, Keys: []string{"breaker is open"}, OtherKeys: []string{otherKey}, IncidentID: "i1"}
+
+		candidates := Rank(in, Model{Examples: []Example{correction}})
+		assert.Equal(t, applies, candidates[0].Scores["corrections"] > 0, otherKey)
+	}
+}
+
+func TestRejectedCallsAreNoOutage(t *testing.T) {
+	for quote, want := range map[string]fact.Symptom{`relation "jobs" does not exist`: fact.FailedCalls, "connection refused": fact.CallErrors} {
+		in := shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)))
+		assert.Equal(t, want, firstOf(t, in, Model{}).Symptom.Name)
+	}
+}
+
 func TestEarlierIncidentsDecideOnlyATie(t *testing.T) {
 	m := Model{Examples: slices.Repeat([]Example{{Entity: "orders", Kind: "errors"}}, 50)}
 

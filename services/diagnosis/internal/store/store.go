@@ -183,6 +183,12 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 			e.Example.Keys = append(e.Example.Keys, fact.GetKey())
 			e.Example.IncidentID = i.GetId()
 		}
+
+		for _, fact := range i.GetDifference().GetFacts() {
+			if key := fact.GetKey(); key != "" && len(e.Example.Keys) > 0 && !slices.Contains(e.Example.Keys, key) {
+				e.Example.OtherKeys = append(e.Example.OtherKeys, key)
+			}
+		}
 	default:
 		e.Outcomes = outcomes(r)
 	}
