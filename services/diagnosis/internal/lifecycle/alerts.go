@@ -149,8 +149,9 @@ func loadGroup(record *diagnosisv1.IncidentRecord) *group.Incident {
 		g.HasPaged = g.HasPaged || m.Pages()
 	}
 
-	// A record without any signal has nothing by which it could be linked.
-	g.IsKept = g.IsKept || len(g.Members) == 0
+	// A record without any signal has nothing by which it could be linked. A page refers to its incident even after the alert
+	// has returned in another one.
+	g.IsKept = g.IsKept || len(g.Members) == 0 || pagedSeverity(i) > diagnosisv1.Severity_SEVERITY_INFO
 
 	return g
 }
@@ -207,3 +208,12 @@ func timestamp(t evidence.Time) *timestamppb.Timestamp {
 
 // timeOf returns 0 for nil.
 func timeOf(t *timestamppb.Timestamp) evidence.Time { return evidence.TimeOf(t.AsTime()) }
+
+// pagedSeverity returns the highest severity of the messages of an incident.
+func pagedSeverity(i *diagnosisv1.Incident) (highest diagnosisv1.Severity) {
+	for _, m := range i.GetMessages() {
+		highest = max(highest, m.GetSeverity())
+	}
+
+	return highest
+}

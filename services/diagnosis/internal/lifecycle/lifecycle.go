@@ -252,6 +252,11 @@ func (st *step) applyAlerts(record *diagnosisv1.IncidentRecord, g *group.Inciden
 		isObserved = isObserved || m.Observation != nil && m.Range.End <= st.now
 	}
 
+	// The minor alerts that remain after the others have moved do not describe what the incident was.
+	if !g.IsOpen() && severity == diagnosisv1.Severity_SEVERITY_INFO && i.GetSeverity() > severity && pagedSeverity(i) > severity {
+		severity, end = 0, 0
+	}
+
 	i.Severity = cmp.Or(severity, i.GetSeverity())
 	report.SetEnd(i, cmp.Or(end, fault(record).End), g.IsOpen())
 	report.SetOwnAlerts(record, storedAlerts(g, st.Snapshot))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/detect"
@@ -262,6 +263,33 @@ func TestHarmThatCoversTwoAlertsReopensOnlyTheLaterIncident(t *testing.T) {
 		live(320, ongoing("a", 300, 320)), live(400, ended("a", 300, 380)), returned,
 	)
 	require.Equal(t, []string{"125 opened, 210 resolved: a", "320 opened, 400 resolved, 720 opened: a"}, got)
+}
+
+func TestPagedIncidentRemainsAfterOnlyMinorAlertsAreLeft(t *testing.T) {
+	next := func(p Pass, stored ...*diagnosisv1.IncidentRecord) []Update {
+		for _, record := range stored {
+			p.Stored = append(p.Stored, record)
+			p.IDs = append(p.IDs, record.GetIncident().GetId())
+		}
+
+		return stepAndDispatch(p)
+	}
+
+	opened := next(live(125, ongoing("a", 100, 120)))[0].New
+	resolved := next(live(210, ended("a", 100, 190)), opened)[0].New
+
+	// Its paging alert has returned in another incident, which has the same owner as the alert that is left.
+	other := proto.CloneOf(opened)
+	other.Incident.Id = "other"
+
+	left := resolved.GetIncident().GetAlerts()[0]
+	left.Severity = diagnosisv1.Severity_SEVERITY_INFO
+	left.Operation = "GET /minor"
+
+	for _, u := range next(live(230, ongoing("a", 100, 230)), resolved, other) {
+		require.NotNil(t, u.New, "an incident was withdrawn")
+		require.Equal(t, diagnosisv1.Severity_SEVERITY_WARNING, u.New.GetIncident().GetSeverity())
+	}
 }
 
 func TestIncidentsThatHavePagedStayApart(t *testing.T) {
