@@ -415,7 +415,7 @@ func (t *teller) missingWitness(out *result.Cause, c *cause.Candidate) string {
 	case isState:
 		return ""
 	case !isCharged && t.hasCharges():
-		return "No span leads to " + name + ". Trace the calls to it, or check whether its other clients are harmed too."
+		return "The spans do not show that most of the harm arises in " + name + ". Trace the calls to it, or check whether its other clients are harmed too."
 	case !isCharged:
 		return "No traced request shows this harm. Send traces, or check whether the symptoms began in " + name + "."
 	case len(out.Witnesses) < 2:

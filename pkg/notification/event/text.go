@@ -202,13 +202,12 @@ func (m Message) diagnosis() string {
 		return "unknown"
 	case in.Cause.Service == "":
 		return "unknown. " + in.Title
-	case isTitleInHeadline:
-		// The hotspot has its own line.
-		explanation := strings.TrimSpace(strings.TrimSuffix(in.Cause.Explanation, in.Cause.Hotspot))
-		return fmt.Sprintf("%s (%s)", cmp.Or(explanation, title), m.verdict())
-	default:
-		return fmt.Sprintf("%s (%s)", title, m.verdict())
 	}
+
+	// The title is a fact, and need not name the cause. The hotspot has its own line.
+	explanation := strings.TrimSpace(strings.TrimSuffix(in.Cause.Explanation, in.Cause.Hotspot))
+
+	return fmt.Sprintf("%s (%s)", cmp.Or(explanation, title), m.verdict())
 }
 
 func (m Message) verdict() string {
