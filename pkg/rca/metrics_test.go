@@ -97,6 +97,25 @@ func TestErrorGaugeIsRelativeToTraffic(t *testing.T) {
 	require.Len(t, Analyze(addStep(gaugeSystem(nil, 0), "api", "errors", 2.5), Model{}), 1)
 }
 
+func TestFailuresAmongFewCountedRequestsAreNoIncident(t *testing.T) {
+	// The last 100 s have 20 points. As a count, each stands for one request, and as a rate for five.
+	for traffic, want := range map[string]int{"requests": 0, "rps": 1} {
+		s := gaugeSystem(nil, 0)
+
+		for i := range s.Series {
+			switch g := &s.Series[i]; {
+			case g.Name == "rps":
+				g.Name = traffic
+				g.Values = slices.Repeat([]float64{1}, len(g.Times))
+			case g.Name == "availability" && g.Entity == "api":
+				clear(g.Values[len(g.Values)-20:])
+			}
+		}
+
+		require.Len(t, Analyze(s, Model{}), want, traffic)
+	}
+}
+
 func TestBackgroundDiskActivityIsNoCause(t *testing.T) {
 	s := gaugeSystem(map[string]float64{"api latency": 600, "web latency": 900}, 300)
 	incidents := Analyze(addStep(s, "stock", "diskio", 4096), Model{})

@@ -169,20 +169,31 @@ func (f *finder) matters(g *Gauge, t *baseline.Track, r baseline.Run) bool {
 	return hasSample && (isOutage || period.Duration() > baseline.Smoothing)
 }
 
-// requestsIn estimates the requests behind g in a period. It returns +Inf if the traffic is unknown. A gauge of traffic may
-// be a rate or a count, so it uses the higher reading. Very slow requests end late, so the time before the period counts too.
+// requestsIn estimates the requests behind g in a period. It returns +Inf if the traffic is unknown. Very slow requests end
+// late, so the time before the period counts too.
 func (g *Gauge) requestsIn(period evidence.Range) (requests float64) {
 	if len(g.traffic) == 0 {
 		return math.Inf(1)
 	}
 
-	for _, s := range g.traffic {
-		if from, to := s.Bounds(evidence.Range{Start: period.Start.Add(-period.Duration()), End: period.End}); from < to {
-			requests += baseline.Median(s.Values[from:to]) * period.Duration().Seconds()
+	for _, traffic := range g.traffic {
+		if from, to := traffic.Bounds(evidence.Range{Start: period.Start.Add(-period.Duration()), End: period.End}); from < to {
+			requests += baseline.Median(traffic.Values[from:to]) * period.Duration().Seconds() / traffic.countedTime().Seconds()
 		}
 	}
 
 	return requests
+}
+
+// countedTime returns the time whose requests one value of a traffic gauge counts. Whole numbers are counts per interval,
+// unless the name or the unit says otherwise.
+func (g *Gauge) countedTime() time.Duration {
+	isFractional := func(v float64) bool { return v != math.Trunc(v) }
+	if g.Rate || g.PerSecond || slices.ContainsFunc(g.Values, isFractional) {
+		return time.Second
+	}
+
+	return max(time.Second, baseline.Interval(g.Times))
 }
 
 // drift returns the rise of a track to several times its first level. A scan adopts such a rise if it is slow.

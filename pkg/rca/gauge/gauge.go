@@ -32,7 +32,7 @@ type Gauge struct {
 
 	// instances has the series of each instance, and traffic the requests behind a latency or an error gauge, if known.
 	instances []*evidence.Series
-	traffic   []*evidence.Series
+	traffic   []*Gauge
 }
 
 // classKinds has the symptom of each class that this package reads.
@@ -259,7 +259,7 @@ func relateToTraffic(gauges []*Gauge) {
 			return requests.Values[min(at, len(requests.Values)-1)]
 		}
 
-		g.traffic = []*evidence.Series{&requests.Series}
+		g.traffic = []*Gauge{requests}
 		g.keep(func(i int) bool { return requestsAt(i) > 0 })
 
 		if g.Class == semantics.Errors && !g.IsRatio && g.Unit == requests.Unit && g.Rate == requests.Rate {
