@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"unique"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/facts/summary"
@@ -427,14 +428,14 @@ func findNewLogs(windows []*Window, s subject) (found []Harm) {
 
 	records, _ := series(windows, s)
 
-	for i, w := range windows {
+	for i := startOfLogs(windows); i < len(windows); i++ {
 		switch {
 		case records[i] > 0 && cleanWindows < minHistory:
 			return found
 		case records[i] > 0:
 			quietWindows = 0
 
-			r.add(w, records[i], math.Log(cleanWindows+2))
+			r.add(windows[i], records[i], math.Log(cleanWindows+2))
 			r.fireIf(r.Range.End-r.Range.Start >= minWindows*WindowMillis)
 		case r.windows == 0:
 			cleanWindows++
@@ -448,4 +449,17 @@ func findNewLogs(windows []*Window, s subject) (found []Harm) {
 	}
 
 	return r.end(found, s, NewLog, true)
+}
+
+// startOfLogs returns the first window in which logs were collected. A system that logs only its problems has no records while
+// it is healthy, so the collection has begun late only if the first records include routine ones.
+func startOfLogs(windows []*Window) int {
+	all, routine := unique.Make(subject{class: allLogs}), unique.Make(subject{class: routineLogs})
+
+	first := slices.IndexFunc(windows, func(w *Window) bool { return w.counts[all].spans > 0 })
+	if first < 0 || windows[first].counts[routine].spans == 0 {
+		return 0
+	}
+
+	return first
 }

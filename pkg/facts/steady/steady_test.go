@@ -29,7 +29,7 @@ type counts struct {
 	// detachedCalls belong to detachedRequest, which may be empty.
 	detachedCalls, failedDetachedCalls float64
 	detachedRequest                    string
-	errorLogs                          float64
+	errorLogs, routineLogs             float64
 }
 
 func healthy() counts { return counts{requestsOnA: 20, requestsOnB: 20, jobs: 10, calls: 10} }
@@ -69,6 +69,7 @@ func (c counts) rows() (rows []*summary.Row) {
 	add(call, c.failedCalls)
 
 	add(summary.Key{Step: summary.Step{Message: summary.Message{Template: "relay denied"}}, Role: summary.Log, Outcome: summary.Failed}, c.errorLogs)
+	add(summary.Key{Role: summary.Log}, c.routineLogs)
 
 	return rows
 }
@@ -237,6 +238,26 @@ func TestLogThatIsBriefOrKnownIsNoHarm(t *testing.T) {
 			return c
 		}), name)
 	}
+}
+
+func TestErrorsAreNotNewWhenTheCollectionOfLogsBegins(t *testing.T) {
+	withRoutineLogsAfter := func(start int64) []string {
+		return find(lastSecond, func(second int64) counts {
+			c := healthy()
+			if second > start {
+				c.routineLogs = 50
+			}
+			if second > onset {
+				c.errorLogs = 5
+			}
+
+			return c
+		})
+	}
+
+	require.Empty(t, withRoutineLogsAfter(onset))
+	require.Len(t, withRoutineLogsAfter(0), 1)
+	require.Len(t, withRoutineLogsAfter(lastSecond), 1, "only problems are logged")
 }
 
 func TestNewReplicaEndsASilence(t *testing.T) {

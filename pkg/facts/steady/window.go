@@ -41,6 +41,9 @@ const (
 
 	// errorLog is the error records of a service with one message.
 	errorLog
+	// allLogs is all records of the tenant, and routineLogs those of them that are neither errors nor warnings.
+	allLogs
+	routineLogs
 	// detachedCall is the calls to one peer whose request is unknown, or has not ended in their window. A thread that has kept
 	// an old context makes these. For example, with the Java agent 2.34.0, a task of Kafka Connect 4.3.2 stays in the trace of
 	// the REST request that has restarted it.
@@ -104,6 +107,12 @@ func NewWindow(end int64, rows []*summary.Row) *Window {
 
 	for _, r := range rows {
 		if r.Role == summary.Log {
+			w.add(subject{class: allLogs}, r)
+
+			if r.Outcome == summary.OK {
+				w.add(subject{class: routineLogs}, r)
+			}
+
 			continue
 		}
 		if r.Measure == summary.SelfTime {
