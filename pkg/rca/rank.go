@@ -95,9 +95,11 @@ func (d *Detection) diagnoseWindow(w evidence.Window, services []string) Diagnos
 	c := newCollector(d.snapshot, d.compare(Query{Period: w.Fault, Services: services}))
 	c.addCompared()
 
-	// Without spans, only its request metrics show that an entity is harmed.
+	// Without spans, only its request metrics show that an entity is harmed. Saturation is harm even if no request shows it yet.
 	for _, f := range c.Facts {
-		if f.Source == fact.Metrics && (f.Symptom == fact.Latency || f.Symptom == fact.Errors) && !c.Entities[f.Entity].IsTraced {
+		isOfRequests := f.Symptom == fact.Latency || f.Symptom == fact.Errors
+
+		if f.Source == fact.Metrics && (isOfRequests && !c.Entities[f.Entity].IsTraced || f.IsSaturated) {
 			f.Source = fact.Detector
 			f.Harm = f.Strength
 		}

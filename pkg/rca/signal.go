@@ -204,13 +204,19 @@ func (s *signal) fact() fact.Fact {
 // harm returns fact.Fact.Harm. It grows with the factor by which the signal has changed. That factor falls from a callee to
 // its callers, whose usual latency includes the latency of the callee.
 func (s *signal) harm() float64 {
+	// The usual errors or backlog can be almost zero, which gives any factor.
 	const maxFactor = 100
 
 	if s.before <= 0 || s.during <= s.before {
 		return 1
 	}
 
-	return 1 + math.Log(min(s.during/s.before, maxFactor))
+	factor := s.during / s.before
+	if s.Kind != fact.Latency && s.Kind != fact.CallLatency {
+		factor = min(factor, maxFactor)
+	}
+
+	return 1 + math.Log(factor)
 }
 
 // gaugeSignals returns the deviations of gauges. Where the ledger or a metric counts the requests of an entity, only its

@@ -351,6 +351,34 @@ func TestGapInMetricsThatAnotherServiceSharesIsNotNotable(t *testing.T) {
 	require.Empty(t, notable("web", "worker"))
 }
 
+func TestReachingTheCPULimitIsSaturation(t *testing.T) {
+	const name = "k8s.pod.cpu_limit_utilization"
+
+	tests := []struct {
+		name          string
+		usual, level  float64
+		wantSaturated bool
+	}{
+		{name: "a busy process reaches its limit", usual: 0.6, level: 1, wantSaturated: true},
+		{name: "the limit is not reached", usual: 0.1, level: 0.7},
+		{name: "the process is always near its limit", usual: 0.85, level: 1},
+		{name: "the values are percentages", usual: 0.5, level: 40},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			m := &Metric{
+				Name: name, Meaning: semantics.Default().Resolve(semantics.Series{Name: name, Unit: "1"}),
+				Times: []int64{periodEnd}, Values: []float64{test.level},
+			}
+			c := comparison{Input: &newShop().Input}
+			e := &identity.Entity{IsTraced: true}
+
+			s, isShift := c.findShift(m, e, slices.Repeat([]float64{test.usual}, 10))
+			require.Equal(t, test.wantSaturated, isShift && metricSymptom(e, s).IsSaturated)
+		})
+	}
+}
+
 func TestScopeThatMatchesNothingIsAnError(t *testing.T) {
 	for _, scope := range []Scope{{Services: []string{"other"}}, {Routes: []string{"/other"}}, {Environment: "other"}} {
 		s := newShop()

@@ -24,6 +24,9 @@ const (
 	minMetricWeight = 0.06
 	// minBaselinePoints is the number of points from which a series has a usual range.
 	minBaselinePoints = 2
+	// A process is saturated from the first share of its CPU limit, if its baseline is below the second one. They are guesses.
+	saturatedCPUShare = 0.9
+	usualCPUShare     = 0.8
 )
 
 // shift is a series that has left the range of its baseline.
@@ -275,6 +278,8 @@ func distance(m *Metric, before []float64, value float64) float64 {
 		return 0
 	case badState(m, value) != "" && badState(m, before[len(before)/2]) == "":
 		return 1
+	case isSaturated(m, value) && high < usualCPUShare*m.Meaning.Capacity:
+		return 1
 	case high == 0 && m.IsRate:
 		return saturate(math.Abs(value), 0.1)
 	case high == 0 && (m.Meaning.InProgress || m.Meaning.Indirect && m.Meaning.Class == semantics.Pool && !m.Meaning.Locks): // one request may happen to be in progress
@@ -290,6 +295,14 @@ func distance(m *Metric, before []float64, value float64) float64 {
 	}
 
 	return 0
+}
+
+// isSaturated reports whether a value is at the CPU limit of a process. A much higher value is a percentage without its unit.
+func isSaturated(m *Metric, value float64) bool {
+	limit := m.Meaning.Capacity
+	isOfProcess := m.Meaning.Class == semantics.CPU && m.Meaning.Scope == "" && !m.Meaning.Indirect
+
+	return isOfProcess && value >= saturatedCPUShare*limit && value < limit/usualCPUShare
 }
 
 // badState returns the state that the table of metrics gives a value, regardless of other series and of time, or "".

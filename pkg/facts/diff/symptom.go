@@ -43,6 +43,8 @@ type Symptom struct {
 	Metric   *Metric
 	// IsState is true if Name is a bad state of the knowledge base.
 	IsState bool
+	// IsSaturated is true if Metric shows that the entity has begun to use all of its CPU.
+	IsSaturated bool
 }
 
 // Step is a statement, route, job or internal span with its figures in the period.
@@ -227,6 +229,9 @@ func metricSymptom(e *identity.Entity, s shift) Symptom {
 		symptom.Name = s.state
 		symptom.Strength = 1
 		symptom.IsState = true
+	case isSaturated(s.Metric, s.level):
+		symptom.Strength = 1
+		symptom.IsSaturated = true
 	case s.Meaning.InProgress && s.level > s.usual:
 		symptom.Name = InProgress
 	case s.Meaning.Locks:

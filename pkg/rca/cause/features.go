@@ -107,12 +107,13 @@ func states(fs *facts, s scores) {
 	}
 }
 
-// repeatsSpans is the factor for the logs and metrics of a traced entity. These mostly show what its spans do.
+// repeatsSpans is the factor for the logs and metrics of a traced entity. These mostly show what its spans do, except that
+// no span shows a limit.
 const repeatsSpans = 0.3
 
 func (fs *facts) ownSignal(f *fact.Fact) float64 {
 	value := f.Strength * fs.reach(f.Entity)
-	if fs.Entities[f.Entity].IsTraced {
+	if fs.Entities[f.Entity].IsTraced && !f.IsSaturated {
 		value *= repeatsSpans
 	}
 
@@ -140,9 +141,9 @@ func logs(fs *facts, s scores) {
 
 // metrics scores the metrics of an entity that have left their usual range.
 func metrics(fs *facts, s scores) {
-	// Traffic, errors and latency spread along the calls. A metric of unknown meaning may do so too.
+	// Traffic, errors, latency and backlogs spread along the calls. A metric of unknown meaning may do so too.
 	factors := map[fact.Symptom]float64{
-		fact.Metric: 0.4, fact.Latency: 0.2, fact.Errors: 0.2, fact.TrafficUp: 0, fact.TrafficDown: 0,
+		fact.Metric: 0.4, fact.Latency: 0.2, fact.Errors: 0.2, fact.Lag: 0.2, fact.TrafficUp: 0, fact.TrafficDown: 0,
 	}
 
 	for _, f := range fs.Facts {
@@ -261,11 +262,11 @@ func makesMoreCalls(f *fact.Fact) bool { return f.Symptom == fact.MoreCalls && f
 
 // replicas scores an entity of which one replica or version has the harm, while the others work.
 func replicas(fs *facts, s scores) {
-	total := fs.shareOf(func(f *fact.Fact) bool { return f.Source == fact.Spans })
+	inSpans := fs.shareOf(func(f *fact.Fact) bool { return f.Source == fact.Spans })
 
 	for _, f := range fs.Facts {
 		if f.Confined != "" && fs.shares[f] > 0 && !f.BlamesOther() {
-			s.add(f.Confined, fs.shares[f]/total, f)
+			s.add(f.Confined, fs.shares[f]/cmp.Or(inSpans, fs.shares[f]), f) // without spans, one alert suffices
 		}
 	}
 }

@@ -21,7 +21,8 @@ const (
 )
 
 // precedence scores an entity whose alerting series predicts the series of another entity, while none predicts it
-// (Granger 1969). Spans need no such test, because they show who waits for whom.
+// (Granger 1969). Its harm must also begin first, because two series that rise in the same step predict each other by chance.
+// Spans need no such test, because they show who waits for whom.
 func precedence(fs *facts, s scores) {
 	var tested []*fact.Fact
 
@@ -40,7 +41,8 @@ func precedence(fs *facts, s scores) {
 	}
 
 	for _, l := range links {
-		if slices.ContainsFunc(links, func(other granger.Link) bool { return other.Effect == l.Cause }) {
+		isPredicted := slices.ContainsFunc(links, func(other granger.Link) bool { return other.Effect == l.Cause })
+		if isPredicted || tested[l.Cause].Onset >= tested[l.Effect].Onset {
 			continue
 		}
 

@@ -83,8 +83,8 @@ func laggedSeries() []*fact.Fact {
 	follower.Times = leader.Times
 
 	return []*fact.Fact{
-		newFact(fact.Detector, fact.Latency, "orders", 1, func(f *fact.Fact) { f.Series = leader }),
-		newFact(fact.Detector, fact.Latency, "search", 1.1, func(f *fact.Fact) { f.Series = follower }),
+		newFact(fact.Detector, fact.Latency, "orders", 1, func(f *fact.Fact) { f.Series, f.Onset = leader, 400_000 }),
+		newFact(fact.Detector, fact.Latency, "search", 1.1, func(f *fact.Fact) { f.Series, f.Onset = follower, 405_000 }),
 	}
 }
 
@@ -141,6 +141,24 @@ func TestEachFeatureDecidesACase(t *testing.T) {
 			without := Rank(shop(c.facts...), m)
 			assert.True(t, len(without) == 0 || without[0].Entity != c.want || Lead(without) < ClearLead/10, "another feature decides this case")
 		})
+	}
+}
+
+func TestPrecedenceNeedsAnEarlierOnset(t *testing.T) {
+	facts := laggedSeries()
+	facts[1].Onset = facts[0].Onset
+
+	assert.Equal(t, "search", firstOf(t, shop(facts...), Model{}).Entity)
+}
+
+func TestSaturationOfATracedServiceCountsInFull(t *testing.T) {
+	for isSaturated, want := range map[bool]string{true: "orders", false: "db"} {
+		in := shop(
+			newFact(fact.Ledger, fact.CallLatency, "db", 65, from("orders")), newFact(fact.Ledger, fact.SelfTime, "orders", 35),
+			newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries, func(f *fact.Fact) { f.IsSaturated = isSaturated }),
+		)
+
+		assert.Equal(t, want, firstOf(t, in, Model{}).Entity)
 	}
 }
 

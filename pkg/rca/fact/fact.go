@@ -67,6 +67,8 @@ type Fact struct {
 	Versions []string `json:"versions,omitempty"`
 	// IsGuessed is true if the symptom rests on a metric whose meaning was inferred from its name.
 	IsGuessed bool `json:"isGuessed,omitempty"`
+	// IsSaturated is true if a metric shows that Entity uses all of its CPU.
+	IsSaturated bool `json:"isSaturated,omitempty"`
 	// Node is set for the symptom OneNode.
 	Node string `json:"node,omitempty"`
 

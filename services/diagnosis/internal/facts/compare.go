@@ -147,6 +147,7 @@ func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.
 		out.Series = toSeries(out.Entity, s.Metric)
 		out.Symptom = metricSymptom(s)
 		out.IsGuessed = s.Metric.Meaning.Guessed()
+		out.IsSaturated = s.IsSaturated
 	}
 
 	return out
