@@ -278,13 +278,9 @@ check-generated: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS)
 check-tidy:
 	@for m in $(MODULES); do GOWORK=off go -C $$m mod tidy -diff || { echo "$$m/go.mod is not tidy: run make tidy"; exit 1; }; done
 
-# The protobuf API must be backward compatible with the previous commit.
 .PHONY: check-breaking
 check-breaking: $(BUF_DEPS)
-	@rm -rf $(BIN)/previous-proto && mkdir -p $(BIN)/previous-proto
-	@if git rev-parse --quiet --verify 'HEAD~1^{commit}' >/dev/null; then \
-		git archive HEAD~1 -- buf.yaml proto | tar -x -C $(BIN)/previous-proto && $(BUF) breaking --against $(BIN)/previous-proto; \
-	else echo 'skipping buf breaking: this clone has no previous commit'; fi
+	tools/check-breaking.sh $(FROM)
 
 # Type-checks the platform-specific code from source, which is much faster than cross-compiling it.
 .PHONY: check-darwin

@@ -14,5 +14,6 @@ lint:
     - COMMENT_FIELD
     - COMMENT_ENUM_VALUE
     - COMMENT_ONEOF
+# tools/check-breaking.sh also applies FILE to the stable RPCs.
 breaking:
-  use: [FILE]
+  use: [WIRE]

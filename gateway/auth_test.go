@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -31,6 +32,7 @@ import (
 	"github.com/triflow/triflow/internal/testing/testca"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
+	apiv1 "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -178,15 +180,25 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 	require.Equal(t, mutatingMethods, found)
 }
 
-// Methods without a REST binding trust their caller, so no role may reach them.
-func TestInternalMethodsAreNotServed(t *testing.T) {
+func TestEveryMethodIsMarkedAsStableOrInternal(t *testing.T) {
 	base := startWithAuth(t)
-	for _, method := range []string{
-		"anomaly.v1.AnomalyService/ReportAnomalies", "anomaly.v1.AnomalyService/ReportProgress", "anomaly.v1.SeriesService/AddIncrements",
-		"diagnosis.v1.DiagnosisService/CheckRecovery", "diagnosis.v1.DiagnosisService/ReportAction", "diagnosis.v1.DiagnosisService/ReportOutcome",
-	} {
-		code := requestStatus(t, http.MethodPost, base+"/triflow."+method, tokens["operate"], nil)
-		require.Contains(t, []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, code, method)
+
+	// The web UI calls this method. All other internal methods trust their caller, so no role may reach them.
+	const served = gatewayv1.CallerService_GetCaller_FullMethodName
+
+	for _, m := range allMethods() {
+		stability := proto.GetExtension(m.Options(), apiv1.E_Stability)
+		if proto.HasExtension(m.Options(), annotations.E_Http) {
+			require.Equal(t, apiv1.Stability_STABILITY_STABLE, stability, "%s has a path in /api/v1", m.FullName())
+			continue
+		}
+
+		require.Equal(t, apiv1.Stability_STABILITY_INTERNAL, stability, "%s has no path in /api/v1", m.FullName())
+
+		if procedure := fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name()); procedure != served {
+			code := requestStatus(t, http.MethodPost, base+procedure, tokens["operate"], nil)
+			require.Contains(t, []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, code, m.FullName())
+		}
 	}
 }
 

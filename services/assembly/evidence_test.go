@@ -97,11 +97,7 @@ func TestSampleHasTracesThatSamplingDropped(t *testing.T) {
 	require.InDelta(t, 1, weights[false], 1e-6)
 	require.InDelta(t, dropped, weights[true], 1e-6)
 
-	again, err := h.server.SampleTraces(t.Context(), &evidencev1.SampleTracesRequest{Limit: 1, TraceIds: [][]byte{sample[7].GetId()}, WithAttributes: true})
-	require.NoError(t, err)
-	require.Len(t, again.GetTraces(), 1)
-
-	_, err = query.New(h.local, h.peers).DeleteTenant(t.Context())
+	_, err := query.New(h.local, h.peers).DeleteTenant(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, h.sample(8).GetTraces())
 }

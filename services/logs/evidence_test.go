@@ -38,28 +38,6 @@ func millisAfterReceived(start, end int64) *evidencev1.Range {
 	return &evidencev1.Range{Start: received.UnixMilli() + start, End: received.UnixMilli() + end}
 }
 
-func TestReadTraceLogsAddsTracesThatStartInRange(t *testing.T) {
-	server := evidenceOf(t, func(add func(int, map[string]any) plog.LogRecord) {
-		for trace, times := range [][]int{{15}, {30, 5}, {25, 15}, {5, 15}} {
-			for _, at := range times {
-				add(at, nil).SetTraceID(pcommon.TraceID{byte(trace)})
-			}
-		}
-	})
-	out, err := server.ReadTraceLogs(t.Context(), &evidencev1.ReadTraceLogsRequest{
-		Range: millisAfterReceived(0, 100), TraceIds: [][]byte{{1, 15: 0}}, MaxOthers: 5, OthersRange: millisAfterReceived(10, 20),
-	})
-	require.NoError(t, err)
-
-	got := map[byte][]int64{}
-	for _, trace := range out.GetTraces() {
-		for _, l := range trace.GetLogs() {
-			got[trace.GetTraceId()[0]] = append(got[trace.GetTraceId()[0]], l.GetTimeUnixNano()/1e6-received.UnixMilli())
-		}
-	}
-	require.Equal(t, map[byte][]int64{1: {5, 30}, 2: {15, 25}}, got)
-}
-
 func TestKubernetesEventsOfBothReceivers(t *testing.T) {
 	type object = map[string]any
 	pod := object{"kind": "Pod", "namespace": "shop", "name": "cart-0"}

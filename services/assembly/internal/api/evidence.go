@@ -92,29 +92,12 @@ type traceSample struct {
 	hasMore bool
 }
 
-// selectSample returns the traces that a request names, or else a sample.
+// selectSample returns a sample of the stored and the dropped traces.
 func (srv *Server) selectSample(ctx context.Context, req *evidencev1.SampleTracesRequest) (s traceSample, err error) {
-	if n := len(req.GetTraceIds()); n > int(req.GetLimit()) {
-		return s, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have at most %d elements, got %d", req.GetLimit(), n))
-	}
-
 	q := query.DroppedQuery{Start: req.GetRange().GetStart(), End: req.GetRange().GetEnd(), Limit: int(req.GetLimit())}
-
-	for _, trace := range req.GetTraceIds() {
-		if len(trace) != len(id.Trace{}) {
-			return s, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have %d bytes each, got %d", len(id.Trace{}), len(trace)))
-		}
-
-		q.IDs = append(q.IDs, id.Trace(trace))
-		s.stored = append(s.stored, query.Selected{ID: id.Trace(trace), Weight: 1})
-	}
 
 	if s.dropped, err = srv.querier.Dropped(ctx, q); err != nil {
 		return s, toStatus(err)
-	}
-
-	if len(q.IDs) > 0 {
-		return s, nil
 	}
 
 	if err := srv.addStored(ctx, &s, req.GetRange(), q.Limit); err != nil {

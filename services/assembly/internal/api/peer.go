@@ -55,12 +55,7 @@ func (srv *peerServer) ReadLiveTraces(ctx context.Context, req *assemblyv1.ReadL
 }
 
 func (srv *peerServer) ReadDroppedTraces(ctx context.Context, req *assemblyv1.ReadDroppedTracesRequest) (*assemblyv1.ReadDroppedTracesResponse, error) {
-	ids, err := parseTraceIDs(req.GetTraceIds())
-	if err != nil {
-		return nil, err
-	}
-
-	q := query.DroppedQuery{IDs: ids, Start: req.GetStart(), End: req.GetEnd(), Limit: int(req.GetLimit())}
+	q := query.DroppedQuery{Start: req.GetStart(), End: req.GetEnd(), Limit: int(req.GetLimit())}
 	if q.Limit < 0 || q.Limit > maxPeerTraceIDs {
 		return nil, rpc.InvalidArgument("limit", fmt.Sprintf("must be between 0 and %d, got %d", maxPeerTraceIDs, q.Limit))
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
@@ -13,28 +12,21 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/reservoir"
 )
 
-// DroppedQuery selects traces that sampling has dropped: those with some IDs, or else a sample.
+// DroppedQuery selects a sample of the traces that sampling has dropped.
 type DroppedQuery struct {
-	IDs []id.Trace
-	// A sample has at most Limit traces that start after Start and not after End, in Unix milliseconds.
+	// The sample has at most Limit traces that start after Start and not after End, in Unix milliseconds.
 	Start, End int64
 	Limit      int
 }
 
 // Dropped returns the matching traces in the reservoir of this replica.
 func (l *Local) Dropped(tenant string, q DroppedQuery) []reservoir.Trace {
-	if len(q.IDs) > 0 {
-		return l.Reservoir.Get(tenant, q.IDs)
-	}
 	return l.Reservoir.Sample(tenant, q.Start, q.End, q.Limit)
 }
 
 // Dropped returns the matching traces in the reservoirs of all replicas. q.Limit applies to each replica.
 func (qr *Querier) Dropped(ctx context.Context, q DroppedQuery) (traces []reservoir.Trace, err error) {
 	req := &assemblyv1.ReadDroppedTracesRequest{Start: q.Start, End: q.End, Limit: int32(q.Limit)}
-	for i := range q.IDs {
-		req.TraceIds = append(req.TraceIds, q.IDs[i][:])
-	}
 
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		traces = qr.local.Dropped(tenant.FromContext(ctx), q)

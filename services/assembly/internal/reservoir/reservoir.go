@@ -252,21 +252,6 @@ func (r *Reservoir) Sample(tenant string, start, end int64, limit int) []Trace {
 	return Thin(all, limit)
 }
 
-// Get returns those of some traces that are held, each with the weight 1.
-func (r *Reservoir) Get(tenant string, ids []id.Trace) (found []Trace) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	for _, trace := range ids {
-		if held := r.traces[model.TraceKey{Tenant: tenant, ID: trace}]; held != nil {
-			t := held.Trace
-			t.Weight = 1
-			found = append(found, t)
-		}
-	}
-	return found
-}
-
 // Thin returns at most limit of some traces, whose weights have the same sum with and without errors. The result does not
 // depend on the order of the traces.
 func Thin(traces []Trace, limit int) []Trace {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
@@ -90,17 +89,17 @@ func TestOldestTracesLeaveAtTheLimit(t *testing.T) {
 func TestExpiredAndForgottenTracesAreReleased(t *testing.T) {
 	r := newReservoir(32 << 20)
 	first, second := newOffer(1, time.Second, 10), newOffer(2, time.Minute, 10)
-	ids := []id.Trace{first.Key.ID, second.Key.ID}
+	all := func(tenant string) []Trace { return r.Sample(tenant, 0, epoch.Add(time.Hour).UnixMilli(), 10) }
 
 	r.Add(first, epoch)
 	r.Add(second, epoch.Add(time.Minute))
-	require.Empty(t, r.Get("another tenant", ids))
+	require.Empty(t, all("another tenant"))
 
 	r.Expire(epoch.Add(maxAge + time.Second))
 	r.Forget("another tenant")
-	require.Len(t, r.Get("a", ids), 1)
+	require.Len(t, all("a"), 1)
 
 	r.Forget("a")
-	require.Empty(t, r.Get("a", ids))
+	require.Empty(t, all("a"))
 	require.Zero(t, r.SizeBytes())
 }

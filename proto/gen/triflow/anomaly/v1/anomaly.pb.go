@@ -9,6 +9,7 @@
 package anomalyv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	v1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -3329,7 +3330,7 @@ var File_triflow_anomaly_v1_anomaly_proto protoreflect.FileDescriptor
 
 const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\n" +
-	" triflow/anomaly/v1/anomaly.proto\x12\x12triflow.anomaly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/handoff/v1/handoff.proto\"\x97\x01\n" +
+	" triflow/anomaly/v1/anomaly.proto\x12\x12triflow.anomaly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a triflow/handoff/v1/handoff.proto\"\x97\x01\n" +
 	"\x06Series\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12>\n" +
 	"\x06labels\x18\x02 \x03(\v2&.triflow.anomaly.v1.Series.LabelsEntryR\x06labels\x1a9\n" +
@@ -3641,18 +3642,18 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\xd8\b\n" +
-	"\x0eAnomalyService\x12\x7f\n" +
-	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12{\n" +
+	"\x10POINT_MARK_RESET\x10\x042\x84\t\n" +
+	"\x0eAnomalyService\x12\x83\x01\n" +
+	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12\x7f\n" +
 	"\n" +
-	"GetAnomaly\x12%.triflow.anomaly.v1.GetAnomalyRequest\x1a&.triflow.anomaly.v1.GetAnomalyResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/anomalies/{id}\x12\x97\x01\n" +
-	"\x0fLocalizeAnomaly\x12*.triflow.anomaly.v1.LocalizeAnomalyRequest\x1a+.triflow.anomaly.v1.LocalizeAnomalyResponse\"+\x82\xd3\xe4\x93\x02%\x12#/api/v1/anomalies/{id}/localization\x12j\n" +
-	"\x0fReportAnomalies\x12*.triflow.anomaly.v1.ReportAnomaliesRequest\x1a+.triflow.anomaly.v1.ReportAnomaliesResponse\x12v\n" +
-	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12z\n" +
-	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12\x7f\n" +
-	"\fChartMetrics\x12'.triflow.anomaly.v1.ChartMetricsRequest\x1a(.triflow.anomaly.v1.ChartMetricsResponse\"\x1c\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/metric-chart\x12g\n" +
-	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\x12d\n" +
-	"\rReportBacklog\x12(.triflow.anomaly.v1.ReportBacklogRequest\x1a).triflow.anomaly.v1.ReportBacklogResponseB\xd3\x01\n" +
+	"GetAnomaly\x12%.triflow.anomaly.v1.GetAnomalyRequest\x1a&.triflow.anomaly.v1.GetAnomalyResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/anomalies/{id}\x12\x9b\x01\n" +
+	"\x0fLocalizeAnomaly\x12*.triflow.anomaly.v1.LocalizeAnomalyRequest\x1a+.triflow.anomaly.v1.LocalizeAnomalyResponse\"/ب\x19\x01\x82\xd3\xe4\x93\x02%\x12#/api/v1/anomalies/{id}/localization\x12p\n" +
+	"\x0fReportAnomalies\x12*.triflow.anomaly.v1.ReportAnomaliesRequest\x1a+.triflow.anomaly.v1.ReportAnomaliesResponse\"\x04ب\x19\x02\x12z\n" +
+	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12~\n" +
+	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x1bب\x19\x01\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12\x83\x01\n" +
+	"\fChartMetrics\x12'.triflow.anomaly.v1.ChartMetricsRequest\x1a(.triflow.anomaly.v1.ChartMetricsResponse\" ب\x19\x01\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/metric-chart\x12m\n" +
+	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\"\x04ب\x19\x02\x12j\n" +
+	"\rReportBacklog\x12(.triflow.anomaly.v1.ReportBacklogRequest\x1a).triflow.anomaly.v1.ReportBacklogResponse\"\x04ب\x19\x02B\xd3\x01\n" +
 	"\x16com.triflow.anomaly.v1B\fAnomalyProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/anomaly/v1;anomalyv1\xa2\x02\x03TAX\xaa\x02\x12Triflow.Anomaly.V1\xca\x02\x12Triflow\\Anomaly\\V1\xe2\x02\x1eTriflow\\Anomaly\\V1\\GPBMetadata\xea\x02\x14Triflow::Anomaly::V1b\x06proto3"
 
 var (

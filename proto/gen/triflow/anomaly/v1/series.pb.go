@@ -7,6 +7,7 @@
 package anomalyv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -1107,7 +1108,7 @@ var File_triflow_anomaly_v1_series_proto protoreflect.FileDescriptor
 
 const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/anomaly/v1/series.proto\x12\x12triflow.anomaly.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"T\n" +
+	"\x1ftriflow/anomaly/v1/series.proto\x12\x12triflow.anomaly.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"T\n" +
 	"\x16QueryPrometheusRequest\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x1e\n" +
 	"\n" +
@@ -1215,12 +1216,12 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aG\n" +
 	"\x19UnevaluatedLogPointsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x012\xa4\x03\n" +
-	"\rSeriesService\x12j\n" +
-	"\x0fQueryPrometheus\x12*.triflow.anomaly.v1.QueryPrometheusRequest\x1a+.triflow.anomaly.v1.QueryPrometheusResponse\x12d\n" +
-	"\rAddIncrements\x12(.triflow.anomaly.v1.AddIncrementsRequest\x1a).triflow.anomaly.v1.AddIncrementsResponse\x12g\n" +
-	"\x0eReadIncrements\x12).triflow.anomaly.v1.ReadIncrementsRequest\x1a*.triflow.anomaly.v1.ReadIncrementsResponse\x12X\n" +
-	"\tGetLedger\x12$.triflow.anomaly.v1.GetLedgerRequest\x1a%.triflow.anomaly.v1.GetLedgerResponseB\xd2\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x012\xbc\x03\n" +
+	"\rSeriesService\x12p\n" +
+	"\x0fQueryPrometheus\x12*.triflow.anomaly.v1.QueryPrometheusRequest\x1a+.triflow.anomaly.v1.QueryPrometheusResponse\"\x04ب\x19\x02\x12j\n" +
+	"\rAddIncrements\x12(.triflow.anomaly.v1.AddIncrementsRequest\x1a).triflow.anomaly.v1.AddIncrementsResponse\"\x04ب\x19\x02\x12m\n" +
+	"\x0eReadIncrements\x12).triflow.anomaly.v1.ReadIncrementsRequest\x1a*.triflow.anomaly.v1.ReadIncrementsResponse\"\x04ب\x19\x02\x12^\n" +
+	"\tGetLedger\x12$.triflow.anomaly.v1.GetLedgerRequest\x1a%.triflow.anomaly.v1.GetLedgerResponse\"\x04ب\x19\x02B\xd2\x01\n" +
 	"\x16com.triflow.anomaly.v1B\vSeriesProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/anomaly/v1;anomalyv1\xa2\x02\x03TAX\xaa\x02\x12Triflow.Anomaly.V1\xca\x02\x12Triflow\\Anomaly\\V1\xe2\x02\x1eTriflow\\Anomaly\\V1\\GPBMetadata\xea\x02\x14Triflow::Anomaly::V1b\x06proto3"
 
 var (

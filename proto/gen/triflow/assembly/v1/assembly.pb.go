@@ -9,6 +9,7 @@
 package assemblyv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	v1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -5940,7 +5941,7 @@ var File_triflow_assembly_v1_assembly_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a!triflow/assembly/v1/compare.proto\x1a\x1ftriflow/assembly/v1/clock.proto\x1a triflow/assembly/v1/entity.proto\x1a)triflow/assembly/v1/instrumentation.proto\"\xed\x02\n" +
+	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/assembly/v1/clock.proto\x1a!triflow/assembly/v1/compare.proto\x1a triflow/assembly/v1/entity.proto\x1a)triflow/assembly/v1/instrumentation.proto\"\xed\x02\n" +
 	"\x03Red\x12\x12\n" +
 	"\x04rate\x18\x01 \x01(\x01R\x04rate\x12\x1f\n" +
 	"\verror_ratio\x18\x02 \x01(\x01R\n" +
@@ -6489,30 +6490,30 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x17FLOW_KIND_MESSAGE_QUEUE\x10\x02\x12\x1d\n" +
 	"\x19FLOW_KIND_BACKGROUND_TASK\x10\x03\x12\x13\n" +
 	"\x0fFLOW_KIND_BATCH\x10\x04\x12\x19\n" +
-	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xbf\x16\n" +
-	"\x0fAssemblyService\x12}\n" +
-	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x81\x01\n" +
+	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\x97\x17\n" +
+	"\x0fAssemblyService\x12\x81\x01\n" +
+	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x1cب\x19\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x85\x01\n" +
 	"\n" +
-	"GetService\x12&.triflow.assembly.v1.GetServiceRequest\x1a'.triflow.assembly.v1.GetServiceResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/services/{service}\x12n\n" +
-	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12y\n" +
-	"\vListCharges\x12'.triflow.assembly.v1.ListChargesRequest\x1a(.triflow.assembly.v1.ListChargesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/charges\x12}\n" +
-	"\fListEntities\x12(.triflow.assembly.v1.ListEntitiesRequest\x1a).triflow.assembly.v1.ListEntitiesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/entities\x12\x9c\x01\n" +
-	"\x14CheckInstrumentation\x120.triflow.assembly.v1.CheckInstrumentationRequest\x1a1.triflow.assembly.v1.CheckInstrumentationResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/instrumentation\x12{\n" +
-	"\fSearchTraces\x12(.triflow.assembly.v1.SearchTracesRequest\x1a).triflow.assembly.v1.SearchTracesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/traces\x12x\n" +
-	"\tTailSpans\x12%.triflow.assembly.v1.TailSpansRequest\x1a&.triflow.assembly.v1.TailSpansResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/tail-spans0\x01\x12z\n" +
-	"\bGetTrace\x12$.triflow.assembly.v1.GetTraceRequest\x1a%.triflow.assembly.v1.GetTraceResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/traces/{trace_id}\x12\x9d\x01\n" +
-	"\x0fGetCriticalPath\x12+.triflow.assembly.v1.GetCriticalPathRequest\x1a,.triflow.assembly.v1.GetCriticalPathResponse\"/\x82\xd3\xe4\x93\x02)\x12'/api/v1/traces/{trace_id}/critical-path\x12\x9b\x01\n" +
-	"\x11GetExecutionOrder\x12-.triflow.assembly.v1.GetExecutionOrderRequest\x1a..triflow.assembly.v1.GetExecutionOrderResponse\"'\x82\xd3\xe4\x93\x02!\x12\x1f/api/v1/traces/{trace_id}/order\x12\xac\x01\n" +
-	"\rGetFlameGraph\x12).triflow.assembly.v1.GetFlameGraphRequest\x1a*.triflow.assembly.v1.GetFlameGraphResponse\"D\x82\xd3\xe4\x93\x02>Z'\x12%/api/v1/traces/{trace_id}/flame-graph\x12\x13/api/v1/flame-graph\x12\x82\x01\n" +
-	"\rCompareTraces\x12).triflow.assembly.v1.CompareTracesRequest\x1a*.triflow.assembly.v1.CompareTracesResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/comparison\x12\x9d\x01\n" +
-	"\x10CompareTwoTraces\x12,.triflow.assembly.v1.CompareTwoTracesRequest\x1a-.triflow.assembly.v1.CompareTwoTracesResponse\",\x82\xd3\xe4\x93\x02&\x12$/api/v1/traces/{trace_id}/comparison\x12\x86\x01\n" +
-	"\x0eGetBottlenecks\x12*.triflow.assembly.v1.GetBottlenecksRequest\x1a+.triflow.assembly.v1.GetBottlenecksResponse\"\x1b\x82\xd3\xe4\x93\x02\x15\x12\x13/api/v1/bottlenecks\x12\x85\x01\n" +
-	"\x0eListStatements\x12*.triflow.assembly.v1.ListStatementsRequest\x1a+.triflow.assembly.v1.ListStatementsResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/statements\x12\x94\x01\n" +
-	"\x0eGetControlFlow\x12*.triflow.assembly.v1.GetControlFlowRequest\x1a+.triflow.assembly.v1.GetControlFlowResponse\")\x82\xd3\xe4\x93\x02#\x12!/api/v1/traces/{trace_id}/control\x12\x92\x01\n" +
-	"\x11ListControlFaults\x12-.triflow.assembly.v1.ListControlFaultsRequest\x1a..triflow.assembly.v1.ListControlFaultsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/control/faults\x12\x87\x01\n" +
-	"\x10ListClockOffsets\x12,.triflow.assembly.v1.ListClockOffsetsRequest\x1a-.triflow.assembly.v1.ListClockOffsetsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/clocks\x12`\n" +
-	"\vListQuality\x12'.triflow.assembly.v1.ListQualityRequest\x1a(.triflow.assembly.v1.ListQualityResponse\x12r\n" +
-	"\tGetLedger\x12%.triflow.assembly.v1.GetLedgerRequest\x1a&.triflow.assembly.v1.GetLedgerResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/ledgerB\xdb\x01\n" +
+	"GetService\x12&.triflow.assembly.v1.GetServiceRequest\x1a'.triflow.assembly.v1.GetServiceResponse\"&ب\x19\x01\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/services/{service}\x12r\n" +
+	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x19ب\x19\x01\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12}\n" +
+	"\vListCharges\x12'.triflow.assembly.v1.ListChargesRequest\x1a(.triflow.assembly.v1.ListChargesResponse\"\x1bب\x19\x01\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/charges\x12\x81\x01\n" +
+	"\fListEntities\x12(.triflow.assembly.v1.ListEntitiesRequest\x1a).triflow.assembly.v1.ListEntitiesResponse\"\x1cب\x19\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/entities\x12\xa0\x01\n" +
+	"\x14CheckInstrumentation\x120.triflow.assembly.v1.CheckInstrumentationRequest\x1a1.triflow.assembly.v1.CheckInstrumentationResponse\"#ب\x19\x01\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/instrumentation\x12\x7f\n" +
+	"\fSearchTraces\x12(.triflow.assembly.v1.SearchTracesRequest\x1a).triflow.assembly.v1.SearchTracesResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/traces\x12|\n" +
+	"\tTailSpans\x12%.triflow.assembly.v1.TailSpansRequest\x1a&.triflow.assembly.v1.TailSpansResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/tail-spans0\x01\x12~\n" +
+	"\bGetTrace\x12$.triflow.assembly.v1.GetTraceRequest\x1a%.triflow.assembly.v1.GetTraceResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/traces/{trace_id}\x12\xa1\x01\n" +
+	"\x0fGetCriticalPath\x12+.triflow.assembly.v1.GetCriticalPathRequest\x1a,.triflow.assembly.v1.GetCriticalPathResponse\"3ب\x19\x01\x82\xd3\xe4\x93\x02)\x12'/api/v1/traces/{trace_id}/critical-path\x12\x9f\x01\n" +
+	"\x11GetExecutionOrder\x12-.triflow.assembly.v1.GetExecutionOrderRequest\x1a..triflow.assembly.v1.GetExecutionOrderResponse\"+ب\x19\x01\x82\xd3\xe4\x93\x02!\x12\x1f/api/v1/traces/{trace_id}/order\x12\xb0\x01\n" +
+	"\rGetFlameGraph\x12).triflow.assembly.v1.GetFlameGraphRequest\x1a*.triflow.assembly.v1.GetFlameGraphResponse\"Hب\x19\x01\x82\xd3\xe4\x93\x02>Z'\x12%/api/v1/traces/{trace_id}/flame-graph\x12\x13/api/v1/flame-graph\x12\x86\x01\n" +
+	"\rCompareTraces\x12).triflow.assembly.v1.CompareTracesRequest\x1a*.triflow.assembly.v1.CompareTracesResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/comparison\x12\xa1\x01\n" +
+	"\x10CompareTwoTraces\x12,.triflow.assembly.v1.CompareTwoTracesRequest\x1a-.triflow.assembly.v1.CompareTwoTracesResponse\"0ب\x19\x01\x82\xd3\xe4\x93\x02&\x12$/api/v1/traces/{trace_id}/comparison\x12\x8a\x01\n" +
+	"\x0eGetBottlenecks\x12*.triflow.assembly.v1.GetBottlenecksRequest\x1a+.triflow.assembly.v1.GetBottlenecksResponse\"\x1fب\x19\x01\x82\xd3\xe4\x93\x02\x15\x12\x13/api/v1/bottlenecks\x12\x89\x01\n" +
+	"\x0eListStatements\x12*.triflow.assembly.v1.ListStatementsRequest\x1a+.triflow.assembly.v1.ListStatementsResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/statements\x12\x98\x01\n" +
+	"\x0eGetControlFlow\x12*.triflow.assembly.v1.GetControlFlowRequest\x1a+.triflow.assembly.v1.GetControlFlowResponse\"-ب\x19\x01\x82\xd3\xe4\x93\x02#\x12!/api/v1/traces/{trace_id}/control\x12\x96\x01\n" +
+	"\x11ListControlFaults\x12-.triflow.assembly.v1.ListControlFaultsRequest\x1a..triflow.assembly.v1.ListControlFaultsResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/control/faults\x12\x8b\x01\n" +
+	"\x10ListClockOffsets\x12,.triflow.assembly.v1.ListClockOffsetsRequest\x1a-.triflow.assembly.v1.ListClockOffsetsResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/clocks\x12f\n" +
+	"\vListQuality\x12'.triflow.assembly.v1.ListQualityRequest\x1a(.triflow.assembly.v1.ListQualityResponse\"\x04ب\x19\x02\x12v\n" +
+	"\tGetLedger\x12%.triflow.assembly.v1.GetLedgerRequest\x1a&.triflow.assembly.v1.GetLedgerResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/ledgerB\xdb\x01\n" +
 	"\x17com.triflow.assembly.v1B\rAssemblyProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/assembly/v1;assemblyv1\xa2\x02\x03TAX\xaa\x02\x13Triflow.Assembly.V1\xca\x02\x13Triflow\\Assembly\\V1\xe2\x02\x1fTriflow\\Assembly\\V1\\GPBMetadata\xea\x02\x15Triflow::Assembly::V1b\x06proto3"
 
 var (
@@ -6808,8 +6809,8 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 	if File_triflow_assembly_v1_assembly_proto != nil {
 		return
 	}
-	file_triflow_assembly_v1_compare_proto_init()
 	file_triflow_assembly_v1_clock_proto_init()
+	file_triflow_assembly_v1_compare_proto_init()
 	file_triflow_assembly_v1_entity_proto_init()
 	file_triflow_assembly_v1_instrumentation_proto_init()
 	file_triflow_assembly_v1_assembly_proto_msgTypes[25].OneofWrappers = []any{}

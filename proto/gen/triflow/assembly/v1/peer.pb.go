@@ -7,6 +7,7 @@
 package assemblyv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -257,11 +258,9 @@ func (x *LiveTracePart) GetState() ControlState {
 	return ControlState_CONTROL_STATE_UNSPECIFIED
 }
 
-// ReadDroppedTracesRequest selects the traces with some IDs, or else a sample.
+// ReadDroppedTracesRequest selects a sample.
 type ReadDroppedTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 bytes each, at most 1000.
-	TraceIds [][]byte `protobuf:"bytes,1,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
 	// The traces of a sample start after start and not after end, in Unix milliseconds.
 	Start int64 `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
 	End   int64 `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
@@ -301,13 +300,6 @@ func (*ReadDroppedTracesRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *ReadDroppedTracesRequest) GetTraceIds() [][]byte {
-	if x != nil {
-		return x.TraceIds
-	}
-	return nil
-}
-
 func (x *ReadDroppedTracesRequest) GetStart() int64 {
 	if x != nil {
 		return x.Start
@@ -329,7 +321,7 @@ func (x *ReadDroppedTracesRequest) GetLimit() int32 {
 	return 0
 }
 
-// ReadDroppedTracesResponse omits the traces that the replica does not hold.
+// ReadDroppedTracesResponse has the sample of one replica.
 type ReadDroppedTracesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -987,7 +979,7 @@ var File_triflow_assembly_v1_peer_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1etriflow/assembly/v1/peer.proto\x12\x13triflow.assembly.v1\x1a\"triflow/assembly/v1/assembly.proto\"\x11\n" +
+	"\x1etriflow/assembly/v1/peer.proto\x12\x13triflow.assembly.v1\x1a\x1etriflow/api/v1/stability.proto\x1a\"triflow/assembly/v1/assembly.proto\"\x11\n" +
 	"\x0fIdentifyRequest\"&\n" +
 	"\x10IdentifyResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"4\n" +
@@ -998,12 +990,11 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x05parts\x18\x02 \x03(\v2\".triflow.assembly.v1.LiveTracePartR\x05parts\"^\n" +
 	"\rLiveTracePart\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\fR\x05spans\x127\n" +
-	"\x05state\x18\x02 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"u\n" +
-	"\x18ReadDroppedTracesRequest\x12\x1b\n" +
-	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"i\n" +
+	"\x18ReadDroppedTracesRequest\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x05R\x05limit\"j\n" +
+	"\x05limit\x18\x04 \x01(\x05R\x05limitJ\x04\b\x01\x10\x02R\ttrace_ids\"j\n" +
 	"\x19ReadDroppedTracesResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
 	"\x06traces\x18\x02 \x03(\v2!.triflow.assembly.v1.DroppedTraceR\x06traces\"\x91\x01\n" +
@@ -1037,19 +1028,19 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x06faults\x18\x02 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\"\x16\n" +
 	"\x14DeleteDerivedRequest\"+\n" +
 	"\x15DeleteDerivedResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node2\xb7\x06\n" +
-	"\vPeerService\x12W\n" +
-	"\bIdentify\x12$.triflow.assembly.v1.IdentifyRequest\x1a%.triflow.assembly.v1.IdentifyResponse\x12i\n" +
-	"\x0eReadLiveTraces\x12*.triflow.assembly.v1.ReadLiveTracesRequest\x1a+.triflow.assembly.v1.ReadLiveTracesResponse\x12r\n" +
-	"\x11ReadDroppedTraces\x12-.triflow.assembly.v1.ReadDroppedTracesRequest\x1a..triflow.assembly.v1.ReadDroppedTracesResponse\x12]\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node2\xe7\x06\n" +
+	"\vPeerService\x12]\n" +
+	"\bIdentify\x12$.triflow.assembly.v1.IdentifyRequest\x1a%.triflow.assembly.v1.IdentifyResponse\"\x04ب\x19\x02\x12o\n" +
+	"\x0eReadLiveTraces\x12*.triflow.assembly.v1.ReadLiveTracesRequest\x1a+.triflow.assembly.v1.ReadLiveTracesResponse\"\x04ب\x19\x02\x12x\n" +
+	"\x11ReadDroppedTraces\x12-.triflow.assembly.v1.ReadDroppedTracesRequest\x1a..triflow.assembly.v1.ReadDroppedTracesResponse\"\x04ب\x19\x02\x12c\n" +
 	"\n" +
-	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12k\n" +
-	"\x0eTailLocalSpans\x12*.triflow.assembly.v1.TailLocalSpansRequest\x1a+.triflow.assembly.v1.TailLocalSpansResponse0\x01\x12]\n" +
+	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\"\x04ب\x19\x02\x12q\n" +
+	"\x0eTailLocalSpans\x12*.triflow.assembly.v1.TailLocalSpansRequest\x1a+.triflow.assembly.v1.TailLocalSpansResponse\"\x04ب\x19\x020\x01\x12c\n" +
 	"\n" +
-	"ReadCounts\x12&.triflow.assembly.v1.ReadCountsRequest\x1a'.triflow.assembly.v1.ReadCountsResponse\x12]\n" +
+	"ReadCounts\x12&.triflow.assembly.v1.ReadCountsRequest\x1a'.triflow.assembly.v1.ReadCountsResponse\"\x04ب\x19\x02\x12c\n" +
 	"\n" +
-	"ReadFaults\x12&.triflow.assembly.v1.ReadFaultsRequest\x1a'.triflow.assembly.v1.ReadFaultsResponse\x12f\n" +
-	"\rDeleteDerived\x12).triflow.assembly.v1.DeleteDerivedRequest\x1a*.triflow.assembly.v1.DeleteDerivedResponseB\xd7\x01\n" +
+	"ReadFaults\x12&.triflow.assembly.v1.ReadFaultsRequest\x1a'.triflow.assembly.v1.ReadFaultsResponse\"\x04ب\x19\x02\x12l\n" +
+	"\rDeleteDerived\x12).triflow.assembly.v1.DeleteDerivedRequest\x1a*.triflow.assembly.v1.DeleteDerivedResponse\"\x04ب\x19\x02B\xd7\x01\n" +
 	"\x17com.triflow.assembly.v1B\tPeerProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/assembly/v1;assemblyv1\xa2\x02\x03TAX\xaa\x02\x13Triflow.Assembly.V1\xca\x02\x13Triflow\\Assembly\\V1\xe2\x02\x1fTriflow\\Assembly\\V1\\GPBMetadata\xea\x02\x15Triflow::Assembly::V1b\x06proto3"
 
 var (

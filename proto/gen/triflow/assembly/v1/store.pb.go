@@ -7,6 +7,7 @@
 package assemblyv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -420,7 +421,7 @@ var File_triflow_assembly_v1_store_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_store_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/assembly/v1/store.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\"triflow/assembly/v1/assembly.proto\"\xfb\x01\n" +
+	"\x1ftriflow/assembly/v1/store.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\"triflow/assembly/v1/assembly.proto\"\xfb\x01\n" +
 	"\x16AggregateTracesRequest\x12@\n" +
 	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\x126\n" +
 	"\x04unit\x18\x02 \x01(\x0e2\".triflow.assembly.v1.AggregateUnitR\x04unit\x12\x19\n" +
@@ -448,10 +449,10 @@ const file_triflow_assembly_v1_store_proto_rawDesc = "" +
 	"\rAggregateUnit\x12\x1e\n" +
 	"\x1aAGGREGATE_UNIT_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14AGGREGATE_UNIT_SPANS\x10\x01\x12\x19\n" +
-	"\x15AGGREGATE_UNIT_TRACES\x10\x022\xa7\x02\n" +
-	"\fStoreService\x12\x87\x01\n" +
-	"\x0fAggregateTraces\x12+.triflow.assembly.v1.AggregateTracesRequest\x1a,.triflow.assembly.v1.AggregateTracesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/aggregate\x12\x8c\x01\n" +
-	"\fDeleteTraces\x12(.triflow.assembly.v1.DeleteTracesRequest\x1a).triflow.assembly.v1.DeleteTracesResponse\"'\x82\xd3\xe4\x93\x02!*\x1f/api/v1/tenants/{tenant}/tracesB\xd8\x01\n" +
+	"\x15AGGREGATE_UNIT_TRACES\x10\x022\xaf\x02\n" +
+	"\fStoreService\x12\x8b\x01\n" +
+	"\x0fAggregateTraces\x12+.triflow.assembly.v1.AggregateTracesRequest\x1a,.triflow.assembly.v1.AggregateTracesResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/aggregate\x12\x90\x01\n" +
+	"\fDeleteTraces\x12(.triflow.assembly.v1.DeleteTracesRequest\x1a).triflow.assembly.v1.DeleteTracesResponse\"+ب\x19\x01\x82\xd3\xe4\x93\x02!*\x1f/api/v1/tenants/{tenant}/tracesB\xd8\x01\n" +
 	"\x17com.triflow.assembly.v1B\n" +
 	"StoreProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/assembly/v1;assemblyv1\xa2\x02\x03TAX\xaa\x02\x13Triflow.Assembly.V1\xca\x02\x13Triflow\\Assembly\\V1\xe2\x02\x1fTriflow\\Assembly\\V1\\GPBMetadata\xea\x02\x15Triflow::Assembly::V1b\x06proto3"
 

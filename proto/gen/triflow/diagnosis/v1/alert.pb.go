@@ -7,6 +7,7 @@
 package diagnosisv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -454,7 +455,7 @@ var File_triflow_diagnosis_v1_alert_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_alert_proto_rawDesc = "" +
 	"\n" +
-	" triflow/diagnosis/v1/alert.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xe6\x04\n" +
+	" triflow/diagnosis/v1/alert.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xe6\x04\n" +
 	"\x05Alert\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12?\n" +
@@ -499,11 +500,11 @@ const file_triflow_diagnosis_v1_alert_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"q\n" +
 	"\x12ListAlertsResponse\x123\n" +
 	"\x06alerts\x18\x01 \x03(\v2\x1b.triflow.diagnosis.v1.AlertR\x06alerts\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken2\xf1\x01\n" +
-	"\fAlertService\x12h\n" +
-	"\rReceiveAlerts\x12*.triflow.diagnosis.v1.ReceiveAlertsRequest\x1a+.triflow.diagnosis.v1.ReceiveAlertsResponse\x12w\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken2\xfb\x01\n" +
+	"\fAlertService\x12n\n" +
+	"\rReceiveAlerts\x12*.triflow.diagnosis.v1.ReceiveAlertsRequest\x1a+.triflow.diagnosis.v1.ReceiveAlertsResponse\"\x04ب\x19\x02\x12{\n" +
 	"\n" +
-	"ListAlerts\x12'.triflow.diagnosis.v1.ListAlertsRequest\x1a(.triflow.diagnosis.v1.ListAlertsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/alertsB\xdf\x01\n" +
+	"ListAlerts\x12'.triflow.diagnosis.v1.ListAlertsRequest\x1a(.triflow.diagnosis.v1.ListAlertsResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/alertsB\xdf\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\n" +
 	"AlertProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
 

@@ -10,6 +10,7 @@ package diagnosisv1
 
 import (
 	v1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -1770,8 +1771,10 @@ func (x *UpdateRulesRequest) GetEtag() string {
 
 // UpdateRulesResponse identifies the stored list.
 type UpdateRulesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Etag          string                 `protobuf:"bytes,1,opt,name=etag,proto3" json:"etag,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Etag  string                 `protobuf:"bytes,1,opt,name=etag,proto3" json:"etag,omitempty"`
+	// Names each importance or team that can never apply, because an earlier rule takes precedence.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1811,6 +1814,13 @@ func (x *UpdateRulesResponse) GetEtag() string {
 		return x.Etag
 	}
 	return ""
+}
+
+func (x *UpdateRulesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // PreviewRulesRequest contains a proposed list.
@@ -1865,7 +1875,8 @@ type PreviewRulesResponse struct {
 	Effects []*RuleEffect `protobuf:"bytes,1,rep,name=effects,proto3" json:"effects,omitempty"`
 	// The number of incidents that were compared.
 	ComparedIncidents int32 `protobuf:"varint,2,opt,name=compared_incidents,json=comparedIncidents,proto3" json:"compared_incidents,omitempty"`
-	// Describes the incidents that lack the data for a comparison, and the new rules that apply to no incident.
+	// Describes the incidents that lack the data for a comparison, the new rules that apply to no incident, and
+	// the warnings of UpdateRules.
 	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7693,7 +7704,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xf8\x10\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xf8\x10\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -7793,9 +7804,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x04etag\x18\x02 \x01(\tR\x04etag\"Z\n" +
 	"\x12UpdateRulesRequest\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
-	"\x04etag\x18\x02 \x01(\tR\x04etag\")\n" +
+	"\x04etag\x18\x02 \x01(\tR\x04etag\"E\n" +
 	"\x13UpdateRulesResponse\x12\x12\n" +
-	"\x04etag\x18\x01 \x01(\tR\x04etag\"G\n" +
+	"\x04etag\x18\x01 \x01(\tR\x04etag\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"G\n" +
 	"\x13PreviewRulesRequest\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\"\x9d\x01\n" +
 	"\x14PreviewRulesResponse\x12:\n" +
@@ -8402,39 +8414,39 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
-	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xdf\x1f\n" +
-	"\x10DiagnosisService\x12\x83\x01\n" +
-	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
-	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x9b\x01\n" +
-	"\x11GetIncidentReport\x12..triflow.diagnosis.v1.GetIncidentReportRequest\x1a/.triflow.diagnosis.v1.GetIncidentReportResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/incidents/{id}/report\x12t\n" +
-	"\bDiagnose\x12%.triflow.diagnosis.v1.DiagnoseRequest\x1a&.triflow.diagnosis.v1.DiagnoseResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/diagnosis\x12c\n" +
-	"\x04Diff\x12!.triflow.diagnosis.v1.DiffRequest\x1a\".triflow.diagnosis.v1.DiffResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/diff\x12t\n" +
-	"\tGetPrompt\x12&.triflow.diagnosis.v1.GetPromptRequest\x1a'.triflow.diagnosis.v1.GetPromptResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/prompt\x12\xb5\x01\n" +
-	"\x14RequestSecondOpinion\x121.triflow.diagnosis.v1.RequestSecondOpinionRequest\x1a2.triflow.diagnosis.v1.RequestSecondOpinionResponse\"6\x82\xd3\xe4\x93\x020:\x01*\"+/api/v1/incidents/{id}:requestSecondOpinion\x12\x87\x01\n" +
-	"\x0eListIdentities\x12+.triflow.diagnosis.v1.ListIdentitiesRequest\x1a,.triflow.diagnosis.v1.ListIdentitiesResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/identities\x12\x9f\x01\n" +
-	"\x12CreateIdentityLink\x12/.triflow.diagnosis.v1.CreateIdentityLinkRequest\x1a0.triflow.diagnosis.v1.CreateIdentityLinkResponse\"&\x82\xd3\xe4\x93\x02 :\x04link\"\x18/api/v1/identities/links\x12\x9e\x01\n" +
-	"\x12DeleteIdentityLink\x12/.triflow.diagnosis.v1.DeleteIdentityLinkRequest\x1a0.triflow.diagnosis.v1.DeleteIdentityLinkResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/identities/links/{id}\x12\x97\x01\n" +
-	"\x0eSubmitFeedback\x12+.triflow.diagnosis.v1.SubmitFeedbackRequest\x1a,.triflow.diagnosis.v1.SubmitFeedbackResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/incidents/{id}/feedback\x12\x94\x01\n" +
-	"\x0eDeleteFeedback\x12+.triflow.diagnosis.v1.DeleteFeedbackRequest\x1a,.triflow.diagnosis.v1.DeleteFeedbackResponse\"'\x82\xd3\xe4\x93\x02!*\x1f/api/v1/incidents/{id}/feedback\x12\xa9\x01\n" +
-	"\x13AcknowledgeIncident\x120.triflow.diagnosis.v1.AcknowledgeIncidentRequest\x1a1.triflow.diagnosis.v1.AcknowledgeIncidentResponse\"-\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/incidents/{id}:acknowledge\x12\x99\x01\n" +
-	"\x0fResolveIncident\x12,.triflow.diagnosis.v1.ResolveIncidentRequest\x1a-.triflow.diagnosis.v1.ResolveIncidentResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/incidents/{id}:resolve\x12\x7f\n" +
-	"\aAddNote\x12$.triflow.diagnosis.v1.AddNoteRequest\x1a%.triflow.diagnosis.v1.AddNoteResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/api/v1/incidents/{id}/notes\x12\x9a\x01\n" +
-	"\x0eSetDisposition\x12+.triflow.diagnosis.v1.SetDispositionRequest\x1a,.triflow.diagnosis.v1.SetDispositionResponse\"-\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/incidents/{id}/disposition\x12h\n" +
-	"\rCheckRecovery\x12*.triflow.diagnosis.v1.CheckRecoveryRequest\x1a+.triflow.diagnosis.v1.CheckRecoveryResponse\x12e\n" +
-	"\fReportAction\x12).triflow.diagnosis.v1.ReportActionRequest\x1a*.triflow.diagnosis.v1.ReportActionResponse\x12h\n" +
-	"\rReportOutcome\x12*.triflow.diagnosis.v1.ReportOutcomeRequest\x1a+.triflow.diagnosis.v1.ReportOutcomeResponse\x12\x81\x01\n" +
-	"\fReportChange\x12).triflow.diagnosis.v1.ReportChangeRequest\x1a*.triflow.diagnosis.v1.ReportChangeResponse\"\x1a\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/changes\x12{\n" +
-	"\vListChanges\x12(.triflow.diagnosis.v1.ListChangesRequest\x1a).triflow.diagnosis.v1.ListChangesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/changes\x12y\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xe1 \n" +
+	"\x10DiagnosisService\x12\x87\x01\n" +
+	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x86\x01\n" +
+	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x9f\x01\n" +
+	"\x11GetIncidentReport\x12..triflow.diagnosis.v1.GetIncidentReportRequest\x1a/.triflow.diagnosis.v1.GetIncidentReportResponse\")ب\x19\x01\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/incidents/{id}/report\x12x\n" +
+	"\bDiagnose\x12%.triflow.diagnosis.v1.DiagnoseRequest\x1a&.triflow.diagnosis.v1.DiagnoseResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/diagnosis\x12g\n" +
+	"\x04Diff\x12!.triflow.diagnosis.v1.DiffRequest\x1a\".triflow.diagnosis.v1.DiffResponse\"\x18ب\x19\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/diff\x12x\n" +
+	"\tGetPrompt\x12&.triflow.diagnosis.v1.GetPromptRequest\x1a'.triflow.diagnosis.v1.GetPromptResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/prompt\x12\xb9\x01\n" +
+	"\x14RequestSecondOpinion\x121.triflow.diagnosis.v1.RequestSecondOpinionRequest\x1a2.triflow.diagnosis.v1.RequestSecondOpinionResponse\":ب\x19\x01\x82\xd3\xe4\x93\x020:\x01*\"+/api/v1/incidents/{id}:requestSecondOpinion\x12\x8b\x01\n" +
+	"\x0eListIdentities\x12+.triflow.diagnosis.v1.ListIdentitiesRequest\x1a,.triflow.diagnosis.v1.ListIdentitiesResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/identities\x12\xa3\x01\n" +
+	"\x12CreateIdentityLink\x12/.triflow.diagnosis.v1.CreateIdentityLinkRequest\x1a0.triflow.diagnosis.v1.CreateIdentityLinkResponse\"*ب\x19\x01\x82\xd3\xe4\x93\x02 :\x04link\"\x18/api/v1/identities/links\x12\xa2\x01\n" +
+	"\x12DeleteIdentityLink\x12/.triflow.diagnosis.v1.DeleteIdentityLinkRequest\x1a0.triflow.diagnosis.v1.DeleteIdentityLinkResponse\")ب\x19\x01\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/identities/links/{id}\x12\x9b\x01\n" +
+	"\x0eSubmitFeedback\x12+.triflow.diagnosis.v1.SubmitFeedbackRequest\x1a,.triflow.diagnosis.v1.SubmitFeedbackResponse\".ب\x19\x01\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/incidents/{id}/feedback\x12\x98\x01\n" +
+	"\x0eDeleteFeedback\x12+.triflow.diagnosis.v1.DeleteFeedbackRequest\x1a,.triflow.diagnosis.v1.DeleteFeedbackResponse\"+ب\x19\x01\x82\xd3\xe4\x93\x02!*\x1f/api/v1/incidents/{id}/feedback\x12\xad\x01\n" +
+	"\x13AcknowledgeIncident\x120.triflow.diagnosis.v1.AcknowledgeIncidentRequest\x1a1.triflow.diagnosis.v1.AcknowledgeIncidentResponse\"1ب\x19\x01\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/incidents/{id}:acknowledge\x12\x9d\x01\n" +
+	"\x0fResolveIncident\x12,.triflow.diagnosis.v1.ResolveIncidentRequest\x1a-.triflow.diagnosis.v1.ResolveIncidentResponse\"-ب\x19\x01\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/incidents/{id}:resolve\x12\x83\x01\n" +
+	"\aAddNote\x12$.triflow.diagnosis.v1.AddNoteRequest\x1a%.triflow.diagnosis.v1.AddNoteResponse\"+ب\x19\x01\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/api/v1/incidents/{id}/notes\x12\x9e\x01\n" +
+	"\x0eSetDisposition\x12+.triflow.diagnosis.v1.SetDispositionRequest\x1a,.triflow.diagnosis.v1.SetDispositionResponse\"1ب\x19\x01\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/incidents/{id}/disposition\x12n\n" +
+	"\rCheckRecovery\x12*.triflow.diagnosis.v1.CheckRecoveryRequest\x1a+.triflow.diagnosis.v1.CheckRecoveryResponse\"\x04ب\x19\x02\x12k\n" +
+	"\fReportAction\x12).triflow.diagnosis.v1.ReportActionRequest\x1a*.triflow.diagnosis.v1.ReportActionResponse\"\x04ب\x19\x02\x12n\n" +
+	"\rReportOutcome\x12*.triflow.diagnosis.v1.ReportOutcomeRequest\x1a+.triflow.diagnosis.v1.ReportOutcomeResponse\"\x04ب\x19\x02\x12\x85\x01\n" +
+	"\fReportChange\x12).triflow.diagnosis.v1.ReportChangeRequest\x1a*.triflow.diagnosis.v1.ReportChangeResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/changes\x12\x7f\n" +
+	"\vListChanges\x12(.triflow.diagnosis.v1.ListChangesRequest\x1a).triflow.diagnosis.v1.ListChangesResponse\"\x1bب\x19\x01\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/changes\x12}\n" +
 	"\n" +
-	"CreateMute\x12'.triflow.diagnosis.v1.CreateMuteRequest\x1a(.triflow.diagnosis.v1.CreateMuteResponse\"\x18\x82\xd3\xe4\x93\x02\x12:\x01*\"\r/api/v1/mutes\x12s\n" +
-	"\tListMutes\x12&.triflow.diagnosis.v1.ListMutesRequest\x1a'.triflow.diagnosis.v1.ListMutesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/mutes\x12y\n" +
-	"\aEndMute\x12$.triflow.diagnosis.v1.EndMuteRequest\x1a%.triflow.diagnosis.v1.EndMuteResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/mutes/{id}:end\x12p\n" +
-	"\bGetRules\x12%.triflow.diagnosis.v1.GetRulesRequest\x1a&.triflow.diagnosis.v1.GetRulesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/rules\x12|\n" +
-	"\vUpdateRules\x12(.triflow.diagnosis.v1.UpdateRulesRequest\x1a).triflow.diagnosis.v1.UpdateRulesResponse\"\x18\x82\xd3\xe4\x93\x02\x12:\x01*\x1a\r/api/v1/rules\x12\x87\x01\n" +
-	"\fPreviewRules\x12).triflow.diagnosis.v1.PreviewRulesRequest\x1a*.triflow.diagnosis.v1.PreviewRulesResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/api/v1/rules:preview\x12\x94\x01\n" +
-	"\x11ListServiceStates\x12..triflow.diagnosis.v1.ListServiceStatesRequest\x1a/.triflow.diagnosis.v1.ListServiceStatesResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/service-states\x12\x98\x01\n" +
-	"\x12ListMetricMeanings\x12/.triflow.diagnosis.v1.ListMetricMeaningsRequest\x1a0.triflow.diagnosis.v1.ListMetricMeaningsResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/metric-meanings\x12b\n" +
-	"\vListTenants\x12(.triflow.diagnosis.v1.ListTenantsRequest\x1a).triflow.diagnosis.v1.ListTenantsResponseB\xe3\x01\n" +
+	"CreateMute\x12'.triflow.diagnosis.v1.CreateMuteRequest\x1a(.triflow.diagnosis.v1.CreateMuteResponse\"\x1cب\x19\x01\x82\xd3\xe4\x93\x02\x12:\x01*\"\r/api/v1/mutes\x12w\n" +
+	"\tListMutes\x12&.triflow.diagnosis.v1.ListMutesRequest\x1a'.triflow.diagnosis.v1.ListMutesResponse\"\x19ب\x19\x01\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/mutes\x12}\n" +
+	"\aEndMute\x12$.triflow.diagnosis.v1.EndMuteRequest\x1a%.triflow.diagnosis.v1.EndMuteResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/api/v1/mutes/{id}:end\x12t\n" +
+	"\bGetRules\x12%.triflow.diagnosis.v1.GetRulesRequest\x1a&.triflow.diagnosis.v1.GetRulesResponse\"\x19ب\x19\x01\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/rules\x12\x80\x01\n" +
+	"\vUpdateRules\x12(.triflow.diagnosis.v1.UpdateRulesRequest\x1a).triflow.diagnosis.v1.UpdateRulesResponse\"\x1cب\x19\x01\x82\xd3\xe4\x93\x02\x12:\x01*\x1a\r/api/v1/rules\x12\x8b\x01\n" +
+	"\fPreviewRules\x12).triflow.diagnosis.v1.PreviewRulesRequest\x1a*.triflow.diagnosis.v1.PreviewRulesResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/api/v1/rules:preview\x12\x98\x01\n" +
+	"\x11ListServiceStates\x12..triflow.diagnosis.v1.ListServiceStatesRequest\x1a/.triflow.diagnosis.v1.ListServiceStatesResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/service-states\x12\x9c\x01\n" +
+	"\x12ListMetricMeanings\x12/.triflow.diagnosis.v1.ListMetricMeaningsRequest\x1a0.triflow.diagnosis.v1.ListMetricMeaningsResponse\"#ب\x19\x01\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/metric-meanings\x12h\n" +
+	"\vListTenants\x12(.triflow.diagnosis.v1.ListTenantsRequest\x1a).triflow.diagnosis.v1.ListTenantsResponse\"\x04ب\x19\x02B\xe3\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\x0eDiagnosisProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
 
 var (

@@ -7,6 +7,7 @@
 package diagnosisv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	v1 "github.com/triflow/triflow/proto/gen/triflow/backup/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -375,7 +376,7 @@ var File_triflow_diagnosis_v1_evidence_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_evidence_proto_rawDesc = "" +
 	"\n" +
-	"#triflow/diagnosis/v1/evidence.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/backup/v1/backup.proto\"\xaa\x01\n" +
+	"#triflow/diagnosis/v1/evidence.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1etriflow/backup/v1/backup.proto\"\xaa\x01\n" +
 	"\x15ExportEvidenceRequest\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
@@ -391,12 +392,12 @@ const file_triflow_diagnosis_v1_evidence_proto_rawDesc = "" +
 	"\x06tables\x18\x01 \x03(\v2\x18.triflow.backup.v1.TableR\x06tables\"H\n" +
 	"\x14RestoreTablesRequest\x120\n" +
 	"\x06tables\x18\x01 \x03(\v2\x18.triflow.backup.v1.TableR\x06tables\"\x17\n" +
-	"\x15RestoreTablesResponse2\xd7\x03\n" +
-	"\x0fEvidenceService\x12\x85\x01\n" +
-	"\x0eExportEvidence\x12+.triflow.diagnosis.v1.ExportEvidenceRequest\x1a,.triflow.diagnosis.v1.ExportEvidenceResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/evidence\x12k\n" +
-	"\x0eDeleteEvidence\x12+.triflow.diagnosis.v1.DeleteEvidenceRequest\x1a,.triflow.diagnosis.v1.DeleteEvidenceResponse\x12e\n" +
-	"\fExportTables\x12).triflow.diagnosis.v1.ExportTablesRequest\x1a*.triflow.diagnosis.v1.ExportTablesResponse\x12h\n" +
-	"\rRestoreTables\x12*.triflow.diagnosis.v1.RestoreTablesRequest\x1a+.triflow.diagnosis.v1.RestoreTablesResponseB\xe2\x01\n" +
+	"\x15RestoreTablesResponse2\xed\x03\n" +
+	"\x0fEvidenceService\x12\x89\x01\n" +
+	"\x0eExportEvidence\x12+.triflow.diagnosis.v1.ExportEvidenceRequest\x1a,.triflow.diagnosis.v1.ExportEvidenceResponse\"\x1cب\x19\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/evidence\x12q\n" +
+	"\x0eDeleteEvidence\x12+.triflow.diagnosis.v1.DeleteEvidenceRequest\x1a,.triflow.diagnosis.v1.DeleteEvidenceResponse\"\x04ب\x19\x02\x12k\n" +
+	"\fExportTables\x12).triflow.diagnosis.v1.ExportTablesRequest\x1a*.triflow.diagnosis.v1.ExportTablesResponse\"\x04ب\x19\x02\x12n\n" +
+	"\rRestoreTables\x12*.triflow.diagnosis.v1.RestoreTablesRequest\x1a+.triflow.diagnosis.v1.RestoreTablesResponse\"\x04ب\x19\x02B\xe2\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\rEvidenceProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
 
 var (

@@ -11,6 +11,7 @@
 package evidencev1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -1588,9 +1589,6 @@ type SampleTracesRequest struct {
 	Limit int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Whether to set Span.attributes.
 	WithAttributes bool `protobuf:"varint,3,opt,name=with_attributes,json=withAttributes,proto3" json:"with_attributes,omitempty"`
-	// If set, these traces are returned instead of a sample, each with the weight 1. At most limit IDs of 16
-	// bytes each. A trace that is no longer available is omitted.
-	TraceIds [][]byte `protobuf:"bytes,4,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
 	// If set, spans that end after this time, in Unix milliseconds, are omitted.
 	Until         int64 `protobuf:"varint,5,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1646,13 +1644,6 @@ func (x *SampleTracesRequest) GetWithAttributes() bool {
 		return x.WithAttributes
 	}
 	return false
-}
-
-func (x *SampleTracesRequest) GetTraceIds() [][]byte {
-	if x != nil {
-		return x.TraceIds
-	}
-	return nil
 }
 
 func (x *SampleTracesRequest) GetUntil() int64 {
@@ -2095,246 +2086,6 @@ func (x *Attribute) GetResource() bool {
 	return false
 }
 
-// ReadTraceLogsRequest selects records with a trace ID.
-type ReadTraceLogsRequest struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Range    *Range                 `protobuf:"bytes,1,opt,name=range,proto3" json:"range,omitempty"`
-	TraceIds [][]byte               `protobuf:"bytes,2,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
-	// Adds a deterministic sample of up to max_others traces whose first record is in others_range,
-	// unless the range has too many records to scan.
-	MaxOthers     int32  `protobuf:"varint,3,opt,name=max_others,json=maxOthers,proto3" json:"max_others,omitempty"`
-	OthersRange   *Range `protobuf:"bytes,4,opt,name=others_range,json=othersRange,proto3" json:"others_range,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReadTraceLogsRequest) Reset() {
-	*x = ReadTraceLogsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReadTraceLogsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReadTraceLogsRequest) ProtoMessage() {}
-
-func (x *ReadTraceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReadTraceLogsRequest.ProtoReflect.Descriptor instead.
-func (*ReadTraceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *ReadTraceLogsRequest) GetRange() *Range {
-	if x != nil {
-		return x.Range
-	}
-	return nil
-}
-
-func (x *ReadTraceLogsRequest) GetTraceIds() [][]byte {
-	if x != nil {
-		return x.TraceIds
-	}
-	return nil
-}
-
-func (x *ReadTraceLogsRequest) GetMaxOthers() int32 {
-	if x != nil {
-		return x.MaxOthers
-	}
-	return 0
-}
-
-func (x *ReadTraceLogsRequest) GetOthersRange() *Range {
-	if x != nil {
-		return x.OthersRange
-	}
-	return nil
-}
-
-// ReadTraceLogsResponse lists the traces that have records.
-type ReadTraceLogsResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Traces []*TraceLogs           `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
-	// Number of traces that each additional trace represents.
-	OthersWeight  float64 `protobuf:"fixed64,2,opt,name=others_weight,json=othersWeight,proto3" json:"others_weight,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReadTraceLogsResponse) Reset() {
-	*x = ReadTraceLogsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReadTraceLogsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReadTraceLogsResponse) ProtoMessage() {}
-
-func (x *ReadTraceLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReadTraceLogsResponse.ProtoReflect.Descriptor instead.
-func (*ReadTraceLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
-}
-
-func (x *ReadTraceLogsResponse) GetTraces() []*TraceLogs {
-	if x != nil {
-		return x.Traces
-	}
-	return nil
-}
-
-func (x *ReadTraceLogsResponse) GetOthersWeight() float64 {
-	if x != nil {
-		return x.OthersWeight
-	}
-	return 0
-}
-
-// TraceLogs holds the first 1000 records of a trace, oldest first.
-type TraceLogs struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TraceId       []byte                 `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	Logs          []*Log                 `protobuf:"bytes,2,rep,name=logs,proto3" json:"logs,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TraceLogs) Reset() {
-	*x = TraceLogs{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TraceLogs) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TraceLogs) ProtoMessage() {}
-
-func (x *TraceLogs) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TraceLogs.ProtoReflect.Descriptor instead.
-func (*TraceLogs) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
-}
-
-func (x *TraceLogs) GetTraceId() []byte {
-	if x != nil {
-		return x.TraceId
-	}
-	return nil
-}
-
-func (x *TraceLogs) GetLogs() []*Log {
-	if x != nil {
-		return x.Logs
-	}
-	return nil
-}
-
-// Log is a log record.
-type Log struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The template when the record was stored, which may have been merged since.
-	TemplateId    string `protobuf:"bytes,1,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
-	SpanId        uint64 `protobuf:"fixed64,2,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
-	TimeUnixNano  int64  `protobuf:"varint,3,opt,name=time_unix_nano,json=timeUnixNano,proto3" json:"time_unix_nano,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Log) Reset() {
-	*x = Log{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Log) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Log) ProtoMessage() {}
-
-func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Log.ProtoReflect.Descriptor instead.
-func (*Log) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{27}
-}
-
-func (x *Log) GetTemplateId() string {
-	if x != nil {
-		return x.TemplateId
-	}
-	return ""
-}
-
-func (x *Log) GetSpanId() uint64 {
-	if x != nil {
-		return x.SpanId
-	}
-	return 0
-}
-
-func (x *Log) GetTimeUnixNano() int64 {
-	if x != nil {
-		return x.TimeUnixNano
-	}
-	return 0
-}
-
 // ListKubernetesEventsRequest selects events by the time of their log record.
 type ListKubernetesEventsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2345,7 +2096,7 @@ type ListKubernetesEventsRequest struct {
 
 func (x *ListKubernetesEventsRequest) Reset() {
 	*x = ListKubernetesEventsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2108,7 @@ func (x *ListKubernetesEventsRequest) String() string {
 func (*ListKubernetesEventsRequest) ProtoMessage() {}
 
 func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2121,7 @@ func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListKubernetesEventsRequest) GetRange() *Range {
@@ -2395,7 +2146,7 @@ type ListKubernetesEventsResponse struct {
 
 func (x *ListKubernetesEventsResponse) Reset() {
 	*x = ListKubernetesEventsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2158,7 @@ func (x *ListKubernetesEventsResponse) String() string {
 func (*ListKubernetesEventsResponse) ProtoMessage() {}
 
 func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2171,7 @@ func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListKubernetesEventsResponse) GetEvents() []*KubernetesEvent {
@@ -2471,7 +2222,7 @@ type KubernetesReport struct {
 
 func (x *KubernetesReport) Reset() {
 	*x = KubernetesReport{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2234,7 @@ func (x *KubernetesReport) String() string {
 func (*KubernetesReport) ProtoMessage() {}
 
 func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2247,7 @@ func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesReport.ProtoReflect.Descriptor instead.
 func (*KubernetesReport) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{30}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *KubernetesReport) GetData() []byte {
@@ -2533,7 +2284,7 @@ type KubernetesEvent struct {
 
 func (x *KubernetesEvent) Reset() {
 	*x = KubernetesEvent{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2296,7 @@ func (x *KubernetesEvent) String() string {
 func (*KubernetesEvent) ProtoMessage() {}
 
 func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2309,7 @@ func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesEvent.ProtoReflect.Descriptor instead.
 func (*KubernetesEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *KubernetesEvent) GetTime() int64 {
@@ -2621,7 +2372,7 @@ var File_triflow_evidence_v1_evidence_proto protoreflect.FileDescriptor
 
 const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
+	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\x1a\x1etriflow/api/v1/stability.proto\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\"\x9c\x05\n" +
@@ -2740,13 +2491,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\"O\n" +
 	"\x19ReportStoredTracesRequest\x122\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\"\x1c\n" +
-	"\x1aReportStoredTracesResponse\"\xb9\x01\n" +
+	"\x1aReportStoredTracesResponse\"\xad\x01\n" +
 	"\x13SampleTracesRequest\x120\n" +
 	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12'\n" +
-	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\x12\x1b\n" +
-	"\ttrace_ids\x18\x04 \x03(\fR\btraceIds\x12\x14\n" +
-	"\x05until\x18\x05 \x01(\x03R\x05until\"y\n" +
+	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\x12\x14\n" +
+	"\x05until\x18\x05 \x01(\x03R\x05untilJ\x04\b\x04\x10\x05R\ttrace_ids\"y\n" +
 	"\x14SampleTracesResponse\x122\n" +
 	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06traces\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x19\n" +
@@ -2787,24 +2537,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1a\n" +
-	"\bresource\x18\x03 \x01(\bR\bresource\"\xc3\x01\n" +
-	"\x14ReadTraceLogsRequest\x120\n" +
-	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x1b\n" +
-	"\ttrace_ids\x18\x02 \x03(\fR\btraceIds\x12\x1d\n" +
-	"\n" +
-	"max_others\x18\x03 \x01(\x05R\tmaxOthers\x12=\n" +
-	"\fothers_range\x18\x04 \x01(\v2\x1a.triflow.evidence.v1.RangeR\vothersRange\"t\n" +
-	"\x15ReadTraceLogsResponse\x126\n" +
-	"\x06traces\x18\x01 \x03(\v2\x1e.triflow.evidence.v1.TraceLogsR\x06traces\x12#\n" +
-	"\rothers_weight\x18\x02 \x01(\x01R\fothersWeight\"T\n" +
-	"\tTraceLogs\x12\x19\n" +
-	"\btrace_id\x18\x01 \x01(\fR\atraceId\x12,\n" +
-	"\x04logs\x18\x02 \x03(\v2\x18.triflow.evidence.v1.LogR\x04logs\"e\n" +
-	"\x03Log\x12\x1f\n" +
-	"\vtemplate_id\x18\x01 \x01(\tR\n" +
-	"templateId\x12\x17\n" +
-	"\aspan_id\x18\x02 \x01(\x06R\x06spanId\x12$\n" +
-	"\x0etime_unix_nano\x18\x03 \x01(\x03R\ftimeUnixNano\"O\n" +
+	"\bresource\x18\x03 \x01(\bR\bresource\"O\n" +
 	"\x1bListKubernetesEventsRequest\x120\n" +
 	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\"\xa1\x02\n" +
 	"\x1cListKubernetesEventsResponse\x12<\n" +
@@ -2835,20 +2568,19 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x15SPAN_VIEW_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11SPAN_VIEW_ENTRIES\x10\x01\x12\x14\n" +
 	"\x10SPAN_VIEW_LEDGER\x10\x02\x12\x16\n" +
-	"\x12SPAN_VIEW_SERVICES\x10\x032\x87\x05\n" +
-	"\x15SeriesEvidenceService\x12]\n" +
+	"\x12SPAN_VIEW_SERVICES\x10\x032\xab\x05\n" +
+	"\x15SeriesEvidenceService\x12c\n" +
 	"\n" +
-	"ReadSeries\x12&.triflow.evidence.v1.ReadSeriesRequest\x1a'.triflow.evidence.v1.ReadSeriesResponse\x12`\n" +
-	"\vReadSummary\x12'.triflow.evidence.v1.ReadSummaryRequest\x1a(.triflow.evidence.v1.ReadSummaryResponse\x12r\n" +
-	"\x11ReadSummaryTotals\x12-.triflow.evidence.v1.ReadSummaryTotalsRequest\x1a..triflow.evidence.v1.ReadSummaryTotalsResponse\x12`\n" +
-	"\vListMetrics\x12'.triflow.evidence.v1.ListMetricsRequest\x1a(.triflow.evidence.v1.ListMetricsResponse\x12`\n" +
-	"\vListUpdates\x12'.triflow.evidence.v1.ListUpdatesRequest\x1a(.triflow.evidence.v1.ListUpdatesResponse\x12u\n" +
-	"\x12ReportStoredTraces\x12..triflow.evidence.v1.ReportStoredTracesRequest\x1a/.triflow.evidence.v1.ReportStoredTracesResponse2{\n" +
-	"\x14TraceEvidenceService\x12c\n" +
-	"\fSampleTraces\x12(.triflow.evidence.v1.SampleTracesRequest\x1a).triflow.evidence.v1.SampleTracesResponse2\xf9\x01\n" +
-	"\x12LogEvidenceService\x12f\n" +
-	"\rReadTraceLogs\x12).triflow.evidence.v1.ReadTraceLogsRequest\x1a*.triflow.evidence.v1.ReadTraceLogsResponse\x12{\n" +
-	"\x14ListKubernetesEvents\x120.triflow.evidence.v1.ListKubernetesEventsRequest\x1a1.triflow.evidence.v1.ListKubernetesEventsResponseB\xdb\x01\n" +
+	"ReadSeries\x12&.triflow.evidence.v1.ReadSeriesRequest\x1a'.triflow.evidence.v1.ReadSeriesResponse\"\x04ب\x19\x02\x12f\n" +
+	"\vReadSummary\x12'.triflow.evidence.v1.ReadSummaryRequest\x1a(.triflow.evidence.v1.ReadSummaryResponse\"\x04ب\x19\x02\x12x\n" +
+	"\x11ReadSummaryTotals\x12-.triflow.evidence.v1.ReadSummaryTotalsRequest\x1a..triflow.evidence.v1.ReadSummaryTotalsResponse\"\x04ب\x19\x02\x12f\n" +
+	"\vListMetrics\x12'.triflow.evidence.v1.ListMetricsRequest\x1a(.triflow.evidence.v1.ListMetricsResponse\"\x04ب\x19\x02\x12f\n" +
+	"\vListUpdates\x12'.triflow.evidence.v1.ListUpdatesRequest\x1a(.triflow.evidence.v1.ListUpdatesResponse\"\x04ب\x19\x02\x12{\n" +
+	"\x12ReportStoredTraces\x12..triflow.evidence.v1.ReportStoredTracesRequest\x1a/.triflow.evidence.v1.ReportStoredTracesResponse\"\x04ب\x19\x022\x81\x01\n" +
+	"\x14TraceEvidenceService\x12i\n" +
+	"\fSampleTraces\x12(.triflow.evidence.v1.SampleTracesRequest\x1a).triflow.evidence.v1.SampleTracesResponse\"\x04ب\x19\x022\x98\x01\n" +
+	"\x12LogEvidenceService\x12\x81\x01\n" +
+	"\x14ListKubernetesEvents\x120.triflow.evidence.v1.ListKubernetesEventsRequest\x1a1.triflow.evidence.v1.ListKubernetesEventsResponse\"\x04ب\x19\x02B\xdb\x01\n" +
 	"\x17com.triflow.evidence.v1B\rEvidenceProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/evidence/v1;evidencev1\xa2\x02\x03TEX\xaa\x02\x13Triflow.Evidence.V1\xca\x02\x13Triflow\\Evidence\\V1\xe2\x02\x1fTriflow\\Evidence\\V1\\GPBMetadata\xea\x02\x15Triflow::Evidence::V1b\x06proto3"
 
 var (
@@ -2864,7 +2596,7 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
 	(SpanView)(0),                        // 1: triflow.evidence.v1.SpanView
@@ -2892,15 +2624,11 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*Trace)(nil),                        // 23: triflow.evidence.v1.Trace
 	(*Span)(nil),                         // 24: triflow.evidence.v1.Span
 	(*Attribute)(nil),                    // 25: triflow.evidence.v1.Attribute
-	(*ReadTraceLogsRequest)(nil),         // 26: triflow.evidence.v1.ReadTraceLogsRequest
-	(*ReadTraceLogsResponse)(nil),        // 27: triflow.evidence.v1.ReadTraceLogsResponse
-	(*TraceLogs)(nil),                    // 28: triflow.evidence.v1.TraceLogs
-	(*Log)(nil),                          // 29: triflow.evidence.v1.Log
-	(*ListKubernetesEventsRequest)(nil),  // 30: triflow.evidence.v1.ListKubernetesEventsRequest
-	(*ListKubernetesEventsResponse)(nil), // 31: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesReport)(nil),             // 32: triflow.evidence.v1.KubernetesReport
-	(*KubernetesEvent)(nil),              // 33: triflow.evidence.v1.KubernetesEvent
-	nil,                                  // 34: triflow.evidence.v1.Series.AttributesEntry
+	(*ListKubernetesEventsRequest)(nil),  // 26: triflow.evidence.v1.ListKubernetesEventsRequest
+	(*ListKubernetesEventsResponse)(nil), // 27: triflow.evidence.v1.ListKubernetesEventsResponse
+	(*KubernetesReport)(nil),             // 28: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 29: triflow.evidence.v1.KubernetesEvent
+	nil,                                  // 30: triflow.evidence.v1.Series.AttributesEntry
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
@@ -2909,7 +2637,7 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	6,  // 3: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
 	5,  // 4: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
 	5,  // 5: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	34, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	30, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
 	7,  // 7: triflow.evidence.v1.Series.durations:type_name -> triflow.evidence.v1.Durations
 	2,  // 8: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
 	2,  // 9: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
@@ -2923,37 +2651,31 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	23, // 17: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
 	24, // 18: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
 	25, // 19: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
-	2,  // 20: triflow.evidence.v1.ReadTraceLogsRequest.range:type_name -> triflow.evidence.v1.Range
-	2,  // 21: triflow.evidence.v1.ReadTraceLogsRequest.others_range:type_name -> triflow.evidence.v1.Range
-	28, // 22: triflow.evidence.v1.ReadTraceLogsResponse.traces:type_name -> triflow.evidence.v1.TraceLogs
-	29, // 23: triflow.evidence.v1.TraceLogs.logs:type_name -> triflow.evidence.v1.Log
-	2,  // 24: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	33, // 25: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	32, // 26: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	32, // 27: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	3,  // 28: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	8,  // 29: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
-	10, // 30: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
-	13, // 31: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	16, // 32: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	19, // 33: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	21, // 34: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	26, // 35: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:input_type -> triflow.evidence.v1.ReadTraceLogsRequest
-	30, // 36: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	4,  // 37: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	9,  // 38: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
-	11, // 39: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
-	14, // 40: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	17, // 41: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	20, // 42: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	22, // 43: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	27, // 44: triflow.evidence.v1.LogEvidenceService.ReadTraceLogs:output_type -> triflow.evidence.v1.ReadTraceLogsResponse
-	31, // 45: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	37, // [37:46] is the sub-list for method output_type
-	28, // [28:37] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	2,  // 20: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	29, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	28, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	28, // 23: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	3,  // 24: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	8,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
+	10, // 26: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
+	13, // 27: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	16, // 28: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	19, // 29: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
+	21, // 30: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	26, // 31: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	4,  // 32: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	9,  // 33: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
+	11, // 34: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
+	14, // 35: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	17, // 36: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	20, // 37: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
+	22, // 38: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	27, // 39: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	32, // [32:40] is the sub-list for method output_type
+	24, // [24:32] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2968,7 +2690,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   33,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

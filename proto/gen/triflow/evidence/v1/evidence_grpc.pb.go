@@ -443,7 +443,6 @@ var TraceEvidenceService_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	LogEvidenceService_ReadTraceLogs_FullMethodName        = "/triflow.evidence.v1.LogEvidenceService/ReadTraceLogs"
 	LogEvidenceService_ListKubernetesEvents_FullMethodName = "/triflow.evidence.v1.LogEvidenceService/ListKubernetesEvents"
 )
 
@@ -453,8 +452,6 @@ const (
 //
 // LogEvidenceService is served by the logs service.
 type LogEvidenceServiceClient interface {
-	// ReadTraceLogs returns the templates that traces logged.
-	ReadTraceLogs(ctx context.Context, in *ReadTraceLogsRequest, opts ...grpc.CallOption) (*ReadTraceLogsResponse, error)
 	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
 	// reports of the watcher.
 	ListKubernetesEvents(ctx context.Context, in *ListKubernetesEventsRequest, opts ...grpc.CallOption) (*ListKubernetesEventsResponse, error)
@@ -466,16 +463,6 @@ type logEvidenceServiceClient struct {
 
 func NewLogEvidenceServiceClient(cc grpc.ClientConnInterface) LogEvidenceServiceClient {
 	return &logEvidenceServiceClient{cc}
-}
-
-func (c *logEvidenceServiceClient) ReadTraceLogs(ctx context.Context, in *ReadTraceLogsRequest, opts ...grpc.CallOption) (*ReadTraceLogsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReadTraceLogsResponse)
-	err := c.cc.Invoke(ctx, LogEvidenceService_ReadTraceLogs_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 func (c *logEvidenceServiceClient) ListKubernetesEvents(ctx context.Context, in *ListKubernetesEventsRequest, opts ...grpc.CallOption) (*ListKubernetesEventsResponse, error) {
@@ -494,8 +481,6 @@ func (c *logEvidenceServiceClient) ListKubernetesEvents(ctx context.Context, in 
 //
 // LogEvidenceService is served by the logs service.
 type LogEvidenceServiceServer interface {
-	// ReadTraceLogs returns the templates that traces logged.
-	ReadTraceLogs(context.Context, *ReadTraceLogsRequest) (*ReadTraceLogsResponse, error)
 	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
 	// reports of the watcher.
 	ListKubernetesEvents(context.Context, *ListKubernetesEventsRequest) (*ListKubernetesEventsResponse, error)
@@ -509,9 +494,6 @@ type LogEvidenceServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedLogEvidenceServiceServer struct{}
 
-func (UnimplementedLogEvidenceServiceServer) ReadTraceLogs(context.Context, *ReadTraceLogsRequest) (*ReadTraceLogsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReadTraceLogs not implemented")
-}
 func (UnimplementedLogEvidenceServiceServer) ListKubernetesEvents(context.Context, *ListKubernetesEventsRequest) (*ListKubernetesEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListKubernetesEvents not implemented")
 }
@@ -534,24 +516,6 @@ func RegisterLogEvidenceServiceServer(s grpc.ServiceRegistrar, srv LogEvidenceSe
 		t.testEmbeddedByValue()
 	}
 	s.RegisterService(&LogEvidenceService_ServiceDesc, srv)
-}
-
-func _LogEvidenceService_ReadTraceLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReadTraceLogsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LogEvidenceServiceServer).ReadTraceLogs(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LogEvidenceService_ReadTraceLogs_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LogEvidenceServiceServer).ReadTraceLogs(ctx, req.(*ReadTraceLogsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
 }
 
 func _LogEvidenceService_ListKubernetesEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
@@ -579,10 +543,6 @@ var LogEvidenceService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "triflow.evidence.v1.LogEvidenceService",
 	HandlerType: (*LogEvidenceServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
-		{
-			MethodName: "ReadTraceLogs",
-			Handler:    _LogEvidenceService_ReadTraceLogs_Handler,
-		},
 		{
 			MethodName: "ListKubernetesEvents",
 			Handler:    _LogEvidenceService_ListKubernetesEvents_Handler,

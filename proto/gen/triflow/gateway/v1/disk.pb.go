@@ -7,6 +7,7 @@
 package gatewayv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -378,7 +379,7 @@ var File_triflow_gateway_v1_disk_proto protoreflect.FileDescriptor
 
 const file_triflow_gateway_v1_disk_proto_rawDesc = "" +
 	"\n" +
-	"\x1dtriflow/gateway/v1/disk.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\"\x14\n" +
+	"\x1dtriflow/gateway/v1/disk.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1etriflow/api/v1/stability.proto\"\x14\n" +
 	"\x12ListVolumesRequest\"K\n" +
 	"\x13ListVolumesResponse\x124\n" +
 	"\avolumes\x18\x01 \x03(\v2\x1a.triflow.gateway.v1.VolumeR\avolumes\"\xac\x02\n" +
@@ -408,9 +409,9 @@ const file_triflow_gateway_v1_disk_proto_rawDesc = "" +
 	"\x1bRETENTION_LIMIT_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19RETENTION_LIMIT_RETENTION\x10\x01\x12\x18\n" +
 	"\x14RETENTION_LIMIT_SIZE\x10\x02\x12\x18\n" +
-	"\x14RETENTION_LIMIT_DISK\x10\x032\x83\x01\n" +
-	"\vDiskService\x12t\n" +
-	"\vListVolumes\x12&.triflow.gateway.v1.ListVolumesRequest\x1a'.triflow.gateway.v1.ListVolumesResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/diskB\xd0\x01\n" +
+	"\x14RETENTION_LIMIT_DISK\x10\x032\x87\x01\n" +
+	"\vDiskService\x12x\n" +
+	"\vListVolumes\x12&.triflow.gateway.v1.ListVolumesRequest\x1a'.triflow.gateway.v1.ListVolumesResponse\"\x18ب\x19\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/diskB\xd0\x01\n" +
 	"\x16com.triflow.gateway.v1B\tDiskProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/gateway/v1;gatewayv1\xa2\x02\x03TGX\xaa\x02\x12Triflow.Gateway.V1\xca\x02\x12Triflow\\Gateway\\V1\xe2\x02\x1eTriflow\\Gateway\\V1\\GPBMetadata\xea\x02\x14Triflow::Gateway::V1b\x06proto3"
 
 var (

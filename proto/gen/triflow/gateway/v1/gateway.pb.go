@@ -9,6 +9,7 @@
 package gatewayv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -442,7 +443,7 @@ var File_triflow_gateway_v1_gateway_proto protoreflect.FileDescriptor
 
 const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
 	"\n" +
-	" triflow/gateway/v1/gateway.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\"\x12\n" +
+	" triflow/gateway/v1/gateway.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1etriflow/api/v1/stability.proto\"\x12\n" +
 	"\x10GetConfigRequest\"L\n" +
 	"\x11GetConfigResponse\x127\n" +
 	"\bsettings\x18\x01 \x03(\v2\x1b.triflow.gateway.v1.SettingR\bsettings\"a\n" +
@@ -467,13 +468,13 @@ const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
 	"\x12CHANGE_KIND_RESYNC\x10\x01\x12\x18\n" +
 	"\x14CHANGE_KIND_INCIDENT\x10\x02\x12\x1b\n" +
 	"\x17CHANGE_KIND_REMEDIATION\x10\x03\x12\x17\n" +
-	"\x13CHANGE_KIND_ANOMALY\x10\x042\x81\x01\n" +
-	"\rConfigService\x12p\n" +
-	"\tGetConfig\x12$.triflow.gateway.v1.GetConfigRequest\x1a%.triflow.gateway.v1.GetConfigResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/config2s\n" +
-	"\vLiveService\x12d\n" +
-	"\x05Watch\x12 .triflow.gateway.v1.WatchRequest\x1a!.triflow.gateway.v1.WatchResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/live0\x012i\n" +
-	"\rCallerService\x12X\n" +
-	"\tGetCaller\x12$.triflow.gateway.v1.GetCallerRequest\x1a%.triflow.gateway.v1.GetCallerResponseB\xd3\x01\n" +
+	"\x13CHANGE_KIND_ANOMALY\x10\x042\x85\x01\n" +
+	"\rConfigService\x12t\n" +
+	"\tGetConfig\x12$.triflow.gateway.v1.GetConfigRequest\x1a%.triflow.gateway.v1.GetConfigResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/config2w\n" +
+	"\vLiveService\x12h\n" +
+	"\x05Watch\x12 .triflow.gateway.v1.WatchRequest\x1a!.triflow.gateway.v1.WatchResponse\"\x18ب\x19\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/live0\x012o\n" +
+	"\rCallerService\x12^\n" +
+	"\tGetCaller\x12$.triflow.gateway.v1.GetCallerRequest\x1a%.triflow.gateway.v1.GetCallerResponse\"\x04ب\x19\x02B\xd3\x01\n" +
 	"\x16com.triflow.gateway.v1B\fGatewayProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/gateway/v1;gatewayv1\xa2\x02\x03TGX\xaa\x02\x12Triflow.Gateway.V1\xca\x02\x12Triflow\\Gateway\\V1\xe2\x02\x1eTriflow\\Gateway\\V1\\GPBMetadata\xea\x02\x14Triflow::Gateway::V1b\x06proto3"
 
 var (

@@ -7,6 +7,7 @@
 package gatewayv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -291,7 +292,7 @@ var File_triflow_gateway_v1_memory_proto protoreflect.FileDescriptor
 
 const file_triflow_gateway_v1_memory_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/gateway/v1/memory.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\"\x16\n" +
+	"\x1ftriflow/gateway/v1/memory.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1etriflow/api/v1/stability.proto\"\x16\n" +
 	"\x14ListProcessesRequest\"X\n" +
 	"\x15ListProcessesResponse\x12?\n" +
 	"\tprocesses\x18\x01 \x03(\v2!.triflow.gateway.v1.ProcessMemoryR\tprocesses\"\xba\x02\n" +
@@ -312,9 +313,9 @@ const file_triflow_gateway_v1_memory_proto_rawDesc = "" +
 	"\n" +
 	"used_bytes\x18\x02 \x01(\x03R\tusedBytes\x12\x1f\n" +
 	"\vshare_bytes\x18\x03 \x01(\x03R\n" +
-	"shareBytes2\x8d\x01\n" +
-	"\rMemoryService\x12|\n" +
-	"\rListProcesses\x12(.triflow.gateway.v1.ListProcessesRequest\x1a).triflow.gateway.v1.ListProcessesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/memoryB\xd2\x01\n" +
+	"shareBytes2\x92\x01\n" +
+	"\rMemoryService\x12\x80\x01\n" +
+	"\rListProcesses\x12(.triflow.gateway.v1.ListProcessesRequest\x1a).triflow.gateway.v1.ListProcessesResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/memoryB\xd2\x01\n" +
 	"\x16com.triflow.gateway.v1B\vMemoryProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/gateway/v1;gatewayv1\xa2\x02\x03TGX\xaa\x02\x12Triflow.Gateway.V1\xca\x02\x12Triflow\\Gateway\\V1\xe2\x02\x1eTriflow\\Gateway\\V1\\GPBMetadata\xea\x02\x14Triflow::Gateway::V1b\x06proto3"
 
 var (

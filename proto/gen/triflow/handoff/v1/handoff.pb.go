@@ -9,6 +9,7 @@
 package handoffv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
@@ -560,7 +561,7 @@ var File_triflow_handoff_v1_handoff_proto protoreflect.FileDescriptor
 
 const file_triflow_handoff_v1_handoff_proto_rawDesc = "" +
 	"\n" +
-	" triflow/handoff/v1/handoff.proto\x12\x12triflow.handoff.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8b\x03\n" +
+	" triflow/handoff/v1/handoff.proto\x12\x12triflow.handoff.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\x8b\x03\n" +
 	"\vPushRequest\x12\x16\n" +
 	"\x06sender\x18\x01 \x01(\tR\x06sender\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1a\n" +
@@ -606,11 +607,11 @@ const file_triflow_handoff_v1_handoff_proto_rawDesc = "" +
 	"\x12SIGNAL_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSIGNAL_TRACES\x10\x01\x12\x0f\n" +
 	"\vSIGNAL_LOGS\x10\x02\x12\x12\n" +
-	"\x0eSIGNAL_METRICS\x10\x032_\n" +
-	"\x0eHandoffService\x12M\n" +
-	"\x04Push\x12\x1f.triflow.handoff.v1.PushRequest\x1a .triflow.handoff.v1.PushResponse(\x010\x012l\n" +
-	"\x10PartitionService\x12X\n" +
-	"\tHeartbeat\x12$.triflow.handoff.v1.HeartbeatRequest\x1a%.triflow.handoff.v1.HeartbeatResponseB\xd3\x01\n" +
+	"\x0eSIGNAL_METRICS\x10\x032e\n" +
+	"\x0eHandoffService\x12S\n" +
+	"\x04Push\x12\x1f.triflow.handoff.v1.PushRequest\x1a .triflow.handoff.v1.PushResponse\"\x04ب\x19\x02(\x010\x012r\n" +
+	"\x10PartitionService\x12^\n" +
+	"\tHeartbeat\x12$.triflow.handoff.v1.HeartbeatRequest\x1a%.triflow.handoff.v1.HeartbeatResponse\"\x04ب\x19\x02B\xd3\x01\n" +
 	"\x16com.triflow.handoff.v1B\fHandoffProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/handoff/v1;handoffv1\xa2\x02\x03THX\xaa\x02\x12Triflow.Handoff.V1\xca\x02\x12Triflow\\Handoff\\V1\xe2\x02\x1eTriflow\\Handoff\\V1\\GPBMetadata\xea\x02\x14Triflow::Handoff::V1b\x06proto3"
 
 var (

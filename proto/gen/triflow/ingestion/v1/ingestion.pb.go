@@ -10,6 +10,7 @@
 package ingestionv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	v1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -3255,7 +3256,7 @@ var File_triflow_ingestion_v1_ingestion_proto protoreflect.FileDescriptor
 
 const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/ingestion/v1/ingestion.proto\x12\x14triflow.ingestion.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/handoff/v1/handoff.proto\"J\n" +
+	"$triflow/ingestion/v1/ingestion.proto\x12\x14triflow.ingestion.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a triflow/handoff/v1/handoff.proto\"J\n" +
 	"\bCoverage\x12\x1c\n" +
 	"\tinstances\x18\x01 \x01(\rR\tinstances\x12 \n" +
 	"\vunreachable\x18\x02 \x03(\tR\vunreachable\"\x12\n" +
@@ -3541,20 +3542,21 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x14FAULT_CLASS_OMISSION\x10\x02\x12\x16\n" +
 	"\x12FAULT_CLASS_TIMING\x10\x03\x12\x18\n" +
 	"\x14FAULT_CLASS_RESPONSE\x10\x04\x12\x19\n" +
-	"\x15FAULT_CLASS_BYZANTINE\x10\x052\xdb\t\n" +
-	"\x10IngestionService\x12~\n" +
-	"\tGetLedger\x12&.triflow.ingestion.v1.GetLedgerRequest\x1a'.triflow.ingestion.v1.GetLedgerResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/ledger\x12\x85\x01\n" +
-	"\vListSenders\x12(.triflow.ingestion.v1.ListSendersRequest\x1a).triflow.ingestion.v1.ListSendersResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/senders\x12\x85\x01\n" +
-	"\vListQuality\x12(.triflow.ingestion.v1.ListQualityRequest\x1a).triflow.ingestion.v1.ListQualityResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/quality\x12\x85\x01\n" +
-	"\vListTenants\x12(.triflow.ingestion.v1.ListTenantsRequest\x1a).triflow.ingestion.v1.ListTenantsResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/tenants\x12\x99\x01\n" +
-	"\x10ListDestinations\x12-.triflow.ingestion.v1.ListDestinationsRequest\x1a..triflow.ingestion.v1.ListDestinationsResponse\"&\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/ingestion/destinations\x12\x86\x01\n" +
-	"\vGetDataFlow\x12(.triflow.ingestion.v1.GetDataFlowRequest\x1a).triflow.ingestion.v1.GetDataFlowResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/dataflow\x12\x9b\x01\n" +
-	"\x12ListRuntimeConfigs\x12/.triflow.ingestion.v1.ListRuntimeConfigsRequest\x1a0.triflow.ingestion.v1.ListRuntimeConfigsResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/settings\x12\x81\x01\n" +
+	"\x15FAULT_CLASS_BYZANTINE\x10\x052\x82\n" +
 	"\n" +
-	"ListFaults\x12'.triflow.ingestion.v1.ListFaultsRequest\x1a(.triflow.ingestion.v1.ListFaultsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/faults\x12h\n" +
-	"\rDeleteSamples\x12*.triflow.ingestion.v1.DeleteSamplesRequest\x1a+.triflow.ingestion.v1.DeleteSamplesResponse2l\n" +
-	"\x12AttestationService\x12V\n" +
-	"\aCompare\x12$.triflow.ingestion.v1.CompareRequest\x1a%.triflow.ingestion.v1.CompareResponseB\xe3\x01\n" +
+	"\x10IngestionService\x12\x82\x01\n" +
+	"\tGetLedger\x12&.triflow.ingestion.v1.GetLedgerRequest\x1a'.triflow.ingestion.v1.GetLedgerResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/ledger\x12\x89\x01\n" +
+	"\vListSenders\x12(.triflow.ingestion.v1.ListSendersRequest\x1a).triflow.ingestion.v1.ListSendersResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/senders\x12\x89\x01\n" +
+	"\vListQuality\x12(.triflow.ingestion.v1.ListQualityRequest\x1a).triflow.ingestion.v1.ListQualityResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/quality\x12\x89\x01\n" +
+	"\vListTenants\x12(.triflow.ingestion.v1.ListTenantsRequest\x1a).triflow.ingestion.v1.ListTenantsResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/tenants\x12\x9d\x01\n" +
+	"\x10ListDestinations\x12-.triflow.ingestion.v1.ListDestinationsRequest\x1a..triflow.ingestion.v1.ListDestinationsResponse\"*ب\x19\x01\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/ingestion/destinations\x12\x8a\x01\n" +
+	"\vGetDataFlow\x12(.triflow.ingestion.v1.GetDataFlowRequest\x1a).triflow.ingestion.v1.GetDataFlowResponse\"&ب\x19\x01\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/dataflow\x12\x9f\x01\n" +
+	"\x12ListRuntimeConfigs\x12/.triflow.ingestion.v1.ListRuntimeConfigsRequest\x1a0.triflow.ingestion.v1.ListRuntimeConfigsResponse\"&ب\x19\x01\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/settings\x12\x85\x01\n" +
+	"\n" +
+	"ListFaults\x12'.triflow.ingestion.v1.ListFaultsRequest\x1a(.triflow.ingestion.v1.ListFaultsResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/faults\x12n\n" +
+	"\rDeleteSamples\x12*.triflow.ingestion.v1.DeleteSamplesRequest\x1a+.triflow.ingestion.v1.DeleteSamplesResponse\"\x04ب\x19\x022r\n" +
+	"\x12AttestationService\x12\\\n" +
+	"\aCompare\x12$.triflow.ingestion.v1.CompareRequest\x1a%.triflow.ingestion.v1.CompareResponse\"\x04ب\x19\x02B\xe3\x01\n" +
 	"\x18com.triflow.ingestion.v1B\x0eIngestionProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/ingestion/v1;ingestionv1\xa2\x02\x03TIX\xaa\x02\x14Triflow.Ingestion.V1\xca\x02\x14Triflow\\Ingestion\\V1\xe2\x02 Triflow\\Ingestion\\V1\\GPBMetadata\xea\x02\x16Triflow::Ingestion::V1b\x06proto3"
 
 var (

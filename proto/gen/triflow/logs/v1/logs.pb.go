@@ -9,6 +9,7 @@
 package logsv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	v1 "go.opentelemetry.io/proto/otlp/common/v1"
 	v11 "go.opentelemetry.io/proto/otlp/resource/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
@@ -2302,7 +2303,7 @@ var File_triflow_logs_v1_logs_proto protoreflect.FileDescriptor
 
 const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
-	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\"\xc4\b\n" +
+	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\x1a\x1etriflow/api/v1/stability.proto\"\xc4\b\n" +
 	"\tLogRecord\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12'\n" +
@@ -2506,20 +2507,20 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x1dMATCH_METHOD_TRACE_ID_IN_TEXT\x10\x02\x12\"\n" +
 	"\x1eMATCH_METHOD_INSTANCE_AND_TIME\x10\x03\x12!\n" +
 	"\x1dMATCH_METHOD_SERVICE_AND_TIME\x10\x04\x12\x19\n" +
-	"\x15MATCH_METHOD_KEYWORDS\x10\x052\xc0\t\n" +
-	"\vLogsService\x12k\n" +
+	"\x15MATCH_METHOD_KEYWORDS\x10\x052\xee\t\n" +
+	"\vLogsService\x12o\n" +
 	"\n" +
-	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12l\n" +
-	"\bTailLogs\x12 .triflow.logs.v1.TailLogsRequest\x1a!.triflow.logs.v1.TailLogsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/tail-logs0\x01\x12d\n" +
-	"\x06GetLog\x12\x1e.triflow.logs.v1.GetLogRequest\x1a\x1f.triflow.logs.v1.GetLogResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/logs/{id}\x12\x83\x01\n" +
-	"\fGetTraceLogs\x12$.triflow.logs.v1.GetTraceLogsRequest\x1a%.triflow.logs.v1.GetTraceLogsResponse\"&\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/traces/{trace_id}/logs\x12~\n" +
-	"\rAggregateLogs\x12%.triflow.logs.v1.AggregateLogsRequest\x1a&.triflow.logs.v1.AggregateLogsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/aggregate-logs\x12|\n" +
+	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x18ب\x19\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12p\n" +
+	"\bTailLogs\x12 .triflow.logs.v1.TailLogsRequest\x1a!.triflow.logs.v1.TailLogsResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/tail-logs0\x01\x12h\n" +
+	"\x06GetLog\x12\x1e.triflow.logs.v1.GetLogRequest\x1a\x1f.triflow.logs.v1.GetLogResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/logs/{id}\x12\x87\x01\n" +
+	"\fGetTraceLogs\x12$.triflow.logs.v1.GetTraceLogsRequest\x1a%.triflow.logs.v1.GetTraceLogsResponse\"*ب\x19\x01\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/traces/{trace_id}/logs\x12\x82\x01\n" +
+	"\rAggregateLogs\x12%.triflow.logs.v1.AggregateLogsRequest\x1a&.triflow.logs.v1.AggregateLogsResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/aggregate-logs\x12\x80\x01\n" +
 	"\n" +
-	"DeleteLogs\x12\".triflow.logs.v1.DeleteLogsRequest\x1a#.triflow.logs.v1.DeleteLogsResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/tenants/{tenant}/logs\x12}\n" +
-	"\rListSequences\x12%.triflow.logs.v1.ListSequencesRequest\x1a&.triflow.logs.v1.ListSequencesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-sequences\x12}\n" +
-	"\rListTemplates\x12%.triflow.logs.v1.ListTemplatesRequest\x1a&.triflow.logs.v1.ListTemplatesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-templates\x12\x99\x01\n" +
-	"\x0eListParameters\x12&.triflow.logs.v1.ListParametersRequest\x1a'.triflow.logs.v1.ListParametersResponse\"6\x82\xd3\xe4\x93\x020\x12./api/v1/log-templates/{template_id}/parameters\x12R\n" +
-	"\tGetLedger\x12!.triflow.logs.v1.GetLedgerRequest\x1a\".triflow.logs.v1.GetLedgerResponseB\xbb\x01\n" +
+	"DeleteLogs\x12\".triflow.logs.v1.DeleteLogsRequest\x1a#.triflow.logs.v1.DeleteLogsResponse\")ب\x19\x01\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/tenants/{tenant}/logs\x12\x81\x01\n" +
+	"\rListSequences\x12%.triflow.logs.v1.ListSequencesRequest\x1a&.triflow.logs.v1.ListSequencesResponse\"!ب\x19\x01\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-sequences\x12\x81\x01\n" +
+	"\rListTemplates\x12%.triflow.logs.v1.ListTemplatesRequest\x1a&.triflow.logs.v1.ListTemplatesResponse\"!ب\x19\x01\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-templates\x12\x9d\x01\n" +
+	"\x0eListParameters\x12&.triflow.logs.v1.ListParametersRequest\x1a'.triflow.logs.v1.ListParametersResponse\":ب\x19\x01\x82\xd3\xe4\x93\x020\x12./api/v1/log-templates/{template_id}/parameters\x12X\n" +
+	"\tGetLedger\x12!.triflow.logs.v1.GetLedgerRequest\x1a\".triflow.logs.v1.GetLedgerResponse\"\x04ب\x19\x02B\xbb\x01\n" +
 	"\x13com.triflow.logs.v1B\tLogsProtoP\x01Z;github.com/triflow/triflow/proto/gen/triflow/logs/v1;logsv1\xa2\x02\x03TLX\xaa\x02\x0fTriflow.Logs.V1\xca\x02\x0fTriflow\\Logs\\V1\xe2\x02\x1bTriflow\\Logs\\V1\\GPBMetadata\xea\x02\x11Triflow::Logs::V1b\x06proto3"
 
 var (

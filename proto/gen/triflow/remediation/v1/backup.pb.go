@@ -7,6 +7,7 @@
 package remediationv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -210,7 +211,7 @@ var File_triflow_remediation_v1_backup_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"#triflow/remediation/v1/backup.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x15\n" +
+	"#triflow/remediation/v1/backup.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\x15\n" +
 	"\x13CreateBackupRequest\".\n" +
 	"\x14CreateBackupResponse\x12\x16\n" +
 	"\x06backup\x18\x01 \x01(\fR\x06backup\".\n" +
@@ -219,10 +220,10 @@ const file_triflow_remediation_v1_backup_proto_rawDesc = "" +
 	"\x15RestoreBackupResponse\x12;\n" +
 	"\vcreate_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"createTime\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings2\xa1\x02\n" +
-	"\rBackupService\x12\x84\x01\n" +
-	"\fCreateBackup\x12+.triflow.remediation.v1.CreateBackupRequest\x1a,.triflow.remediation.v1.CreateBackupResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/backup\x12\x88\x01\n" +
-	"\rRestoreBackup\x12,.triflow.remediation.v1.RestoreBackupRequest\x1a-.triflow.remediation.v1.RestoreBackupResponse\"\x1a\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/restoreB\xee\x01\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings2\xa9\x02\n" +
+	"\rBackupService\x12\x88\x01\n" +
+	"\fCreateBackup\x12+.triflow.remediation.v1.CreateBackupRequest\x1a,.triflow.remediation.v1.CreateBackupResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/backup\x12\x8c\x01\n" +
+	"\rRestoreBackup\x12,.triflow.remediation.v1.RestoreBackupRequest\x1a-.triflow.remediation.v1.RestoreBackupResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/restoreB\xee\x01\n" +
 	"\x1acom.triflow.remediation.v1B\vBackupProtoP\x01ZIgithub.com/triflow/triflow/proto/gen/triflow/remediation/v1;remediationv1\xa2\x02\x03TRX\xaa\x02\x16Triflow.Remediation.V1\xca\x02\x16Triflow\\Remediation\\V1\xe2\x02\"Triflow\\Remediation\\V1\\GPBMetadata\xea\x02\x18Triflow::Remediation::V1b\x06proto3"
 
 var (

@@ -7,6 +7,7 @@
 package remediationv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -282,7 +283,7 @@ var File_triflow_remediation_v1_notification_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
 	"\n" +
-	")triflow/remediation/v1/notification.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x01\n" +
+	")triflow/remediation/v1/notification.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xaa\x01\n" +
 	"\bReceiver\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
@@ -295,10 +296,10 @@ const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
 	"\x15unrouted_incident_ids\x18\x02 \x03(\tR\x13unroutedIncidentIds\"\x16\n" +
 	"\x14TestReceiversRequest\"W\n" +
 	"\x15TestReceiversResponse\x12>\n" +
-	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers2\xc3\x02\n" +
-	"\x13NotificationService\x12\x95\x01\n" +
-	"\rListReceivers\x12,.triflow.remediation.v1.ListReceiversRequest\x1a-.triflow.remediation.v1.ListReceiversResponse\"'\x82\xd3\xe4\x93\x02!\x12\x1f/api/v1/notifications/receivers\x12\x93\x01\n" +
-	"\rTestReceivers\x12,.triflow.remediation.v1.TestReceiversRequest\x1a-.triflow.remediation.v1.TestReceiversResponse\"%\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/api/v1/notifications:testB\xf4\x01\n" +
+	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers2\xcb\x02\n" +
+	"\x13NotificationService\x12\x99\x01\n" +
+	"\rListReceivers\x12,.triflow.remediation.v1.ListReceiversRequest\x1a-.triflow.remediation.v1.ListReceiversResponse\"+ب\x19\x01\x82\xd3\xe4\x93\x02!\x12\x1f/api/v1/notifications/receivers\x12\x97\x01\n" +
+	"\rTestReceivers\x12,.triflow.remediation.v1.TestReceiversRequest\x1a-.triflow.remediation.v1.TestReceiversResponse\")ب\x19\x01\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/api/v1/notifications:testB\xf4\x01\n" +
 	"\x1acom.triflow.remediation.v1B\x11NotificationProtoP\x01ZIgithub.com/triflow/triflow/proto/gen/triflow/remediation/v1;remediationv1\xa2\x02\x03TRX\xaa\x02\x16Triflow.Remediation.V1\xca\x02\x16Triflow\\Remediation\\V1\xe2\x02\"Triflow\\Remediation\\V1\\GPBMetadata\xea\x02\x18Triflow::Remediation::V1b\x06proto3"
 
 var (

@@ -10,6 +10,7 @@
 package remediationv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	v1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -2405,7 +2406,7 @@ var File_triflow_remediation_v1_remediation_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\n" +
-	"(triflow/remediation/v1/remediation.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"d\n" +
+	"(triflow/remediation/v1/remediation.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"d\n" +
 	"\x06Target\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -2637,16 +2638,16 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x12STEP_STATE_APPLIED\x10\x03\x12\x15\n" +
 	"\x11STEP_STATE_FAILED\x10\x04\x12\x15\n" +
 	"\x11STEP_STATE_UNDONE\x10\x05\x12\x1a\n" +
-	"\x16STEP_STATE_UNDO_FAILED\x10\x062\xda\t\n" +
-	"\x12RemediationService\x12\x93\x01\n" +
-	"\x10ListRemediations\x12/.triflow.remediation.v1.ListRemediationsRequest\x1a0.triflow.remediation.v1.ListRemediationsResponse\"\x1c\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/remediations\x12\x92\x01\n" +
-	"\x0eGetRemediation\x12-.triflow.remediation.v1.GetRemediationRequest\x1a..triflow.remediation.v1.GetRemediationResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/remediations/{id}\x12\xa9\x01\n" +
-	"\x12ApproveRemediation\x121.triflow.remediation.v1.ApproveRemediationRequest\x1a2.triflow.remediation.v1.ApproveRemediationResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/remediations/{id}:approve\x12\xa5\x01\n" +
-	"\x11RejectRemediation\x120.triflow.remediation.v1.RejectRemediationRequest\x1a1.triflow.remediation.v1.RejectRemediationResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /api/v1/remediations/{id}:reject\x12\x87\x01\n" +
-	"\rListPlaybooks\x12,.triflow.remediation.v1.ListPlaybooksRequest\x1a-.triflow.remediation.v1.ListPlaybooksResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/playbooks\x12\x8e\x01\n" +
-	"\rGetStopSwitch\x12,.triflow.remediation.v1.GetStopSwitchRequest\x1a-.triflow.remediation.v1.GetStopSwitchResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/remediation-stop\x12\x9a\x01\n" +
-	"\x10UpdateStopSwitch\x12/.triflow.remediation.v1.UpdateStopSwitchRequest\x1a0.triflow.remediation.v1.UpdateStopSwitchResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\x1a\x18/api/v1/remediation-stop\x12\x8c\x01\n" +
-	"\x10ListAuditEntries\x12/.triflow.remediation.v1.ListAuditEntriesRequest\x1a0.triflow.remediation.v1.ListAuditEntriesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/auditB\xf3\x01\n" +
+	"\x16STEP_STATE_UNDO_FAILED\x10\x062\xfa\t\n" +
+	"\x12RemediationService\x12\x97\x01\n" +
+	"\x10ListRemediations\x12/.triflow.remediation.v1.ListRemediationsRequest\x1a0.triflow.remediation.v1.ListRemediationsResponse\" ب\x19\x01\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/remediations\x12\x96\x01\n" +
+	"\x0eGetRemediation\x12-.triflow.remediation.v1.GetRemediationRequest\x1a..triflow.remediation.v1.GetRemediationResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/remediations/{id}\x12\xad\x01\n" +
+	"\x12ApproveRemediation\x121.triflow.remediation.v1.ApproveRemediationRequest\x1a2.triflow.remediation.v1.ApproveRemediationResponse\"0ب\x19\x01\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/remediations/{id}:approve\x12\xa9\x01\n" +
+	"\x11RejectRemediation\x120.triflow.remediation.v1.RejectRemediationRequest\x1a1.triflow.remediation.v1.RejectRemediationResponse\"/ب\x19\x01\x82\xd3\xe4\x93\x02%:\x01*\" /api/v1/remediations/{id}:reject\x12\x8b\x01\n" +
+	"\rListPlaybooks\x12,.triflow.remediation.v1.ListPlaybooksRequest\x1a-.triflow.remediation.v1.ListPlaybooksResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/playbooks\x12\x92\x01\n" +
+	"\rGetStopSwitch\x12,.triflow.remediation.v1.GetStopSwitchRequest\x1a-.triflow.remediation.v1.GetStopSwitchResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/remediation-stop\x12\x9e\x01\n" +
+	"\x10UpdateStopSwitch\x12/.triflow.remediation.v1.UpdateStopSwitchRequest\x1a0.triflow.remediation.v1.UpdateStopSwitchResponse\"'ب\x19\x01\x82\xd3\xe4\x93\x02\x1d:\x01*\x1a\x18/api/v1/remediation-stop\x12\x90\x01\n" +
+	"\x10ListAuditEntries\x12/.triflow.remediation.v1.ListAuditEntriesRequest\x1a0.triflow.remediation.v1.ListAuditEntriesResponse\"\x19ب\x19\x01\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/auditB\xf3\x01\n" +
 	"\x1acom.triflow.remediation.v1B\x10RemediationProtoP\x01ZIgithub.com/triflow/triflow/proto/gen/triflow/remediation/v1;remediationv1\xa2\x02\x03TRX\xaa\x02\x16Triflow.Remediation.V1\xca\x02\x16Triflow\\Remediation\\V1\xe2\x02\"Triflow\\Remediation\\V1\\GPBMetadata\xea\x02\x18Triflow::Remediation::V1b\x06proto3"
 
 var (

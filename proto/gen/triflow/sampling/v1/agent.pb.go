@@ -7,6 +7,7 @@
 package samplingv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -425,7 +426,7 @@ var File_triflow_sampling_v1_agent_proto protoreflect.FileDescriptor
 
 const file_triflow_sampling_v1_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/sampling/v1/agent.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xee\x04\n" +
+	"\x1ftriflow/sampling/v1/agent.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xee\x04\n" +
 	"\x05Agent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12J\n" +
@@ -466,10 +467,10 @@ const file_triflow_sampling_v1_agent_proto_rawDesc = "" +
 	"\x14CONFIG_STATE_OFFERED\x10\x01\x12\x19\n" +
 	"\x15CONFIG_STATE_APPLYING\x10\x02\x12\x18\n" +
 	"\x14CONFIG_STATE_APPLIED\x10\x03\x12\x17\n" +
-	"\x13CONFIG_STATE_FAILED\x10\x042\x85\x01\n" +
-	"\fAgentService\x12u\n" +
+	"\x13CONFIG_STATE_FAILED\x10\x042\x89\x01\n" +
+	"\fAgentService\x12y\n" +
 	"\n" +
-	"ListAgents\x12&.triflow.sampling.v1.ListAgentsRequest\x1a'.triflow.sampling.v1.ListAgentsResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/agentsB\xd8\x01\n" +
+	"ListAgents\x12&.triflow.sampling.v1.ListAgentsRequest\x1a'.triflow.sampling.v1.ListAgentsResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/agentsB\xd8\x01\n" +
 	"\x17com.triflow.sampling.v1B\n" +
 	"AgentProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/sampling/v1;samplingv1\xa2\x02\x03TSX\xaa\x02\x13Triflow.Sampling.V1\xca\x02\x13Triflow\\Sampling\\V1\xe2\x02\x1fTriflow\\Sampling\\V1\\GPBMetadata\xea\x02\x15Triflow::Sampling::V1b\x06proto3"
 

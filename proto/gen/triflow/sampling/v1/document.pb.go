@@ -7,6 +7,7 @@
 package samplingv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -1463,7 +1464,7 @@ var File_triflow_sampling_v1_document_proto protoreflect.FileDescriptor
 
 const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/sampling/v1/document.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xef\x01\n" +
+	"\"triflow/sampling/v1/document.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xef\x01\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\tR\acontent\x12\x18\n" +
@@ -1543,23 +1544,23 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\x11ListLeasesRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"H\n" +
 	"\x12ListLeasesResponse\x122\n" +
-	"\x06leases\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.LeaseR\x06leases2\x8b\n" +
+	"\x06leases\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.LeaseR\x06leases2\xb1\n" +
 	"\n" +
-	"\x0fDocumentService\x12\x82\x01\n" +
-	"\vGetDocument\x12'.triflow.sampling.v1.GetDocumentRequest\x1a(.triflow.sampling.v1.GetDocumentResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/documents/{name}\x12\x8e\x01\n" +
-	"\x0eUpdateDocument\x12*.triflow.sampling.v1.UpdateDocumentRequest\x1a+.triflow.sampling.v1.UpdateDocumentResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\x1a\x18/api/v1/documents/{name}\x12\x8b\x01\n" +
-	"\x0eDeleteDocument\x12*.triflow.sampling.v1.DeleteDocumentRequest\x1a+.triflow.sampling.v1.DeleteDocumentResponse\" \x82\xd3\xe4\x93\x02\x1a*\x18/api/v1/documents/{name}\x12\x81\x01\n" +
-	"\rListDocuments\x12).triflow.sampling.v1.ListDocumentsRequest\x1a*.triflow.sampling.v1.ListDocumentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/documents\x12\xa6\x01\n" +
-	"\x14ListDocumentVersions\x120.triflow.sampling.v1.ListDocumentVersionsRequest\x1a1.triflow.sampling.v1.ListDocumentVersionsResponse\")\x82\xd3\xe4\x93\x02#\x12!/api/v1/documents/{name}/versions\x12\x8a\x01\n" +
-	"\fDiffDocument\x12(.triflow.sampling.v1.DiffDocumentRequest\x1a).triflow.sampling.v1.DiffDocumentResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/documents/{name}/diff\x12\x9d\x01\n" +
-	"\x10RollbackDocument\x12,.triflow.sampling.v1.RollbackDocumentRequest\x1a-.triflow.sampling.v1.RollbackDocumentResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/documents/{name}/rollback\x12\x8b\x01\n" +
-	"\x0eWatchDocuments\x12*.triflow.sampling.v1.WatchDocumentsRequest\x1a+.triflow.sampling.v1.WatchDocumentsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/live/documents0\x01\x12l\n" +
-	"\x0fExportDocuments\x12+.triflow.sampling.v1.ExportDocumentsRequest\x1a,.triflow.sampling.v1.ExportDocumentsResponse2\xcf\x02\n" +
-	"\fLeaseService\x12c\n" +
-	"\fAcquireLease\x12(.triflow.sampling.v1.AcquireLeaseRequest\x1a).triflow.sampling.v1.AcquireLeaseResponse\x12c\n" +
-	"\fReleaseLease\x12(.triflow.sampling.v1.ReleaseLeaseRequest\x1a).triflow.sampling.v1.ReleaseLeaseResponse\x12u\n" +
+	"\x0fDocumentService\x12\x86\x01\n" +
+	"\vGetDocument\x12'.triflow.sampling.v1.GetDocumentRequest\x1a(.triflow.sampling.v1.GetDocumentResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/documents/{name}\x12\x92\x01\n" +
+	"\x0eUpdateDocument\x12*.triflow.sampling.v1.UpdateDocumentRequest\x1a+.triflow.sampling.v1.UpdateDocumentResponse\"'ب\x19\x01\x82\xd3\xe4\x93\x02\x1d:\x01*\x1a\x18/api/v1/documents/{name}\x12\x8f\x01\n" +
+	"\x0eDeleteDocument\x12*.triflow.sampling.v1.DeleteDocumentRequest\x1a+.triflow.sampling.v1.DeleteDocumentResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a*\x18/api/v1/documents/{name}\x12\x85\x01\n" +
+	"\rListDocuments\x12).triflow.sampling.v1.ListDocumentsRequest\x1a*.triflow.sampling.v1.ListDocumentsResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/documents\x12\xaa\x01\n" +
+	"\x14ListDocumentVersions\x120.triflow.sampling.v1.ListDocumentVersionsRequest\x1a1.triflow.sampling.v1.ListDocumentVersionsResponse\"-ب\x19\x01\x82\xd3\xe4\x93\x02#\x12!/api/v1/documents/{name}/versions\x12\x8e\x01\n" +
+	"\fDiffDocument\x12(.triflow.sampling.v1.DiffDocumentRequest\x1a).triflow.sampling.v1.DiffDocumentResponse\")ب\x19\x01\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/documents/{name}/diff\x12\xa1\x01\n" +
+	"\x10RollbackDocument\x12,.triflow.sampling.v1.RollbackDocumentRequest\x1a-.triflow.sampling.v1.RollbackDocumentResponse\"0ب\x19\x01\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/documents/{name}/rollback\x12\x8f\x01\n" +
+	"\x0eWatchDocuments\x12*.triflow.sampling.v1.WatchDocumentsRequest\x1a+.triflow.sampling.v1.WatchDocumentsResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/live/documents0\x01\x12r\n" +
+	"\x0fExportDocuments\x12+.triflow.sampling.v1.ExportDocumentsRequest\x1a,.triflow.sampling.v1.ExportDocumentsResponse\"\x04ب\x19\x022\xdf\x02\n" +
+	"\fLeaseService\x12i\n" +
+	"\fAcquireLease\x12(.triflow.sampling.v1.AcquireLeaseRequest\x1a).triflow.sampling.v1.AcquireLeaseResponse\"\x04ب\x19\x02\x12i\n" +
+	"\fReleaseLease\x12(.triflow.sampling.v1.ReleaseLeaseRequest\x1a).triflow.sampling.v1.ReleaseLeaseResponse\"\x04ب\x19\x02\x12y\n" +
 	"\n" +
-	"ListLeases\x12&.triflow.sampling.v1.ListLeasesRequest\x1a'.triflow.sampling.v1.ListLeasesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/leasesB\xdb\x01\n" +
+	"ListLeases\x12&.triflow.sampling.v1.ListLeasesRequest\x1a'.triflow.sampling.v1.ListLeasesResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/leasesB\xdb\x01\n" +
 	"\x17com.triflow.sampling.v1B\rDocumentProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/sampling/v1;samplingv1\xa2\x02\x03TSX\xaa\x02\x13Triflow.Sampling.V1\xca\x02\x13Triflow\\Sampling\\V1\xe2\x02\x1fTriflow\\Sampling\\V1\\GPBMetadata\xea\x02\x15Triflow::Sampling::V1b\x06proto3"
 
 var (

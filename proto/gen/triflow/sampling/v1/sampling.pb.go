@@ -10,6 +10,7 @@
 package samplingv1
 
 import (
+	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -4416,7 +4417,7 @@ var File_triflow_sampling_v1_sampling_proto protoreflect.FileDescriptor
 
 const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/sampling/v1/sampling.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xea\x04\n" +
+	"\"triflow/sampling/v1/sampling.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xea\x04\n" +
 	"\n" +
 	"TraceFacts\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12\x1e\n" +
@@ -4752,20 +4753,20 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x1aATTRIBUTE_TYPE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ATTRIBUTE_TYPE_STRING\x10\x01\x12\x16\n" +
 	"\x12ATTRIBUTE_TYPE_INT\x10\x02\x12\x17\n" +
-	"\x13ATTRIBUTE_TYPE_BOOL\x10\x032\x8e\v\n" +
-	"\x0fSamplingService\x12Q\n" +
-	"\x06Decide\x12\".triflow.sampling.v1.DecideRequest\x1a#.triflow.sampling.v1.DecideResponse\x12r\n" +
-	"\x11BatchGetDecisions\x12-.triflow.sampling.v1.BatchGetDecisionsRequest\x1a..triflow.sampling.v1.BatchGetDecisionsResponse\x12\x8f\x01\n" +
-	"\vGetDecision\x12'.triflow.sampling.v1.GetDecisionRequest\x1a(.triflow.sampling.v1.GetDecisionResponse\"-\x82\xd3\xe4\x93\x02'\x12%/api/v1/sampling/decisions/{trace_id}\x12\x8b\x01\n" +
-	"\x0eWatchDecisions\x12*.triflow.sampling.v1.WatchDecisionsRequest\x1a+.triflow.sampling.v1.WatchDecisionsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/live/decisions0\x01\x12f\n" +
-	"\rReportTraffic\x12).triflow.sampling.v1.ReportTrafficRequest\x1a*.triflow.sampling.v1.ReportTrafficResponse\x12\x86\x01\n" +
-	"\fGetPolicySet\x12(.triflow.sampling.v1.GetPolicySetRequest\x1a).triflow.sampling.v1.GetPolicySetResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/sampling/policies\x12\x92\x01\n" +
-	"\x0fUpdatePolicySet\x12+.triflow.sampling.v1.UpdatePolicySetRequest\x1a,.triflow.sampling.v1.UpdatePolicySetResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\x1a\x19/api/v1/sampling/policies\x12\x86\x01\n" +
-	"\fUpdateShadow\x12(.triflow.sampling.v1.UpdateShadowRequest\x1a).triflow.sampling.v1.UpdateShadowResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\x1a\x16/api/v1/sampling/trial\x12z\n" +
-	"\tGetShadow\x12%.triflow.sampling.v1.GetShadowRequest\x1a&.triflow.sampling.v1.GetShadowResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/sampling/trial\x12\x87\x01\n" +
-	"\fUpdateVoters\x12(.triflow.sampling.v1.UpdateVotersRequest\x1a).triflow.sampling.v1.UpdateVotersResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\x1a\x17/api/v1/sampling/voters\x12\x7f\n" +
+	"\x13ATTRIBUTE_TYPE_BOOL\x10\x032\xc1\v\n" +
+	"\x0fSamplingService\x12W\n" +
+	"\x06Decide\x12\".triflow.sampling.v1.DecideRequest\x1a#.triflow.sampling.v1.DecideResponse\"\x04ب\x19\x02\x12x\n" +
+	"\x11BatchGetDecisions\x12-.triflow.sampling.v1.BatchGetDecisionsRequest\x1a..triflow.sampling.v1.BatchGetDecisionsResponse\"\x04ب\x19\x02\x12\x93\x01\n" +
+	"\vGetDecision\x12'.triflow.sampling.v1.GetDecisionRequest\x1a(.triflow.sampling.v1.GetDecisionResponse\"1ب\x19\x01\x82\xd3\xe4\x93\x02'\x12%/api/v1/sampling/decisions/{trace_id}\x12\x8f\x01\n" +
+	"\x0eWatchDecisions\x12*.triflow.sampling.v1.WatchDecisionsRequest\x1a+.triflow.sampling.v1.WatchDecisionsResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/live/decisions0\x01\x12l\n" +
+	"\rReportTraffic\x12).triflow.sampling.v1.ReportTrafficRequest\x1a*.triflow.sampling.v1.ReportTrafficResponse\"\x04ب\x19\x02\x12\x8a\x01\n" +
+	"\fGetPolicySet\x12(.triflow.sampling.v1.GetPolicySetRequest\x1a).triflow.sampling.v1.GetPolicySetResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/sampling/policies\x12\x96\x01\n" +
+	"\x0fUpdatePolicySet\x12+.triflow.sampling.v1.UpdatePolicySetRequest\x1a,.triflow.sampling.v1.UpdatePolicySetResponse\"(ب\x19\x01\x82\xd3\xe4\x93\x02\x1e:\x01*\x1a\x19/api/v1/sampling/policies\x12\x8a\x01\n" +
+	"\fUpdateShadow\x12(.triflow.sampling.v1.UpdateShadowRequest\x1a).triflow.sampling.v1.UpdateShadowResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b:\x01*\x1a\x16/api/v1/sampling/trial\x12~\n" +
+	"\tGetShadow\x12%.triflow.sampling.v1.GetShadowRequest\x1a&.triflow.sampling.v1.GetShadowResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/sampling/trial\x12\x8b\x01\n" +
+	"\fUpdateVoters\x12(.triflow.sampling.v1.UpdateVotersRequest\x1a).triflow.sampling.v1.UpdateVotersResponse\"&ب\x19\x01\x82\xd3\xe4\x93\x02\x1c:\x01*\x1a\x17/api/v1/sampling/voters\x12\x83\x01\n" +
 	"\n" +
-	"GetCluster\x12&.triflow.sampling.v1.GetClusterRequest\x1a'.triflow.sampling.v1.GetClusterResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/sampling/clusterB\xdb\x01\n" +
+	"GetCluster\x12&.triflow.sampling.v1.GetClusterRequest\x1a'.triflow.sampling.v1.GetClusterResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/sampling/clusterB\xdb\x01\n" +
 	"\x17com.triflow.sampling.v1B\rSamplingProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/sampling/v1;samplingv1\xa2\x02\x03TSX\xaa\x02\x13Triflow.Sampling.V1\xca\x02\x13Triflow\\Sampling\\V1\xe2\x02\x1fTriflow\\Sampling\\V1\\GPBMetadata\xea\x02\x15Triflow::Sampling::V1b\x06proto3"
 
 var (

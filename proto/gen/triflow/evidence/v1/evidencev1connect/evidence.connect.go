@@ -61,9 +61,6 @@ const (
 	// TraceEvidenceServiceSampleTracesProcedure is the fully-qualified name of the
 	// TraceEvidenceService's SampleTraces RPC.
 	TraceEvidenceServiceSampleTracesProcedure = "/triflow.evidence.v1.TraceEvidenceService/SampleTraces"
-	// LogEvidenceServiceReadTraceLogsProcedure is the fully-qualified name of the LogEvidenceService's
-	// ReadTraceLogs RPC.
-	LogEvidenceServiceReadTraceLogsProcedure = "/triflow.evidence.v1.LogEvidenceService/ReadTraceLogs"
 	// LogEvidenceServiceListKubernetesEventsProcedure is the fully-qualified name of the
 	// LogEvidenceService's ListKubernetesEvents RPC.
 	LogEvidenceServiceListKubernetesEventsProcedure = "/triflow.evidence.v1.LogEvidenceService/ListKubernetesEvents"
@@ -362,8 +359,6 @@ func (UnimplementedTraceEvidenceServiceHandler) SampleTraces(context.Context, *c
 
 // LogEvidenceServiceClient is a client for the triflow.evidence.v1.LogEvidenceService service.
 type LogEvidenceServiceClient interface {
-	// ReadTraceLogs returns the templates that traces logged.
-	ReadTraceLogs(context.Context, *connect.Request[v1.ReadTraceLogsRequest]) (*connect.Response[v1.ReadTraceLogsResponse], error)
 	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
 	// reports of the watcher.
 	ListKubernetesEvents(context.Context, *connect.Request[v1.ListKubernetesEventsRequest]) (*connect.Response[v1.ListKubernetesEventsResponse], error)
@@ -380,12 +375,6 @@ func NewLogEvidenceServiceClient(httpClient connect.HTTPClient, baseURL string, 
 	baseURL = strings.TrimRight(baseURL, "/")
 	logEvidenceServiceMethods := v1.File_triflow_evidence_v1_evidence_proto.Services().ByName("LogEvidenceService").Methods()
 	return &logEvidenceServiceClient{
-		readTraceLogs: connect.NewClient[v1.ReadTraceLogsRequest, v1.ReadTraceLogsResponse](
-			httpClient,
-			baseURL+LogEvidenceServiceReadTraceLogsProcedure,
-			connect.WithSchema(logEvidenceServiceMethods.ByName("ReadTraceLogs")),
-			connect.WithClientOptions(opts...),
-		),
 		listKubernetesEvents: connect.NewClient[v1.ListKubernetesEventsRequest, v1.ListKubernetesEventsResponse](
 			httpClient,
 			baseURL+LogEvidenceServiceListKubernetesEventsProcedure,
@@ -397,13 +386,7 @@ func NewLogEvidenceServiceClient(httpClient connect.HTTPClient, baseURL string, 
 
 // logEvidenceServiceClient implements LogEvidenceServiceClient.
 type logEvidenceServiceClient struct {
-	readTraceLogs        *connect.Client[v1.ReadTraceLogsRequest, v1.ReadTraceLogsResponse]
 	listKubernetesEvents *connect.Client[v1.ListKubernetesEventsRequest, v1.ListKubernetesEventsResponse]
-}
-
-// ReadTraceLogs calls triflow.evidence.v1.LogEvidenceService.ReadTraceLogs.
-func (c *logEvidenceServiceClient) ReadTraceLogs(ctx context.Context, req *connect.Request[v1.ReadTraceLogsRequest]) (*connect.Response[v1.ReadTraceLogsResponse], error) {
-	return c.readTraceLogs.CallUnary(ctx, req)
 }
 
 // ListKubernetesEvents calls triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents.
@@ -414,8 +397,6 @@ func (c *logEvidenceServiceClient) ListKubernetesEvents(ctx context.Context, req
 // LogEvidenceServiceHandler is an implementation of the triflow.evidence.v1.LogEvidenceService
 // service.
 type LogEvidenceServiceHandler interface {
-	// ReadTraceLogs returns the templates that traces logged.
-	ReadTraceLogs(context.Context, *connect.Request[v1.ReadTraceLogsRequest]) (*connect.Response[v1.ReadTraceLogsResponse], error)
 	// ListKubernetesEvents returns the events sent by the k8sevents and k8sobjects receivers, and the
 	// reports of the watcher.
 	ListKubernetesEvents(context.Context, *connect.Request[v1.ListKubernetesEventsRequest]) (*connect.Response[v1.ListKubernetesEventsResponse], error)
@@ -428,12 +409,6 @@ type LogEvidenceServiceHandler interface {
 // and JSON codecs. They also support gzip compression.
 func NewLogEvidenceServiceHandler(svc LogEvidenceServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
 	logEvidenceServiceMethods := v1.File_triflow_evidence_v1_evidence_proto.Services().ByName("LogEvidenceService").Methods()
-	logEvidenceServiceReadTraceLogsHandler := connect.NewUnaryHandler(
-		LogEvidenceServiceReadTraceLogsProcedure,
-		svc.ReadTraceLogs,
-		connect.WithSchema(logEvidenceServiceMethods.ByName("ReadTraceLogs")),
-		connect.WithHandlerOptions(opts...),
-	)
 	logEvidenceServiceListKubernetesEventsHandler := connect.NewUnaryHandler(
 		LogEvidenceServiceListKubernetesEventsProcedure,
 		svc.ListKubernetesEvents,
@@ -442,8 +417,6 @@ func NewLogEvidenceServiceHandler(svc LogEvidenceServiceHandler, opts ...connect
 	)
 	return "/triflow.evidence.v1.LogEvidenceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case LogEvidenceServiceReadTraceLogsProcedure:
-			logEvidenceServiceReadTraceLogsHandler.ServeHTTP(w, r)
 		case LogEvidenceServiceListKubernetesEventsProcedure:
 			logEvidenceServiceListKubernetesEventsHandler.ServeHTTP(w, r)
 		default:
@@ -454,10 +427,6 @@ func NewLogEvidenceServiceHandler(svc LogEvidenceServiceHandler, opts ...connect
 
 // UnimplementedLogEvidenceServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedLogEvidenceServiceHandler struct{}
-
-func (UnimplementedLogEvidenceServiceHandler) ReadTraceLogs(context.Context, *connect.Request[v1.ReadTraceLogsRequest]) (*connect.Response[v1.ReadTraceLogsResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.LogEvidenceService.ReadTraceLogs is not implemented"))
-}
 
 func (UnimplementedLogEvidenceServiceHandler) ListKubernetesEvents(context.Context, *connect.Request[v1.ListKubernetesEventsRequest]) (*connect.Response[v1.ListKubernetesEventsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents is not implemented"))
