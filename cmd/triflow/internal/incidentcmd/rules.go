@@ -75,6 +75,9 @@ func (c applyRulesCmd) Run(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return fmt.Errorf("update rules: %w", err)
 	}
+
+	cli.Warn(k.Stderr, resp.Msg.GetWarnings()...)
+
 	return c.Write(k.Stdout, resp.Msg, formatRules(update.GetRules()))
 }
 

@@ -40,7 +40,7 @@ func (srv *server) UpdateRules(ctx context.Context, in *diagnosisv1.UpdateRulesR
 	if err != nil {
 		return nil, writeError(err)
 	}
-	return &diagnosisv1.UpdateRulesResponse{Etag: list.ETag()}, nil
+	return &diagnosisv1.UpdateRulesResponse{Etag: list.ETag(), Warnings: list.Warnings()}, nil
 }
 
 func (srv *server) PreviewRules(ctx context.Context, in *diagnosisv1.PreviewRulesRequest) (*diagnosisv1.PreviewRulesResponse, error) {

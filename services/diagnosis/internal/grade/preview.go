@@ -62,7 +62,7 @@ func (p *Preview) Add(record *diagnosisv1.IncidentRecord) {
 
 // Result returns the effects in the order in which their records were added.
 func (p *Preview) Result() *diagnosisv1.PreviewRulesResponse {
-	out := &diagnosisv1.PreviewRulesResponse{Effects: p.effects, ComparedIncidents: p.compared}
+	out := &diagnosisv1.PreviewRulesResponse{Effects: p.effects, ComparedIncidents: p.compared, Warnings: p.proposed.Warnings()}
 	if p.skipped > 0 {
 		const format = "%d of %d incidents cannot be compared, because an earlier version stored them without their operations."
 		out.Warnings = append(out.Warnings, fmt.Sprintf(format, p.skipped, p.skipped+p.compared))
