@@ -36,7 +36,6 @@ type Incidents struct {
 	Note     noteIncidentCmd    `cmd:"" help:"Add a note, which later incidents with the same cause show."`
 	Mark     markIncidentCmd    `cmd:"" help:"Mark an incident as a false alarm or a duplicate, or remove the mark."`
 	Export   exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
-	Diagnose DiagnoseRange      `cmd:"" hidden:"" help:"Diagnose a service and time range, whether or not it has an incident."`
 }
 
 type listIncidentsCmd struct {
@@ -179,18 +178,6 @@ type DiagnoseRange struct {
 // Request returns the request that the flags describe.
 func (c DiagnoseRange) Request() *diagnosisv1.DiagnoseRequest {
 	return &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End)}
-}
-
-// Run prints the diagnosis.
-func (c DiagnoseRange) Run(ctx context.Context, out io.Writer) error {
-	printer := Printer{OutputFlags: c.OutputFlags}
-
-	result, err := c.Diagnose(ctx, c.Diagnosis(), c.Assembly(), printer)
-	if err != nil {
-		return err
-	}
-
-	return printer.Print(ctx, out, result)
 }
 
 // Diagnose returns the diagnosis for a printer. Its text ends with the instrumentation gaps, other than those of ignoredRules.

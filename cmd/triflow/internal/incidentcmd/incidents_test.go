@@ -40,7 +40,6 @@ func TestIncidentAndChangeRequests(t *testing.T) {
 		"incidents --state open --service cart":           `{"state": "INCIDENT_STATE_OPEN", "service": "cart"}`,
 		"incidents confirm i1 --comment yes":              `{"id": "i1", "comment": "yes"}`,
 		"incidents correct i1 --service db --type cpu":    `{"id": "i1", "service": "db", "faultType": "cpu"}`,
-		"incidents diagnose --start 2026-01-02T10:00:00Z": `{"startTime": "2026-01-02T10:00:00Z"}`,
 		"changes --service cart":                          `{"service": "cart"}`,
 		"changes report deploy cart --version 2":          `{"kind": "CHANGE_KIND_DEPLOY", "service": "cart", "version": "2"}`,
 	} {
