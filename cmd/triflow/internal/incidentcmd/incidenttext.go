@@ -22,6 +22,10 @@ func FormatIncidents(incidents []*diagnosisv1.Incident) string {
 		if f := i.GetFeedback(); f.GetConfirmed() { // the title already names a corrected cause
 			title += "; " + formatFeedback(f)
 		}
+		if environment := i.GetEnvironment(); environment != "" {
+			title = "[" + environment + "] " + title
+		}
+
 		t.Row(i.GetId(), incidentreport.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.Verdict(i), title)
 	}
 	return t.Format("")

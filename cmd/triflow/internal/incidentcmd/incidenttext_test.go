@@ -32,6 +32,11 @@ i1  2026-01-02T10:00:00Z  ongoing   open (historical)  warning   inconclusive (t
 `, FormatIncidents([]*diagnosisv1.Incident{tiedIncident(t)}))
 }
 
+func TestListShowsEnvironment(t *testing.T) {
+	list := FormatIncidents([]*diagnosisv1.Incident{{Title: "cart is failing", Environment: "staging"}})
+	require.Contains(t, list, "[staging] cart is failing")
+}
+
 func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
 	require.Equal(t, `cart is failing
   ID:          i1
