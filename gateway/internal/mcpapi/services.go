@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -22,11 +23,38 @@ const maxServices, maxSectionLines = 80, 15
 // statsRange holds the time arguments of service statistics.
 type statsRange struct {
 	Start string `json:"start,omitempty" jsonschema:"Start of the time range, in RFC 3339 format or such as now-10m. Defaults to 1 minute before the end."`
-	End   string `json:"end,omitempty" jsonschema:"In the format of start. Defaults to now."`
+	End   string `json:"end,omitempty" jsonschema:"In the format of start. Defaults to now, or to the latest telemetry if that is older than an hour."`
+}
+
+// listedFor is the time for which ListServices lists a service after its latest span.
+const listedFor = time.Hour
+
+// parseStatsRange is like parseRange. If both times are empty and all telemetry is old, as in a recording, the range ends with
+// that telemetry, and note says so.
+func (a API) parseStatsRange(ctx context.Context, in statsRange) (start, end *timestamppb.Timestamp, note string, err error) {
+	start, end, err = parseRange(in.Start, in.End, a.Now())
+	if start != nil || end != nil || err != nil {
+		return start, end, "", err
+	}
+
+	// A failed lookup leaves the default range.
+	services, _ := a.Assembly.ListEntities(ctx, &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_SERVICE, PageSize: maxEntities})
+
+	for _, e := range services.GetEntities() {
+		if e.GetLastSeenTime().AsTime().After(end.AsTime()) {
+			end = e.GetLastSeenTime()
+		}
+	}
+
+	if end == nil || a.Now().Sub(end.AsTime()) < listedFor {
+		return nil, nil, "", nil
+	}
+
+	return nil, end, "The statistics end with the latest telemetry, at " + incidentreport.FormatTime(end) + ".\n", nil
 }
 
 func (a API) listServices(ctx context.Context, in statsRange) (string, error) {
-	start, end, err := parseRange(in.Start, in.End, a.Now())
+	start, end, note, err := a.parseStatsRange(ctx, in)
 	if err != nil {
 		return "", err
 	}
@@ -38,7 +66,7 @@ func (a API) listServices(ctx context.Context, in statsRange) (string, error) {
 
 	var b strings.Builder
 	writeSection(&b, "Services", byErrors(out.GetServices()), maxServices, formatService)
-	return cmp.Or(b.String(), noResults), nil
+	return note + cmp.Or(b.String(), noResults), nil
 }
 
 type serviceArguments struct {
@@ -51,7 +79,7 @@ func (a API) getService(ctx context.Context, in serviceArguments) (string, error
 		return "", rpc.InvalidArgument("service", "must not be empty")
 	}
 
-	start, end, err := parseRange(in.Start, in.End, a.Now())
+	start, end, note, err := a.parseStatsRange(ctx, in.statsRange)
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +112,7 @@ func (a API) getService(ctx context.Context, in serviceArguments) (string, error
 	writeSection(&b, "Instances", byErrors(out.GetInstances()), maxSectionLines, func(i *assemblyv1.ServiceInstance) string {
 		return formatRed(cmp.Or(i.GetId(), "unknown"), i.GetRed()) + field("version", i.GetVersion())
 	})
-	return b.String(), nil
+	return note + b.String(), nil
 }
 
 // byErrors sorts items in place by errors and then by requests, most first.

@@ -79,7 +79,8 @@ func (a API) describeUndetected(ctx context.Context, req *assemblyv1.CheckInstru
 
 func formatIncident(i *diagnosisv1.Incident) string {
 	return fmt.Sprintf("id=%s start=%s state=%s severity=%s verdict=%s title=%s", i.GetId(), incidentreport.FormatTime(i.GetStartTime()),
-		incidentreport.EnumWord(i.GetState()), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), quote(i.GetTitle()))
+		incidentreport.EnumWord(i.GetState()), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), quote(i.GetTitle())) +
+		field("environment", i.GetEnvironment())
 }
 
 // reportMarginBytes is reserved for the heading of the plans and for escaping.
@@ -122,6 +123,8 @@ func (a API) diagnose(ctx context.Context, in diagnoseArguments) (string, error)
 		return "", err
 	}
 
+	a.identifyOpenIncident(ctx, out.GetDiagnosis())
+
 	text := incidentreport.Markdown(out.GetDiagnosis())
 	for _, i := range out.GetConcurrent() {
 		text += "\nIndependent fault in the same range: " + quote(i.GetTitle())
@@ -131,6 +134,27 @@ func (a API) diagnose(ctx context.Context, in diagnoseArguments) (string, error)
 		text += a.describeUndetected(ctx, &assemblyv1.CheckInstrumentationRequest{Service: in.Service, StartTime: start, EndTime: end})
 	}
 	return text, nil
+}
+
+// identifyOpenIncident gives a diagnosis the ID of the open incident with the same cause, and removes its end, which is only
+// the end of the time range. A failed lookup changes nothing.
+func (a API) identifyOpenIncident(ctx context.Context, diagnosis *diagnosisv1.Incident) {
+	if len(diagnosis.GetCauses()) == 0 {
+		return
+	}
+
+	open, _ := a.Diagnosis.ListIncidents(ctx, &diagnosisv1.ListIncidentsRequest{
+		State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, StartTime: diagnosis.GetStartTime(), EndTime: diagnosis.GetEndTime(),
+	})
+
+	for _, i := range open.GetIncidents() {
+		if len(i.GetCauses()) > 0 && i.GetCauses()[0].GetServiceId() == diagnosis.GetCauses()[0].GetServiceId() {
+			diagnosis.Id = i.GetId()
+			diagnosis.EndTime = nil
+
+			return
+		}
+	}
 }
 
 type searchArguments struct {

@@ -227,6 +227,47 @@ func TestServiceWithoutTracesHasNoRequestCount(t *testing.T) {
 	require.Contains(t, text, `"web" (no traces)`+"\n")
 }
 
+func TestServicesOfARecordingAreListedAtItsEnd(t *testing.T) {
+	for age, isRecording := range map[time.Duration]bool{time.Minute: false, 48 * time.Hour: true} {
+		latest := timestamppb.New(testTime().Add(-age))
+		earlier := timestamppb.New(latest.AsTime().Add(-2 * time.Hour))
+
+		api, backend := newTestAPI(map[string]any{
+			assemblyv1.AssemblyService_ListEntities_FullMethodName: &assemblyv1.ListEntitiesResponse{
+				Entities: []*assemblyv1.Entity{{LastSeenTime: latest}, {LastSeenTime: earlier}},
+			},
+		})
+
+		text, err := api.listServices(t.Context(), statsRange{})
+		require.NoError(t, err)
+
+		end := backend.request.(*assemblyv1.ListServicesRequest).GetEndTime()
+		require.Equal(t, isRecording, proto.Equal(latest, end))
+		require.Equal(t, isRecording, strings.Contains(text, "end with the latest telemetry"))
+	}
+}
+
+func TestDiagnosisOfAnOpenIncidentHasItsIDAndNoEnd(t *testing.T) {
+	causeIn := func(id string) []*diagnosisv1.Cause { return []*diagnosisv1.Cause{{ServiceId: id}} }
+	now := timestamppb.New(testTime())
+
+	for service, isOpen := range map[string]bool{"payment": true, "checkout": false} {
+		api, _ := newTestAPI(map[string]any{
+			diagnosisv1.DiagnosisService_Diagnose_FullMethodName: &diagnosisv1.DiagnoseResponse{
+				Diagnosis: &diagnosisv1.Incident{StartTime: now, EndTime: now, Causes: causeIn(service)},
+			},
+			diagnosisv1.DiagnosisService_ListIncidents_FullMethodName: &diagnosisv1.ListIncidentsResponse{
+				Incidents: []*diagnosisv1.Incident{{Id: "i1", Causes: causeIn("payment")}},
+			},
+		})
+
+		text, err := api.diagnose(t.Context(), diagnoseArguments{})
+		require.NoError(t, err)
+		require.Equal(t, isOpen, strings.Contains(text, "**Incident:** i1"))
+		require.Equal(t, isOpen, strings.Contains(text, "**End:** ongoing"))
+	}
+}
+
 func TestQueryMetricsWritesCommonLabelsOnce(t *testing.T) {
 	api, backend := newTestAPI(map[string]any{anomalyv1.SeriesService_QueryPrometheus_FullMethodName: &anomalyv1.QueryPrometheusResponse{Data: []byte(`{"result":[
 		{"metric":{"job":"api","pod":"a"},"values":[[1767355170,"NaN"],[1767355200,"0.123456"]]},
