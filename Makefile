@@ -110,7 +110,7 @@ tidy: ## Run go mod tidy in each module
 
 .PHONY: clean
 clean: ## Remove build output but keep installed tools
-	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-virtualclock $(BIN)/simulate $(BIN)/previous-proto $(BIN)/generated
+	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-virtualclock $(BIN)/simulate $(BIN)/triflow-previous $(BIN)/generated
 
 ##### Tests
 
@@ -153,6 +153,14 @@ test-system: conda-packages chserver build $(BIN)/gotestsum ## Run the short tes
 .PHONY: test-integration
 test-integration: apt-packages conda-packages chserver lab-tools build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, lab, tutorial, crash, consensus and model tests (PACKAGES=./test/soak)
 	$(GO_TEST) integration $(PACKAGES)
+
+.PHONY: test-upgrade
+test-upgrade: build ## Upgrade separate services from an earlier commit during a fault (FROM=commit)
+	@test -n "$(FROM)" || { echo 'FROM must be a commit or a tag' >&2; exit 2; }
+	rm -rf $(BIN)/previous && mkdir -p $(BIN)/previous && git archive $(FROM) | tar -x -C $(BIN)/previous
+	$(STATIC_GO) -C $(BIN)/previous build -buildvcs=false -o $(BIN)/triflow-previous ./cmd/triflow
+	rm -rf $(BIN)/previous
+	TRIFLOW_TEST_BINARY=$(BIN)/triflow TRIFLOW_TEST_PREVIOUS_BINARY=$(BIN)/triflow-previous go -C test test -count=1 -v -run RollingUpgrade ./system
 
 # The programs of a node that test-integration does not need.
 NODE          := $(BIN)/node
