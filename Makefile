@@ -15,12 +15,8 @@ LDFLAGS   := -s -w -X main.version=$(VERSION)
 PLUGINS   := $(addprefix $(BIN)/protoc-gen-,go go-grpc connect-go grpc-gateway openapiv2)
 GO_TOOLS  := $(PLUGINS) $(BIN)/actionlint $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
 
-# Each distinct build configuration recompiles all dependencies, which takes minutes. Tests and linters
-# use Go's defaults, and so share their build cache with a plain "go test". Binaries and tools use
-# STATIC_GO, because with cgo, Pebble allocates memory that the memory limit does not count. They are
-# linked without DWARF, so the compiler need not generate it. Collecting the compiler's garbage only near
-# a memory limit saves a fifth of the CPU time. test/harness/program has the same flags.
-STATIC_GO   := GOGC=off GOMEMLIMIT=1GiB GOWORK=off CGO_ENABLED=0 GOFLAGS='$(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false)' go
+# Tests and linters use Go's defaults, and so share their build cache with a plain "go test". Binaries and tools use STATIC_GO.
+STATIC_GO   := $(CURDIR)/tools/static-go
 export PATH := $(CONDA)/bin:$(BIN):$(PATH)
 
 .DEFAULT_GOAL := help
@@ -33,7 +29,12 @@ help: ## List the targets
 ##### Build and run
 
 .PHONY: run
-run: build ## Run all services with the demo shop (DATA=dir keeps the data)
+run: ## Run all services with the demo shop (DATA=dir keeps the data)
+	@echo '[1/3] Building the web UI. The first time, this installs its npm packages, and takes up to a minute.'
+	@$(MAKE) --silent web
+	@echo '[2/3] Compiling Triflow. The first time, this downloads its Go modules, and takes 3 to 6 minutes on two cores.'
+	@start=$$(date +%s); $(MAKE) --silent --old-file=web build && \
+		echo "[3/3] Compiled in $$(($$(date +%s) - start)) s. Starting Triflow with the demo shop; Ctrl-C stops it."
 	@exec $(BIN)/triflow all --demo $(if $(DATA),--data "$(DATA)")
 
 .PHONY: run-cluster
@@ -62,7 +63,7 @@ build-virtualclock: ## Build .bin/triflow-virtualclock, whose timers take no tim
 
 .PHONY: web
 web: $(WEB_DEPS) ## Build the web UI
-	npm --prefix $(WEB) run build
+	npm --prefix $(WEB) run --silent build -- --logLevel warn
 
 # binaries PLATFORMS returns the paths of the release binaries.
 binaries = $(addprefix dist/triflow-$(VERSION)-,$(subst /,-,$(1)))

@@ -15,14 +15,14 @@ func Build(ctx context.Context, root, out string) error {
 	if prebuilt := os.Getenv("TRIFLOW_TEST_BINARY"); prebuilt != "" {
 		return os.Symlink(prebuilt, out)
 	}
-	// Use the Makefile's build configuration to share its cache.
-	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", out}
+
+	args := []string{"build", "-ldflags=-s -w", "-o", out}
 	if HasWebUI(root) {
 		args = append(args, "-tags", "web")
 	}
 
-	cmd := exec.CommandContext(ctx, "go", append(args, "./cmd/triflow")...)
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0")
+	cmd := exec.CommandContext(ctx, "tools/static-go", append(args, "./cmd/triflow")...)
+	cmd.Dir = root
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build triflow: %w\n%s", err, output)
 	}
