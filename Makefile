@@ -71,15 +71,37 @@ binaries = $(addprefix dist/triflow-$(VERSION)-,$(subst /,-,$(1)))
 dist/triflow-$(VERSION)-%: web
 	GOOS=$(firstword $(subst -, ,$*)) GOARCH=$(lastword $(subst -, ,$*)) $(STATIC_GO) build -tags web -ldflags '$(LDFLAGS)' -o $@ ./cmd/triflow
 
+RELEASE := dist/release
+
+# The archives have fixed owners and times, so that the same commit gives the same checksums.
+TAR = tar --sort=name --owner=0 --group=0 --numeric-owner --mtime=@$$(git log -1 --format=%ct)
+
 .PHONY: release
-release: $(call binaries,$(PLATFORMS)) ## Build binaries and checksums for all platforms into dist/
-	cd dist && sha256sum $(^F) > SHA256SUMS
+release: $(call binaries,$(PLATFORMS)) image chart $(BIN)/cyclonedx-gomod ## Build archives, SBOMs, the image, the chart and checksums into dist/release (needs GNU tar and helm; publishes nothing)
+	rm -rf $(RELEASE) dist/archive && mkdir -p $(RELEASE)
+	npm --prefix $(WEB) sbom --omit dev --sbom-format cyclonedx >$(RELEASE)/triflow-$(VERSION)-web.cdx.json
+	@set -e; for binary in $(call binaries,$(PLATFORMS)); do \
+		name=$${binary#dist/}; dir=dist/archive/$$name; echo "archive $$name"; \
+		mkdir -p $$dir/examples; \
+		cp $$binary $$dir/triflow; \
+		cp -R LICENSE tools/release/README.md dist/licenses $$dir; \
+		cp -R test/lab/recordings/flowable $$dir/examples; \
+		$(TAR) -C dist/archive -czf $(RELEASE)/$$name.tar.gz $$name; \
+		$(BIN)/cyclonedx-gomod bin -json -std -licenses -noserial -notimestamp -version $(VERSION) -output $(RELEASE)/$$name.cdx.json $$binary; \
+	done
+	$(TAR) -C dist/image -cf $(RELEASE)/triflow-$(VERSION)-image.oci.tar .
+	cp dist/triflow-$(CHART_VERSION).tgz $(RELEASE)
+	cd $(RELEASE) && sha256sum triflow-* >SHA256SUMS
+
+.PHONY: licenses
+licenses: web $(BIN)/go-licenses ## Collect the licenses of everything in the binaries into dist/licenses
+	tools/release/licenses.sh dist/licenses $(PLATFORMS)
 
 .PHONY: image
-image: $(call binaries,$(filter linux/%,$(PLATFORMS))) ## Build the multi-architecture image into dist/, without Docker (IMAGE=registry/name PUSH=1)
+image: $(call binaries,$(filter linux/%,$(PLATFORMS))) licenses ## Build the multi-architecture image into dist/, without Docker (IMAGE=registry/name PUSH=1)
 	@rm -rf dist/image
 	$(STATIC_GO) -C tools/image run . $(if $(PUSH),-push,-layout $(CURDIR)/dist/image -archive $(CURDIR)/dist/image.tar) \
-		-source '$(SOURCE)' $(IMAGE):$(VERSION) $(abspath $^)
+		-licenses $(CURDIR)/dist/licenses -source '$(SOURCE)' $(IMAGE):$(VERSION) $(abspath $(filter dist/%,$^))
 
 # Helm requires a semantic version, which a commit without a tag does not have.
 CHART_VERSION := $(if $(filter v%,$(VERSION)),$(VERSION:v%=%),0.0.0-g$(VERSION))
@@ -307,6 +329,10 @@ $(GO_TOOLS): tools/go.mod tools/go.sum
 
 $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
 	$(STATIC_GO) -C tools/golangci build -o $@ tool
+	@touch $@
+
+$(BIN)/cyclonedx-gomod $(BIN)/go-licenses: tools/release/go.mod tools/release/go.sum
+	$(STATIC_GO) -C tools/release build -o $@ $$(GOWORK=off go -C tools/release list tool | grep '/$(@F)')
 	@touch $@
 
 .PHONY: otelcol

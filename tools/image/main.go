@@ -3,7 +3,7 @@
 //
 // Usage:
 //
-//	image [-archive FILE] [-layout DIR] [-push] [-source URL] NAME:TAG BINARY...
+//	image [-archive FILE] [-layout DIR] [-licenses DIR] [-push] [-source URL] NAME:TAG BINARY...
 package main
 
 import (
@@ -15,6 +15,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"runtime"
 	"slices"
@@ -38,14 +39,15 @@ const (
 )
 
 type options struct {
-	archive, layout, source string
-	push                    bool
+	archive, layout, licenses, source string
+	push                              bool
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.archive, "archive", "", "Write the image for this machine's architecture to a `file` for docker load or kind load.")
 	flag.StringVar(&o.layout, "layout", "", "Write all architectures to an OCI image layout in this `directory`.")
+	flag.StringVar(&o.licenses, "licenses", "", "Copy this `directory` to /licenses.")
 	flag.BoolVar(&o.push, "push", false, "Push all architectures, with the credentials of docker login.")
 	flag.StringVar(&o.source, "source", "", "`URL` of the source repository.")
 	flag.Parse()
@@ -71,7 +73,7 @@ func run(ctx context.Context, o options, args []string) error {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	images := make(map[string]v1.Image)
 	for _, binary := range args[1:] {
-		image, arch, err := build(binary, tag.TagStr(), o.source)
+		image, arch, err := build(binary, tag.TagStr(), o)
 		if err != nil {
 			return fmt.Errorf("build image of %s: %w", binary, err)
 		}
@@ -112,8 +114,8 @@ func run(ctx context.Context, o options, args []string) error {
 	return err
 }
 
-// build returns an image that contains only the binary, which includes CA roots, and /data.
-func build(binary, version, source string) (image v1.Image, arch string, err error) {
+// build returns an image that contains only the binary, which includes CA roots, /data and the licenses.
+func build(binary, version string, o options) (image v1.Image, arch string, err error) {
 	program, err := os.ReadFile(binary)
 	if err != nil {
 		return nil, "", err
@@ -122,14 +124,14 @@ func build(binary, version, source string) (image v1.Image, arch string, err err
 		return nil, "", err
 	}
 
-	layer, err := newLayer(program)
+	layer, err := newLayer(program, o.licenses)
 	if err != nil {
 		return nil, "", err
 	}
 
 	labels := map[string]string{"org.opencontainers.image.version": version, "org.opencontainers.image.licenses": "Apache-2.0"}
-	if source != "" {
-		labels["org.opencontainers.image.source"] = source
+	if o.source != "" {
+		labels["org.opencontainers.image.source"] = o.source
 	}
 
 	image = mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
@@ -171,7 +173,7 @@ func architecture(program []byte) (string, error) {
 	return arch, nil
 }
 
-func newLayer(program []byte) (v1.Layer, error) {
+func newLayer(program []byte, licenses string) (v1.Layer, error) {
 	var files bytes.Buffer
 	w := tar.NewWriter(&files)
 	// A new volume inherits the owner of /data.
@@ -184,10 +186,36 @@ func newLayer(program []byte) (v1.Layer, error) {
 	if _, err := w.Write(program); err != nil {
 		return nil, err
 	}
+	if licenses != "" {
+		if err := addLicenses(w, os.DirFS(licenses)); err != nil {
+			return nil, fmt.Errorf("add %s: %w", licenses, err)
+		}
+	}
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
 
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files.Bytes())), nil }
 	return tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
+}
+
+// addLicenses copies files to /licenses. Unlike tar.Writer.AddFS, it omits their times and owners, which would change the digest.
+func addLicenses(w *tar.Writer, files fs.FS) error {
+	return fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+
+		text, err := fs.ReadFile(files, name)
+		if err != nil {
+			return err
+		}
+		if err := w.WriteHeader(&tar.Header{Name: "licenses/" + name, Mode: 0o644, Size: int64(len(text))}); err != nil {
+			return err
+		}
+
+		_, err = w.Write(text)
+
+		return err
+	})
 }

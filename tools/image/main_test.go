@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"testing/fstest"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
@@ -65,6 +66,10 @@ func checkImage(t *testing.T, image v1.Image, arch, program string) {
 	want, err := os.ReadFile(program)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
+
+	license, err := files.Next()
+	require.NoError(t, err)
+	require.Equal(t, "licenses/raft/LICENSE", license.Name)
 }
 
 func TestImageHasEachArchitecture(t *testing.T) {
@@ -78,7 +83,15 @@ func TestImageHasEachArchitecture(t *testing.T) {
 	programs := map[string]string{"amd64": writeProgram(t, elf.EM_X86_64, elf.PT_LOAD), "arm64": writeProgram(t, elf.EM_AARCH64, elf.PT_LOAD)}
 	args := []string{tag.String(), programs["amd64"], programs["arm64"]}
 
-	require.NoError(t, run(t.Context(), options{push: true}, args))
+	// Each copy has other modification times.
+	newLicenses := func() string {
+		dir := t.TempDir()
+		require.NoError(t, os.CopyFS(dir, fstest.MapFS{"raft/LICENSE": {Data: []byte("text")}}))
+
+		return dir
+	}
+
+	require.NoError(t, run(t.Context(), options{push: true, licenses: newLicenses()}, args))
 
 	index, err := remote.Index(tag)
 	require.NoError(t, err)
@@ -90,7 +103,7 @@ func TestImageHasEachArchitecture(t *testing.T) {
 		checkImage(t, image, arch, program)
 	}
 
-	files := options{archive: filepath.Join(t.TempDir(), "image.tar"), layout: t.TempDir()}
+	files := options{archive: filepath.Join(t.TempDir(), "image.tar"), layout: t.TempDir(), licenses: newLicenses()}
 	require.NoError(t, run(t.Context(), files, args))
 	image, err := tarball.ImageFromPath(files.archive, &tag)
 	require.NoError(t, err)

@@ -1,0 +1,45 @@
+#!/bin/sh
+# Usage: tools/release/licenses.sh DIRECTORY OS/ARCH...
+#
+# Collects the licenses and notices of all code in the binaries. It fails for a license that is unknown or that
+# forbids distribution. Called by "make licenses".
+set -eu
+out=$1
+shift
+
+# If go-licenses v2.0.1 was built with -trimpath and GOROOT is not set, it takes every package for a part
+# of the standard library, and succeeds without any result. See findings/go-licenses-trimpath.sh.
+GOROOT=$(go env GOROOT)
+export GOROOT GOWORK=off CGO_ENABLED=0
+
+# go-licenses does not know the license of this module, MIT-0.
+unrecognized=github.com/segmentio/asm
+
+rm -rf "$out"
+mkdir -p "$out/go" "$out/web" "$out/$unrecognized"
+
+for platform; do
+	GOOS=${platform%/*} GOARCH=${platform#*/} go-licenses save ./cmd/triflow --save_path "$out.part" --force \
+		--ignore "github.com/triflow/triflow,$unrecognized" --logtostderr=false --log_file=/dev/null --stderrthreshold=ERROR
+
+	# For the Mozilla Public License it saves all source files. The README says where these are published.
+	find "$out.part" -type f ! -iname 'LICEN[CS]E*' ! -iname 'NOTICE*' ! -iname 'COPYING*' -delete
+	find "$out.part" -type d -empty -delete
+	cp -Rf "$out.part/." "$out"
+	rm -rf "$out.part"
+done
+
+cp "$(go list -m -f '{{.Dir}}' $unrecognized)/LICENSE" "$out/$unrecognized"
+cp "$GOROOT/LICENSE" "$out/go"
+cp gateway/web/dist/.vite/license.md "$out/web"
+cp LICENSE "$out"
+chmod -R u+w "$out"
+
+cat >"$out/README" <<'TEXT'
+LICENSE is the license of Triflow. The directories have the licenses and notices of the Go runtime (go), of
+the packages in the web UI (web), and of each Go module. All of these are used without changes.
+
+Some modules, such as github.com/hashicorp/raft, are under the Mozilla Public License 2.0. To get the source
+code of a module, find its version in the SBOM or with "go version -m triflow", and run
+"go mod download MODULE@VERSION".
+TEXT
