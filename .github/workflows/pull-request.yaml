@@ -1,10 +1,11 @@
-# Checks pull requests and the main branch. Each job is one suite of .ci/suites.
+# Checks pull requests, the main branch and releases. Each job is one suite of .ci/suites.
 name: Pull request
 
 on:
   pull_request:
   push:
     branches: [main]
+  workflow_call:
 
 permissions:
   contents: read
@@ -27,6 +28,7 @@ jobs:
       matrix:
         suite: [test, lint, replay, race, services, endtoend, consensus, faults, lab, deploy]
     env:
+      # A new tag has no earlier commit, so all suites run.
       BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     defaults:
       run:
