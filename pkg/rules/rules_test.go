@@ -64,14 +64,14 @@ func TestWarningsNameSettingsThatNeverApply(t *testing.T) {
 	const importance = "The importance of rule 2 never applies, because rule 1 sets it first. Put the more specific rule first."
 
 	for text, want := range map[string][]string{
-		`[{importance: low}, {route: /pay, importance: critical, team: pay}]`:          {importance},
+		`[{importance: low}, {route: /pay, importance: critical, team: pay}]`:            {importance},
 		`[{service: "shop-*", importance: low}, {service: "shop-a*", importance: high}]`: {importance},
-		`[{route: /pay, importance: low}, {route: POST /pay, importance: high}]`:       {importance},
-		`[{log: "*full*", importance: low}, {log: "*disk full*", importance: high}]`:   {importance},
-		`[{route: /pay, importance: critical}, {importance: low}]`:                     nil,
-		`[{service: shop, importance: low}, {service: "shop*", importance: high}]`:     nil,
-		`[{team: platform}, {route: /pay, importance: critical}]`:                      nil,
-		`[{importance: low}, {log: "*disk full*", importance: high}]`:                  nil,
+		`[{route: /pay, importance: low}, {route: POST /pay, importance: high}]`:         {importance},
+		`[{log: "*full*", importance: low}, {log: "*disk full*", importance: high}]`:     {importance},
+		`[{route: /pay, importance: critical}, {importance: low}]`:                       nil,
+		`[{service: shop, importance: low}, {service: "shop*", importance: high}]`:       nil,
+		`[{team: platform}, {route: /pay, importance: critical}]`:                        nil,
+		`[{importance: low}, {log: "*disk full*", importance: high}]`:                    nil,
 	} {
 		list, _, err := Parse([]byte("rules: " + text))
 		require.NoError(t, err)

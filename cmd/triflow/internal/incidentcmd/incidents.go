@@ -25,17 +25,17 @@ import (
 
 // Incidents holds the incident commands. Without a subcommand, it lists incidents.
 type Incidents struct {
-	List     listIncidentsCmd   `cmd:"" default:"withargs" help:"List incidents, latest first (default)."`
-	Show     showIncidentCmd    `cmd:"" help:"Print the cause, evidence, timeline and plans of an incident."`
-	Ack      ackIncidentCmd     `cmd:"" help:"Acknowledge an open incident."`
-	Resolve  resolveIncidentCmd `cmd:"" help:"Resolve an incident, even if its symptoms continue."`
-	Confirm  confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
-	Correct  correctIncidentCmd `cmd:"" help:"Record the actual cause of an incident."`
-	Ask      askIncidentCmd     `cmd:"" help:"Ask the server's language model for a second opinion on an incident."`
-	Prompt   promptIncidentCmd  `cmd:"" help:"Print the text that a language model would be sent about an incident."`
-	Note     noteIncidentCmd    `cmd:"" help:"Add a note, which later incidents with the same cause show."`
-	Mark     markIncidentCmd    `cmd:"" help:"Mark an incident as a false alarm or a duplicate, or remove the mark."`
-	Export   exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
+	List    listIncidentsCmd   `cmd:"" default:"withargs" help:"List incidents, latest first (default)."`
+	Show    showIncidentCmd    `cmd:"" help:"Print the cause, evidence, timeline and plans of an incident."`
+	Ack     ackIncidentCmd     `cmd:"" help:"Acknowledge an open incident."`
+	Resolve resolveIncidentCmd `cmd:"" help:"Resolve an incident, even if its symptoms continue."`
+	Confirm confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
+	Correct correctIncidentCmd `cmd:"" help:"Record the actual cause of an incident."`
+	Ask     askIncidentCmd     `cmd:"" help:"Ask the server's language model for a second opinion on an incident."`
+	Prompt  promptIncidentCmd  `cmd:"" help:"Print the text that a language model would be sent about an incident."`
+	Note    noteIncidentCmd    `cmd:"" help:"Add a note, which later incidents with the same cause show."`
+	Mark    markIncidentCmd    `cmd:"" help:"Mark an incident as a false alarm or a duplicate, or remove the mark."`
+	Export  exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
 }
 
 type listIncidentsCmd struct {

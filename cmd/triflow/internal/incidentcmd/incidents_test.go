@@ -36,12 +36,12 @@ func runAgainst(t *testing.T, args string, handle func(request proto.Message) co
 
 func TestIncidentAndChangeRequests(t *testing.T) {
 	for args, want := range map[string]string{
-		"incidents":                                       `{}`,
-		"incidents --state open --service cart":           `{"state": "INCIDENT_STATE_OPEN", "service": "cart"}`,
-		"incidents confirm i1 --comment yes":              `{"id": "i1", "comment": "yes"}`,
-		"incidents correct i1 --service db --type cpu":    `{"id": "i1", "service": "db", "faultType": "cpu"}`,
-		"changes --service cart":                          `{"service": "cart"}`,
-		"changes report deploy cart --version 2":          `{"kind": "CHANGE_KIND_DEPLOY", "service": "cart", "version": "2"}`,
+		"incidents":                                    `{}`,
+		"incidents --state open --service cart":        `{"state": "INCIDENT_STATE_OPEN", "service": "cart"}`,
+		"incidents confirm i1 --comment yes":           `{"id": "i1", "comment": "yes"}`,
+		"incidents correct i1 --service db --type cpu": `{"id": "i1", "service": "db", "faultType": "cpu"}`,
+		"changes --service cart":                       `{"service": "cart"}`,
+		"changes report deploy cart --version 2":       `{"kind": "CHANGE_KIND_DEPLOY", "service": "cart", "version": "2"}`,
 	} {
 		requests := make(chan string, 4)
 		runAgainst(t, args, func(request proto.Message) connect.AnyResponse {
