@@ -83,6 +83,9 @@ func install(t *testing.T, namespaces []string) *cluster {
 			"TRIFLOW_INGESTION_ROUTES":      "/etc/routes/routes.yaml",
 			"TRIFLOW_NOTIFY_WEBHOOK":        c.sink.webhookURL + "#min-severity=info",
 			"TRIFLOW_NOTIFY_WEBHOOK_SECRET": "the signatures are not checked by this test",
+
+			// The scenarios together approve more plans than the default allows.
+			"TRIFLOW_REMEDIATION_MAX_RUNS_PER_HOUR": "100",
 		},
 		"extraVolumes":      []any{map[string]any{"name": "routes", "configMap": map[string]string{"name": "routes"}}},
 		"extraVolumeMounts": []any{map[string]string{"name": "routes", "mountPath": "/etc/routes"}},
