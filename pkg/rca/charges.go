@@ -184,7 +184,8 @@ func (c *collector) timeFacts(share share, charge *evidence.Charge) []*fact.Fact
 
 	var inAddedCalls float64
 
-	if charge.Client != "" && calls > max(2*usualCalls, usualCalls+1)*requests {
+	client := clientOf(share, charge)
+	if client != "" && calls > max(2*usualCalls, usualCalls+1)*requests {
 		inAddedCalls = min(added, (calls-usualCalls*requests)*usualSeconds)
 	}
 
@@ -201,11 +202,31 @@ func (c *collector) timeFacts(share share, charge *evidence.Charge) []*fact.Fact
 	}
 
 	more := c.newCharge(share, charge, fact.MoreCalls)
+	more.Entity = client
 	more.Harm = inAddedCalls * perSecond
 	more.Text = fmt.Sprintf("Each request to %s leads to %.1f calls from %s to %s instead of %.1f.",
-		share.Entry.Name(), calls/requests, entity.ServiceName(charge.Client), entity.ServiceName(charge.Owner), usualCalls)
+		share.Entry.Name(), calls/requests, entity.ServiceName(client), entity.ServiceName(charge.Owner), usualCalls)
 
 	return []*fact.Fact{slower, more}
+}
+
+// clientOf returns the client of a charge. For the own work of a service, that is its only caller in the entry, or "".
+func clientOf(share share, charge *evidence.Charge) (client string) {
+	if charge.Part != evidence.PartSelf {
+		return charge.Client
+	}
+
+	for _, other := range share.Entry.Charges {
+		switch {
+		case other.Owner != charge.Owner, other.Client == "", other.Part == evidence.PartQueue:
+		case client != "" && client != other.Client:
+			return ""
+		default:
+			client = other.Client
+		}
+	}
+
+	return client
 }
 
 // placeOf returns a noun phrase for the work in a charge.
