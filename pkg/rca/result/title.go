@@ -1,6 +1,7 @@
 package result
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/facts/summary"
@@ -24,12 +25,16 @@ func WithoutQuote(text string) string {
 	return before
 }
 
+// goImportPath matches the start of an error of the Go SDK, whose type has a whole import path. That would fill the title.
+var goImportPath = regexp.MustCompile(`^\*?[\w-]+(?:\.[\w-]+)+/(?:[\w.-]+/)*(\w+\.\w+: )`)
+
 // ForDisplay returns a title whose error message is masked, and shortened to one line.
 func ForDisplay(title string, mask func(string) string) string {
 	const maxQuoteBytes = 80
 
 	before, message, _ := strings.Cut(title, quoteSeparator)
 	message = strings.Join(strings.Fields(mask(strings.TrimSuffix(message, `"`))), " ")
+	message = goImportPath.ReplaceAllString(message, "$1")
 
 	return WithQuote(before, summary.Shorten(message, maxQuoteBytes))
 }
