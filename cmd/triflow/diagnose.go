@@ -204,10 +204,6 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 			return err
 		}
 
-		// Closing the terminal must delete the telemetry and the token too.
-		ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
-		defer stop()
-
 		return offline.OpenUI(ctx, client, offline.ResultPage(c.matching(incidents), in.Extent()), limitations, k.Stderr)
 	})
 	return errors.Join(err, printResult())

@@ -31,9 +31,20 @@ const (
 
 // Run parses args into the Kong grammar, runs the selected command and returns the exit code. Flags
 // may precede the name of their command. The Run method of a command may take a context.Context, a
-// *kong.Context and standard output as an io.Writer. SIGINT and SIGTERM cancel the context.
+// *kong.Context and standard output as an io.Writer. SIGINT, SIGTERM and SIGHUP cancel the context.
 func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.Option) int {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx := context.Background()
+
+	// Closing the terminal must delete temporary data too, unless nohup is to keep the process running.
+	// It can send SIGHUP twice, so the handler remains until the end.
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second Ctrl-C exits immediately
 

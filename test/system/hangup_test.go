@@ -1,0 +1,32 @@
+package system
+
+import (
+	"os/signal"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestClosingTheTerminalRemovesTemporaryData(t *testing.T) {
+	t.Parallel()
+	if signal.Ignored(syscall.SIGHUP) {
+		t.Skip("Triflow would inherit that SIGHUP is ignored")
+	}
+
+	p := startAll(t, "").gateway
+	data := p.match(`Data +(\S+) \(temporary`)[0]
+	require.DirExists(t, data)
+
+	require.NoError(t, p.cmd.Process.Signal(syscall.SIGHUP))
+
+	select {
+	case <-p.exited:
+	case <-time.After(shutdownTimeout):
+		require.Fail(t, "shutdown timed out")
+	}
+
+	require.NoError(t, p.err)
+	require.NoDirExists(t, data)
+}
