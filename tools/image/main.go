@@ -114,7 +114,7 @@ func run(ctx context.Context, o options, args []string) error {
 	return err
 }
 
-// build returns an image that contains only the binary, which includes CA roots, /data and the licenses.
+// build returns an image that contains only the binary, which includes CA roots, /data, /tmp and the licenses.
 func build(binary, version string, o options) (image v1.Image, arch string, err error) {
 	program, err := os.ReadFile(binary)
 	if err != nil {
@@ -178,6 +178,10 @@ func newLayer(program []byte, licenses string) (v1.Layer, error) {
 	w := tar.NewWriter(&files)
 	// A new volume inherits the owner of /data.
 	if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "data/", Mode: 0o755, Uid: user, Gid: user}); err != nil {
+		return nil, err
+	}
+	// Without --data, the demo and "triflow diagnose" use a temporary directory.
+	if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "tmp/", Mode: 0o1777}); err != nil {
 		return nil, err
 	}
 	if err := w.WriteHeader(&tar.Header{Name: "triflow", Mode: 0o755, Size: int64(len(program))}); err != nil {

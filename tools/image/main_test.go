@@ -56,6 +56,11 @@ func checkImage(t *testing.T, image v1.Image, arch, program string) {
 	require.Equal(t, "data", filepath.Clean(data.Name))
 	require.Equal(t, user, data.Uid, "/data must be writable")
 
+	tmp, err := files.Next()
+	require.NoError(t, err)
+	require.Equal(t, "tmp", filepath.Clean(tmp.Name))
+	require.EqualValues(t, 0o1777, tmp.Mode)
+
 	entrypoint, err := files.Next()
 	require.NoError(t, err)
 	require.Equal(t, config.Config.Entrypoint, []string{"/" + entrypoint.Name})
