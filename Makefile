@@ -79,7 +79,7 @@ TAR = tar --sort=name --owner=0 --group=0 --numeric-owner --mtime=@$$(git log -1
 .PHONY: release
 release: $(call binaries,$(PLATFORMS)) image chart $(BIN)/cyclonedx-gomod ## Build archives, SBOMs, the image, the chart and checksums into dist/release (needs GNU tar and helm; publishes nothing)
 	rm -rf $(RELEASE) dist/archive && mkdir -p $(RELEASE)
-	npm --prefix $(WEB) sbom --omit dev --sbom-format cyclonedx >$(RELEASE)/triflow-$(VERSION)-web.cdx.json
+	tools/release/web-sbom.sh >$(RELEASE)/triflow-$(VERSION)-web.cdx.json
 	@set -e; for binary in $(call binaries,$(PLATFORMS)); do \
 		name=$${binary#dist/}; dir=dist/archive/$$name; echo "archive $$name"; \
 		mkdir -p $$dir/examples; \
@@ -87,7 +87,7 @@ release: $(call binaries,$(PLATFORMS)) image chart $(BIN)/cyclonedx-gomod ## Bui
 		cp -R LICENSE tools/release/README.md dist/licenses $$dir; \
 		cp -R test/lab/recordings/flowable $$dir/examples; \
 		$(TAR) -C dist/archive -czf $(RELEASE)/$$name.tar.gz $$name; \
-		$(BIN)/cyclonedx-gomod bin -json -std -licenses -noserial -notimestamp -version $(VERSION) -output $(RELEASE)/$$name.cdx.json $$binary; \
+		$(BIN)/cyclonedx-gomod bin -json -std -noserial -notimestamp -version $(VERSION) -output $(RELEASE)/$$name.cdx.json $$binary; \
 	done
 	$(TAR) -C dist/image -cf $(RELEASE)/triflow-$(VERSION)-image.oci.tar .
 	cp dist/triflow-$(CHART_VERSION).tgz $(RELEASE)

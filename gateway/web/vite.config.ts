@@ -10,8 +10,6 @@ export default defineConfig({
     // The Content Security Policy allows only same-origin files, so do not inline assets.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
-    // Releases include dist/.vite/license.md, which has the licenses of the bundled packages.
-    license: true,
   },
   server: { host: "127.0.0.1", proxy: { "^/triflow\\.": triflow, "^/(api|auth|prometheus|tempo)/": triflow } },
 });

@@ -31,8 +31,25 @@ done
 
 cp "$(go list -m -f '{{.Dir}}' $unrecognized)/LICENSE" "$out/$unrecognized"
 cp "$GOROOT/LICENSE" "$out/go"
-cp gateway/web/dist/.vite/license.md "$out/web"
 cp LICENSE "$out"
+
+for package in $(npm --prefix gateway/web ls --omit dev --all --parseable | sed -n 's|.*/node_modules/||p'); do
+	source=gateway/web/node_modules/$package
+	mkdir -p "$out/web/$package"
+
+	if [ -f "$source/LICENSE" ]; then
+		cp "$source/LICENSE" "$out/web/$package"
+		continue
+	fi
+
+	# The packages of Buf and Connect have their notices only in the headers of their files.
+	find "$source/dist/esm" -name '*.js' | sort | xargs awk '
+		FNR == 1 { header = ""; inHeader = /^\/\/ Copyright/ }
+		inHeader && /^\/\// { header = header substr($0, 4) "\n"; next }
+		inHeader { inHeader = 0; if (!seen[header]++) print header }' >"$out/web/$package/NOTICE"
+	[ -s "$out/web/$package/NOTICE" ] || { echo "found no license of $package" >&2; exit 1; }
+done
+
 chmod -R u+w "$out"
 
 cat >"$out/README" <<'TEXT'
