@@ -111,6 +111,8 @@ func (st *step) judge(s Subject) (v verdict) {
 	pooled := st.byOwner[s.Owner]
 	if s.Metric != "" {
 		pooled = st.byMetric[s.Metric]
+	} else if len(pooled) == 0 {
+		pooled = st.membersOf(s)
 	}
 
 	var most float64
@@ -135,6 +137,23 @@ func (st *step) judge(s Subject) (v verdict) {
 		}
 	}
 	return v
+}
+
+// membersOf returns the operations in the window that belong to the alert of a pooled test. Only these can show the recovery
+// from an owner that is not usually called, such as a wrong address, because the fix ends all calls to that owner.
+func (st *step) membersOf(pooled Subject) (members []*observation) {
+	t := st.Tests[pooled]
+	if t == nil || st.alert(t.Alert) == nil {
+		return nil
+	}
+
+	for _, m := range st.alert(t.Alert).Members {
+		if o := st.byOperation[m.Operation]; o != nil {
+			members = append(members, o)
+		}
+	}
+
+	return members
 }
 
 // hasOtherAlert reports whether the harm of an operation belongs to another alert than the pooled test of a subject. It

@@ -30,3 +30,15 @@ func TestPartialRecoveryKeepsItsAlertOpen(t *testing.T) {
 		assert.LessOrEqual(t, wrong, 3, "a share of %v still fails", remaining)
 	}
 }
+
+func TestAlertResolvesWhenAWrongAddressIsNoLongerCalled(t *testing.T) {
+	const fixed = 12 * minute
+
+	faults := []fault{{from: 10 * minute, to: fixed, failing: 1, address: "db-v2"}}
+	routes := []route{{name: "GET /order", client: "orders", perSecond: 3, faults: faults}}
+
+	pages := pagesIn(ledger{routes: routes}.periods(fixed + 2*minute))
+	require.Len(t, pages, 1)
+	assert.Equal(t, "db-v2", pages[0].Owner)
+	assert.Greater(t, pages[0].resolved, fixed)
+}

@@ -52,6 +52,8 @@ type fault struct {
 	isAbandoned bool
 	// endsBeforeCalls is true if the requests of a client end before their calls, and are charged to that client.
 	endsBeforeCalls bool
+	// address, if set, is where the calls of a client go instead of db.
+	address string
 }
 
 // ledger generates the windows of some routes.
@@ -99,7 +101,7 @@ func (r route) entry(source rand.Source, end, step time.Duration) *evidence.Entr
 	if active.endsBeforeCalls {
 		c.Owner = r.client
 	} else if r.client != "" {
-		c = evidence.Charge{Owner: "db", OwnerKind: evidence.Database, Part: evidence.PartDependency, Client: r.client}
+		c = evidence.Charge{Owner: cmp.Or(active.address, "db"), OwnerKind: evidence.Database, Part: evidence.PartDependency, Client: r.client}
 	}
 
 	for _, column := range c.Columns() {
