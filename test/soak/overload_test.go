@@ -47,8 +47,13 @@ func TestIntegrationOverloadStaysWithinMemoryLimit(t *testing.T) {
 
 	peak, err := p.PeakRSS()
 	require.NoError(t, err)
-	t.Logf("peak RSS %d MiB, limit %d MiB", peak/mib, sizes.memory()/mib)
-	require.LessOrEqual(t, peak, sizes.memory())
+
+	// The memory limit does not count the mapped binary, whose resident part depends on the page cache.
+	mapped, err := p.MappedRSS()
+	require.NoError(t, err)
+
+	t.Logf("peak RSS %d MiB, of which %d MiB are mapped files, limit %d MiB", peak/mib, mapped/mib, sizes.memory()/mib)
+	require.LessOrEqual(t, peak-mapped, sizes.memory())
 	require.NoError(t, p.Stop())
 }
 

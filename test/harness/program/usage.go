@@ -44,6 +44,9 @@ func PeakRSS(pid int) (int64, error) { return memory(pid, "VmHWM") }
 // RSS returns the current resident set size in bytes.
 func (p *Program) RSS() (int64, error) { return memory(p.PID(), "VmRSS") }
 
+// MappedRSS returns the part of the current resident set size that is mapped files, such as the binary, in bytes.
+func (p *Program) MappedRSS() (int64, error) { return memory(p.PID(), "RssFile") }
+
 // WrittenBytes returns the bytes that the process has caused to be written to storage.
 func (p *Program) WrittenBytes() (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
