@@ -45,7 +45,7 @@ const (
 
 // Store provides what the diagnosis service has stored for a tenant.
 type Store interface {
-	// IncidentTimes returns the times of all incidents.
+	// IncidentTimes returns the times that are no baseline.
 	IncidentTimes(tenant string) []summary.Range
 	ChangesIn(tenant string, r summary.Range) ([]*diagnosisv1.Change, error)
 	Links(tenant string) ([]*diagnosisv1.IdentityLink, error)

@@ -73,10 +73,13 @@ func (s *Store) DeleteLink(tenant, id string) error {
 	return s.links.Commit(tenant, map[string]*diagnosisv1.IdentityLink{id: nil}, nil)
 }
 
-// IncidentTimes returns the range from the first to the last symptom of each incident.
+// IncidentTimes returns the range from the first to the last symptom of each incident. It omits chronic incidents, whose harm
+// belongs to the baseline.
 func (s *Store) IncidentTimes(tenant string) (ranges []summary.Range) {
 	for _, e := range s.View(tenant).Entries {
-		ranges = append(ranges, summary.Range{Start: int64(e.Window.Fault.Start), End: int64(e.Window.Fault.End)})
+		if !e.IsChronic {
+			ranges = append(ranges, summary.Range{Start: int64(e.Window.Fault.Start), End: int64(e.Window.Fault.End)})
+		}
 	}
 
 	return ranges

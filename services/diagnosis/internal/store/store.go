@@ -49,6 +49,7 @@ type Entry struct {
 	Cause      string
 	Severity   diagnosisv1.Severity
 	Live       bool
+	IsChronic  bool
 	Updated    time.Time
 	// IsPaging is true if the messages of the incident say that it is open and above the severity info.
 	IsPaging bool
@@ -161,7 +162,7 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	e := Entry{
 		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
-		Operations: r.GetOperations(), IsPaging: dispatch.IsPaging(i),
+		Operations: r.GetOperations(), IsPaging: dispatch.IsPaging(i), IsChronic: i.GetChronic(),
 	}
 
 	if d := i.GetDifference(); len(d.GetFacts()) > 0 {

@@ -1,0 +1,30 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/facts/summary"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+)
+
+func TestChronicIncidentLeavesTheBaselineOfOthers(t *testing.T) {
+	s, err := Open(nil, t.TempDir(), 10, func(string, string) {})
+	require.NoError(t, err)
+	defer s.Close()
+
+	var updates []lifecycle.Update
+
+	for _, i := range []*diagnosisv1.Incident{
+		{Id: "chronic", Chronic: true, StartTime: &timestamppb.Timestamp{Seconds: 1}, LastTime: &timestamppb.Timestamp{Seconds: 900}},
+		{Id: "fault", StartTime: &timestamppb.Timestamp{Seconds: 600}, LastTime: &timestamppb.Timestamp{Seconds: 700}},
+	} {
+		updates = append(updates, lifecycle.Update{New: &diagnosisv1.IncidentRecord{Incident: i}})
+	}
+
+	require.NoError(t, s.Commit("a", s.View("a"), updates))
+	require.Equal(t, []summary.Range{{Start: 600_000, End: 700_000}}, s.IncidentTimes("a"))
+}
