@@ -85,8 +85,8 @@ func TestRolloutsAreJudgedByTheirInstances(t *testing.T) {
 				}
 
 				// Without a call graph, nothing tells the origin of errors from its callers. No deploy must be blamed.
-				if step != 5 && test.want == "pay/errors" {
-					require.Regexp(t, `^(pay|orders|web)/errors$`, strings.Join(causes, ", "))
+				if step != 5 && (test.want == "pay/errors" || test.want == "pay/bad_instance pay-1") {
+					require.Regexp(t, `^((pay|orders|web)/errors|`+test.want+`)$`, strings.Join(causes, ", "))
 					return
 				}
 

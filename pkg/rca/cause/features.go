@@ -28,8 +28,6 @@ var features = []feature{
 	{"stopped_calls", 2, stoppedCalls},
 	{"changes", 4, changes},
 	{"load", 3, load},
-	{"replicas", 1.5, replicas},
-	{"other_clients", 1, otherClients},
 	{"precedence", 1, precedence},
 	{"corrections", 8, corrections},
 }
@@ -217,8 +215,6 @@ func stoppedCalls(fs *facts, s scores) {
 func changes(fs *facts, s scores) {
 	// A fault may also cause a restart, and a restart may be an attempt to fix it.
 	const restartFactor = 0.4
-	// A change seldom closes the port of a dependency. It may name another port, which is a fact of its own.
-	const refusedFactor = 0.5
 
 	for _, f := range fs.Facts {
 		switch {
@@ -227,13 +223,8 @@ func changes(fs *facts, s scores) {
 			inCallers := fs.shareOf(func(harm *fact.Fact) bool {
 				return harm.Symptom == fact.OwnErrors && fs.dependsOn(harm.Entity, f.Entity)
 			})
-			value := f.Strength * max(fs.reach(f.Entity), minReach+(1-minReach)*indirect*inCallers)
 
-			if isOnlyTiming := f.Source == fact.Change && f.Strength < 1; isOnlyTiming {
-				value *= 1 - refusedFactor*fs.shareOf(func(harm *fact.Fact) bool { return (harm.Entity != f.Entity || harm.Caller == "") && harm.IsRefused() })
-			}
-
-			s.raise(f.Entity, value, f)
+			s.raise(f.Entity, f.Strength*max(fs.reach(f.Entity), minReach+(1-minReach)*indirect*inCallers), f)
 		case f.Symptom == fact.Restart:
 			s.raise(f.Entity, restartFactor*f.Strength*fs.reach(f.Entity), f)
 		}
@@ -259,33 +250,6 @@ func load(fs *facts, s scores) {
 }
 
 func makesMoreCalls(f *fact.Fact) bool { return f.Symptom == fact.MoreCalls && f.Source == fact.Spans }
-
-// replicas scores an entity of which one replica or version has the harm, while the others work.
-func replicas(fs *facts, s scores) {
-	inSpans := fs.shareOf(func(f *fact.Fact) bool { return f.Source == fact.Spans })
-
-	for _, f := range fs.Facts {
-		if f.Confined != "" && fs.shares[f] > 0 && !f.BlamesOther() {
-			s.add(f.Confined, fs.shares[f]/cmp.Or(inSpans, fs.shares[f]), f) // without spans, one alert suffices
-		}
-	}
-}
-
-// otherClients scores a caller whose calls are harmed while the same callee serves others.
-func otherClients(fs *facts, s scores) {
-	for _, control := range fs.Facts {
-		if control.Symptom != fact.Working {
-			continue
-		}
-
-		for _, caller := range fs.harmedCallers(control.Entity) {
-			if caller != control.Caller {
-				share := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == control.Entity && f.Caller == caller })
-				s.raise(caller, control.Strength*share, control)
-			}
-		}
-	}
-}
 
 // harmedCallers returns the entities whose calls to an entity are harmed.
 func (fs *facts) harmedCallers(id string) (callers []string) {

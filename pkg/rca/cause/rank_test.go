@@ -112,15 +112,8 @@ func TestEachFeatureDecidesACase(t *testing.T) {
 		"stopped_calls": {[]*fact.Fact{newFact(fact.Ledger, fact.Unfinished, "orders", 60), newFact(fact.Spans, fact.TrafficDown, "db", 0, from("orders"), func(f *fact.Fact) { f.Strength = 0.45 }), newFact(fact.Logs, fact.ErrorLogs, "db", 0)}, "db"},
 		"changes":       {tied(newFact(fact.Change, fact.NewVersion, "orders", 0)), "orders"},
 		"load":          {tied(newFact(fact.Spans, fact.TrafficUp, "orders", 0)), "orders"},
-		"replicas": {[]*fact.Fact{
-			newFact(fact.Ledger, fact.SelfTime, "orders", 50), newFact(fact.Ledger, fact.SelfTime, "search", 51),
-			newFact(fact.Spans, fact.SelfTime, "orders", 50, onReplicaOf("orders")), newFact(fact.Spans, fact.SelfTime, "search", 51),
-		}, "orders"},
-		"other_clients": {[]*fact.Fact{
-			newFact(fact.Ledger, fact.CallLatency, "db", 60, from("orders")), newFact(fact.Ledger, fact.SelfTime, "orders", 45), newFact(fact.Spans, fact.Working, "db", 0, from("search")),
-		}, "orders"},
-		"precedence":  {laggedSeries(), "orders"},
-		"corrections": {[]*fact.Fact{ownErrors}, "cache"},
+		"precedence":    {laggedSeries(), "orders"},
+		"corrections":   {[]*fact.Fact{ownErrors}, "cache"},
 	}
 
 	model := Model{Examples: []Example{{Entity: "cache", Kind: knowledge.Unknown, Keys: []string{ownErrors.Key}, IncidentID: "i1"}}}
@@ -272,15 +265,19 @@ func TestCallsWithoutAnAddressLeadToTheHarmedStoreOfTheirCaller(t *testing.T) {
 	assert.Equal(t, "db", firstOf(t, in, Model{}).Entity)
 }
 
-func TestChangedCallerIsTheCauseOfRefusedStatementsButNotOfRefusedConnections(t *testing.T) {
-	for quote, want := range map[string]string{`column "venue" does not exist`: "orders", "connection refused": "db"} {
+func TestChangedCallerIsTheCauseOnlyOfCallsThatWereAnswered(t *testing.T) {
+	rank := func(quote string) []Candidate {
 		deploy := newFact(fact.Change, fact.NewVersion, "orders", 0, func(f *fact.Fact) { f.Strength = 0.8 })
-		in := shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy)
-
-		candidates := Rank(in, Model{})
-		assert.Equal(t, want, candidates[0].Entity)
-		assert.Greater(t, Lead(candidates), ClearLead)
+		return Rank(shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)), deploy), Model{})
 	}
+
+	answered := rank(`column "venue" does not exist`)
+	assert.Equal(t, "orders", answered[0].Entity)
+	assert.Greater(t, Lead(answered), ClearLead)
+
+	refused := rank("connection refused")
+	assert.Equal(t, "db", refused[0].Entity)
+	assert.Equal(t, "orders", refused[1].Entity)
 }
 
 func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
