@@ -176,6 +176,11 @@ func earliestOfRoute(s *evidence.Snapshot, route *evidence.Entry) *evidence.Entr
 
 func (f *fault) isChronic() bool { return f.alert != nil && f.alert.Chronic }
 
+// isBackgroundOf reports whether f is minor harm that began long before another fault.
+func (f *fault) isBackgroundOf(later *fault) bool {
+	return f.isChronic() || f.severity() == harm.Info && later.period.Start.Sub(f.period.Start) > baseline.MaxSpread
+}
+
 // returned returns incident.Incident.Returned.
 func (f *fault) returned() evidence.Time {
 	if f.alert == nil || f.alert.Pause == 0 {

@@ -57,16 +57,19 @@ func unlinked(faults []*fault, others ...*evidence.Entry) (first []*fault) {
 
 	for _, e := range others {
 		s.Entries = append(s.Entries, *e)
+		s.Edges = append(s.Edges, evidence.Edge{Caller: e.Entity, Callee: e.Charges[0].Owner})
 	}
 
 	d := &Detection{snapshot: s, graph: incident.NewGraph(s)}
 	for _, f := range faults {
-		d.Runs = append(d.Runs, Run{fault: f, latest: f})
+		d.Runs = append(d.Runs, Run{Incident: f.describe(nil), fault: f, latest: f})
 	}
 
 	for n, f := range faults {
-		isLinked := func(earlier *fault) bool { return d.faultFollows(f, earlier)+d.faultFollows(earlier, f) != "" }
-		if !slices.ContainsFunc(faults[:n], isLinked) {
+		own := &d.Runs[n]
+
+		isLinked := func(earlier Run) bool { return d.follows(own, &earlier)+d.follows(&earlier, own) != "" }
+		if !slices.ContainsFunc(d.Runs[:n], isLinked) {
 			first = append(first, f)
 		}
 	}
@@ -82,23 +85,39 @@ func TestThreeOwnersThatFailTogetherHaveOneCauseOnlyIfTheyAreRelated(t *testing.
 	assert.Len(t, unlinked([]*fault{failures(shop, "db"), failures(shop, "mail"), failures(blog, "tax")}), 3)
 }
 
-func TestSlowdownOfAnOwnerJoinsItsFailuresOnlyInOneNamespace(t *testing.T) {
-	for client, want := range map[string]int{shop: 1, blog: 2} {
-		failures := faultIn(call(shop, "db", 0, 10), harm.Failed, 10, 200)
-		failures.shares[0].charges[0].FailedSeconds[0] = 100
+func TestHarmFollowsTheOwnerOnWhichItDepends(t *testing.T) {
+	tests := []struct {
+		name          string
+		owner         string
+		kind          harm.Kind
+		startSeconds  int
+		wantIncidents int
+	}{
+		{name: "dependency that fails at the same time", owner: "db", kind: harm.Failed, startSeconds: 600, wantIncidents: 1},
+		{name: "dependency that has been slow for 2 minutes", owner: "db", kind: harm.Slow, startSeconds: 480, wantIncidents: 1},
+		{name: "dependency that has been slow for 5 minutes", owner: "db", kind: harm.Slow, startSeconds: 300, wantIncidents: 2},
+		{name: "dependency that has failed at once for 2 minutes", owner: "db", kind: harm.Failed, startSeconds: 480, wantIncidents: 2},
+		{name: "other owner that fails at the same time", owner: "mail", kind: harm.Failed, startSeconds: 600, wantIncidents: 2},
+	}
 
-		slowdown := faultIn(call(client, "db", 10, 0), harm.Slow, 100, 200)
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			first := faultIn(call("reports", test.owner, 10, 10), test.kind, test.startSeconds, 900)
+			slowdown := faultIn(call("web", shop, 10, 0), harm.Slow, 600, 900)
 
-		assert.Len(t, unlinked([]*fault{failures, slowdown}), want, client)
+			assert.Len(t, unlinked([]*fault{first, slowdown}, call(shop, "db", 0, 0)), test.wantIncidents)
+		})
 	}
 }
 
-func TestFailedQueriesExplainAnOutageOnlyInTheirNamespace(t *testing.T) {
-	for client, want := range map[string]int{shop: 1, blog: 2} {
-		queries := faultIn(call(client, "db", 0, 10), harm.Failed, 100, 200)
-		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
+func TestSlowDependencyExplainsOnlyFailuresThatWait(t *testing.T) {
+	for failedSeconds, want := range map[float64]int{100: 1, 0: 2} {
+		slowdown := faultIn(call(shop, "db", 10, 0), harm.Slow, 100, 200)
 
-		assert.Len(t, unlinked([]*fault{queries, outage}, call(shop, "db", 0, 0)), want, client)
+		failures := faultIn(call("web", shop, 0, 10), harm.Failed, 100, 200)
+		failures.shares[0].charges[0].FailedSeconds[0] = failedSeconds
+
+		assert.Len(t, unlinked([]*fault{slowdown, failures}), want, failedSeconds)
 	}
 }
 
@@ -120,26 +139,13 @@ func TestFastFailuresDoNotExplainALaterSlowdownOfAnotherOperation(t *testing.T) 
 	assert.Len(t, unlinked([]*fault{failures, slowdown}), 2)
 }
 
-func TestOperationThatJoinsAFaultLaterDoesNotRelateItToAnEarlierOne(t *testing.T) {
-	for since, want := range map[int]int{150: 1, 900: 2} {
-		checkout := call(shop, "db", 10, 10)
-
-		slowdown := faultIn(call(blog, "db", 10, 0), harm.Slow, 100, 1000)
-		joined := faultIn(checkout, harm.Slow, 100, 1000).shares[0]
-		joined.since = second(since)
-		slowdown.add(joined)
-
-		assert.Len(t, unlinked([]*fault{faultIn(checkout, harm.Failed, 10, 200), slowdown}), want, since)
-		assert.Equal(t, want == 2, joined.period().Start == second(since))
-	}
-}
-
 func TestMinorSlowdownOfAnotherClientDoesNotExplainALaterOutage(t *testing.T) {
 	for grade, want := range map[harm.Severity]int{harm.Warning: 1, harm.Info: 2} {
 		slowdown := faultIn(call("reports,namespace=shop", "db", 10, 0), harm.Slow, 10, 200)
 		slowdown.shares[0].grade = grade
 
 		outage := faultIn(call("web,namespace=shop", shop, 0, 10), harm.Failed, 100, 200)
+		outage.shares[0].charges[0].FailedSeconds[0] = 100
 
 		assert.Len(t, unlinked([]*fault{slowdown, outage}, call(shop, "db", 0, 0)), want, grade)
 	}

@@ -188,28 +188,21 @@ func (g *Grouping) haveSameCause(effect, cause *group.Incident) bool {
 
 	id := causeOf(b.Incident)
 
-	// Minor harm has few facts, so its ranking is less certain. It may be a part of other harm of its kind.
-	isMinor := a.Severity == incident.Info && a.Episodes[0].Kind == b.Episodes[0].Kind
-	isSuspect := func(c Cause) bool { return c.Entity == id && (c.Tied || isMinor) }
+	isSuspect := func(c Cause) bool { return c.Entity == id && c.Tied }
 	isCandidate := causeOf(a.Incident) == id || slices.ContainsFunc(a.Diagnosis.Causes, isSuspect)
 
 	if id == "" || !isCandidate || causeOf(a.Incident) != id && !g.detection.areRelated(a, b) {
 		return false
 	}
 
-	first, second := b.charged(), a.charged()
-	hasSpread := first != nil && second != nil && first.owner != second.owner && first.mayHaveCaused(second)
-
-	return beganTogether(effect, cause) || hasSpread
-}
-
-// charged returns the fault of the leading run of f, or nil.
-func (f *Finding) charged() *fault {
-	if f.lead == nil {
-		return nil
+	if a.lead == nil || b.lead == nil {
+		return beganTogether(effect, cause)
 	}
 
-	return f.lead.latest
+	first, second := b.lead.site(), a.lead.site()
+	hasSpread := first.isCharged && second.isCharged && first.owner != second.owner && second.beganDuring(first)
+
+	return beganTogether(effect, cause) || hasSpread
 }
 
 func (d *Detection) areRelated(a, b *Finding) bool {
@@ -241,29 +234,31 @@ func (d *Detection) sharedPlace(a, b *Finding) string {
 	return ""
 }
 
-// hides reports whether the owner of one finding may be charged in place of the owner of another, which lies behind it and
-// has harm at the same time.
+// hides reports whether the owner of one finding may be charged in place of the owner of another, because it lacks the spans
+// that would lead there.
 func (d *Detection) hides(front, behind *Finding) bool {
-	a, b := front.charged(), behind.charged()
-	if a == nil || b == nil || a.owner == b.owner {
+	if front.lead == nil || behind.lead == nil {
 		return false
 	}
 
-	other := behind.Diagnosis.Facts.Entities[b.owner]
-	isStore := other.Kind == evidence.Database && !other.IsTraced && incident.MayShareNamespace(a.owner, b.shares[0].Entry.Entity)
-
-	if isStore && front.Diagnosis.Facts.HasHiddenStore(a.owner) && a.beganWith(b) {
-		return true
+	a, b := front.lead.site(), behind.lead.site()
+	if !a.isCharged || !b.isCharged || a.owner == b.owner {
+		return false
 	}
 
-	// The owner is charged for all that lies behind it if its requests have no spans.
-	worst := a.shares[0]
-	c := worst.largestCharge()
-	waitsInVain := c.Part == evidence.PartDependency && c.OwnerKind == evidence.Service && !a.failsFast()
-	lacksBackend := c.Owner == worst.Entry.Entity && spanclass.LacksRoute(worst.Entry.Operation)
-	lacksSpans := worst.Hanging || worst.Kind == harm.Unanswered || waitsInVain || lacksBackend
+	store := behind.Diagnosis.Facts.Entities[b.owner]
+	if store.Kind == evidence.Database && !store.IsTraced && front.Diagnosis.Facts.HasHiddenStore(a.owner) {
+		return a.beganWith(b) && incident.MayShareNamespace(a.owner, b.service)
+	}
 
-	return lacksSpans && d.graph.Reaches(a.owner, b.owner) && (a.mayHaveCaused(b) || b.mayHaveCaused(a))
+	worst := front.lead.latest.shares[0]
+	isUnanswered := worst.Hanging || worst.Kind == harm.Unanswered || a.waits && worst.largestCharge().Part == evidence.PartDependency
+	isProxy := a.owner == a.service && spanclass.LacksRoute(worst.Entry.Operation)
+
+	// The spans of waiting requests arrive late, so either harm may seem to begin first.
+	isConcurrent := a.period.Overlaps(b.period) || front.Ongoing && behind.Ongoing
+
+	return (isUnanswered || isProxy) && isConcurrent && d.graph.Reaches(a.owner, b.owner)
 }
 
 func beganTogether(a, b *group.Incident) bool {
