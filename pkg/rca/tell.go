@@ -434,8 +434,9 @@ func (t *teller) separatingCheck(a, b *cause.Candidate) string {
 	}
 
 	for _, pair := range [][2]string{{a.Entity, b.Entity}, {b.Entity, a.Entity}} {
-		if slices.Contains(t.Entities[pair[0]].Dependencies, pair[1]) {
-			return fmt.Sprintf("Send a request to %[2]s from another client. If it works, the fault is in %[1]s, and otherwise in %[2]s.",
+		// A consumer takes no requests.
+		if slices.Contains(t.Entities[pair[0]].Dependencies, pair[1]) && t.Entities[pair[0]].Kind != evidence.Queue {
+			return fmt.Sprintf("Use %[2]s from another client. If that works, the fault is in %[1]s, and otherwise in %[2]s.",
 				entity.ServiceName(pair[0]), entity.ServiceName(pair[1]))
 		}
 	}

@@ -244,8 +244,8 @@ faults:
     expected: {<<: *slow, pool_wait: 0.95, self_time: 0.3, errors: 0.6, call_errors: 0.6, error_logs: 0.6}
     why: Requests in {entity} wait for a free connection to {peer}.
     next_steps:
-      - signals: Check {entity} for connections that are not released.
       - traces: Check {peer} for blocked or long transactions that hold connections.
+      - signals: If there are none, check {entity} for connections that are not released.
       - Restart {entity} or enlarge the pool as a temporary measure.
 
   - kind: queueing
