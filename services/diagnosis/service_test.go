@@ -249,10 +249,10 @@ func TestBundleReproducesIncident(t *testing.T) {
 	got, err := AnalyzeBundle(Config{}, exported.GetBundle())
 	require.NoError(t, err)
 	require.Len(t, got, 1)
+	require.NotEmpty(t, got[0].GetDifference().GetSummary())
 	got[0].UpdateTime, got[0].Anomalies = want.GetUpdateTime(), want.GetAnomalies()
 	got[0].Messages = want.GetMessages()
 	got[0].Alerts = want.GetAlerts()
-	got[0].Difference = want.GetDifference() // a bundle has no summaries
 	anomalies.Link(got[0])
 
 	// A bundle has no earlier diagnoses.

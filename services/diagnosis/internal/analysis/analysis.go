@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
@@ -47,6 +49,23 @@ type Subject struct {
 	ID    string        `json:"id"`
 	Start evidence.Time `json:"start"`
 	Cause string        `json:"cause"`
+	// Difference is the protobuf encoding of the facts of the incident, because a bundle has no summaries to count them from.
+	// It is empty in an older bundle.
+	Difference []byte `json:"difference,omitempty"`
+}
+
+// difference returns the facts of s, or nil. s may be nil.
+func (s *Subject) difference() (*diagnosisv1.Difference, error) {
+	if s == nil || len(s.Difference) == 0 {
+		return nil, nil
+	}
+
+	difference := new(diagnosisv1.Difference)
+	if err := proto.Unmarshal(s.Difference, difference); err != nil {
+		return nil, fmt.Errorf("bundle is invalid: facts: %w", err)
+	}
+
+	return difference, nil
 }
 
 // Encode returns in as a bundle.
@@ -93,13 +112,26 @@ func (in Input) Report() ([]*diagnosisv1.Incident, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	difference, err := in.Subject.difference()
+	if err != nil {
+		return nil, err
+	}
+
 	var all []*diagnosisv1.Incident
 	for _, found := range slices.Backward(rca.Analyze(in.Snapshot, model, in.Known...)) {
 		record := report.Record(in.Snapshot, found)
 		record.Grade = grade.Of(record, in.Rules)
 
 		out := report.Graded(record)
-		if s := in.Subject; s != nil && s.Start == found.Window.Fault.Start && s.Cause == report.FirstCause(out).GetServiceId() {
+
+		// The facts remain true if another version finds another cause.
+		s := in.Subject
+		if s != nil && s.Start == found.Window.Fault.Start {
+			out.Difference = difference
+		}
+
+		if s != nil && s.Start == found.Window.Fault.Start && s.Cause == report.FirstCause(out).GetServiceId() {
 			out.Id = s.ID
 			return []*diagnosisv1.Incident{out}, nil
 		}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -72,7 +73,14 @@ func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
 	}
 
 	i := record.GetIncident()
-	in.Subject = &analysis.Subject{ID: id, Start: report.Fault(i).Start, Cause: report.FirstCause(i).GetServiceId()}
+
+	difference, err := proto.Marshal(i.GetDifference())
+	if err != nil {
+		return nil, fmt.Errorf("encode the facts of incident %s: %w", id, err)
+	}
+
+	in.Subject = &analysis.Subject{ID: id, Start: report.Fault(i).Start, Cause: report.FirstCause(i).GetServiceId(), Difference: difference}
+
 	return in.Masked().Encode()
 }
 

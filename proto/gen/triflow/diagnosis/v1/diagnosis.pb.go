@@ -911,7 +911,7 @@ type Incident struct {
 	// At most 100, by descending severity and importance. Empty in the incidents of earlier versions.
 	HarmedOperations []*HarmedOperation `protobuf:"bytes,41,rep,name=harmed_operations,json=harmedOperations,proto3" json:"harmed_operations,omitempty"`
 	// The facts of up to the first 5 minutes of the incident. Lists have only the first three. It is unset
-	// for the incidents of older versions and of evidence bundles.
+	// for the incidents of older versions and of the bundle of a time range.
 	Difference *Difference `protobuf:"bytes,42,opt,name=difference,proto3" json:"difference,omitempty"`
 	// The alerts of which the incident consists, in the order in which they joined. Lists have only the firing
 	// ones. It is empty for the incidents of older versions and of evidence bundles.

@@ -314,7 +314,7 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
 
   /**
    * The facts of up to the first 5 minutes of the incident. Lists have only the first three. It is unset
-   * for the incidents of older versions and of evidence bundles.
+   * for the incidents of older versions and of the bundle of a time range.
    *
    * @generated from field: triflow.diagnosis.v1.Difference difference = 42;
    */
