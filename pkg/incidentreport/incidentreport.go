@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"text/template"
 	"time"
@@ -33,7 +34,7 @@ var source string
 
 var report = template.Must(template.New("report").Funcs(template.FuncMap{
 	"text": escape, "word": EnumWord, "time": FormatTime, "service": entity.ServiceName, "withoutEvidence": withoutEvidence,
-	"disposition": DispositionPhrase, "nextSteps": NextSteps, "otherErrors": OtherErrors, "messages": Messages,
+	"disposition": DispositionPhrase, "nextSteps": NextSteps, "nextStepsTitle": NextStepsTitle, "otherErrors": OtherErrors, "messages": Messages,
 	"periods": DescribePeriods, "firstFacts": FirstFacts, "code": codeSpan, "conclusion": opinion.Conclusion,
 	"contains": strings.Contains, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
 	"verdict": Verdict, "tieNote": TieNote, "witnesses": Witnesses, "candidates": Candidates,
@@ -146,6 +147,22 @@ func OtherErrors(i *diagnosisv1.Incident) (patterns []string) {
 		}
 	}
 	return patterns
+}
+
+// RecoveryPrefix precedes the title of a plan in the timeline event about its verified recovery.
+const RecoveryPrefix = "Recovery verified: "
+
+// NextStepsTitle returns the heading of the next steps. After a verified recovery, they must not ask for the fix again.
+func NextStepsTitle(i *diagnosisv1.Incident) string {
+	isRecovery := func(e *diagnosisv1.TimelineEvent) bool {
+		return e.GetKind() == diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION && strings.HasPrefix(e.GetDescription(), RecoveryPrefix)
+	}
+
+	if i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED && slices.ContainsFunc(i.GetTimeline(), isRecovery) {
+		return "If it returns"
+	}
+
+	return "Next steps"
 }
 
 // NextSteps returns the checks and mitigations for the cause that a user stated, or else for the first cause.

@@ -87,3 +87,14 @@ func TestTelemetryIsLiteralText(t *testing.T) {
 	report := Markdown(parse(t, `causes {error_text: "a\n## b\u200b<i>[c](d) *e* _f_"}`))
 	require.Contains(t, report, `- **Error:** a ## b \<i>\[c\](d) \*e\* \_f\_`+"\n")
 }
+
+func TestNextStepsDoNotAskForTheFixAgainAfterAVerifiedRecovery(t *testing.T) {
+	title := func(state diagnosisv1.IncidentState, outcome string) string {
+		event := &diagnosisv1.TimelineEvent{Kind: diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION, Description: outcome}
+		return NextStepsTitle(&diagnosisv1.Incident{State: state, Timeline: []*diagnosisv1.TimelineEvent{event}})
+	}
+
+	require.Equal(t, "If it returns", title(diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, "Recovery verified: Roll back"))
+	require.Equal(t, "Next steps", title(diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, "Recovery verified: Roll back"))
+	require.Equal(t, "Next steps", title(diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, "Remediation did not help: Roll back"))
+}

@@ -95,7 +95,7 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
 		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())
 		t.Field("", editLines(c)...)
 	}
-	t.Field("Next steps:", incidentreport.NextSteps(i)...)
+	t.Field(incidentreport.NextStepsTitle(i)+":", incidentreport.NextSteps(i)...)
 	t.Field("History:", i.GetHistory().GetSummary())
 	t.Field("Warnings:", i.GetWarnings()...)
 	return t

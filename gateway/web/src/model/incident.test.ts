@@ -6,6 +6,7 @@ import {
   ChangeKind,
   ChangeSchema,
   IncidentSchema,
+  IncidentState,
   StatePosteriorSchema,
   TimelineEventKind,
 } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -19,6 +20,7 @@ import {
   incidentMarkers,
   isOnPath,
   mapServices,
+  nextStepsTitle,
   rankChanges,
 } from "./incident";
 import { timestamp } from "./time";
@@ -101,6 +103,15 @@ test("marks implicated changes, later deploys of the cause and the start of fixe
     { time: 150_000, label: "Deploy: cart 3" },
     { time: 200_000, label: "Fix: Roll back" },
   ]);
+});
+
+test("the next steps do not ask for the fix again after a verified recovery", () => {
+  const title = (state: IncidentState, description: string) =>
+    nextStepsTitle(create(IncidentSchema, { state, timeline: [{ kind: TimelineEventKind.REMEDIATION, description }] }));
+
+  expect(title(IncidentState.RESOLVED, "Recovery verified: Roll back")).toBe("If it returns");
+  expect(title(IncidentState.OPEN, "Recovery verified: Roll back")).toBe("Next steps");
+  expect(title(IncidentState.RESOLVED, "Remediation did not help: Roll back")).toBe("Next steps");
 });
 
 test("an incident without a chart of its impact shows that of its evidence", () => {

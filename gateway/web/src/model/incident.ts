@@ -9,6 +9,7 @@ import {
   type Disposition,
   DispositionKind,
   type Incident,
+  IncidentState,
   type Mute,
   type NextStep,
   type StatePosterior,
@@ -123,6 +124,15 @@ export function nextSteps({ feedback, causes: [cause] }: Incident): Pick<NextSte
   if (feedback && !feedback.confirmed) return feedback.steps;
   if (cause?.steps.length) return cause.steps;
   return cause?.nextSteps.map((text) => ({ text, view: "service" })) ?? [];
+}
+
+/** Returns the heading of the next steps. After a verified recovery, they must not ask for the fix again. */
+export function nextStepsTitle({ state, timeline }: Incident): string {
+  const hasRecovered = timeline.some(
+    (e) => e.kind === TimelineEventKind.REMEDIATION && e.description.startsWith("Recovery verified: "),
+  );
+
+  return state === IncidentState.RESOLVED && hasRecovered ? "If it returns" : "Next steps";
 }
 
 /** Returns the environment, cluster and namespace of an incident, as far as they are known. */

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
@@ -109,7 +110,7 @@ func (srv *server) ReportAction(ctx context.Context, in *diagnosisv1.ReportActio
 func (srv *server) ReportOutcome(ctx context.Context, in *diagnosisv1.ReportOutcomeRequest) (*diagnosisv1.ReportOutcomeResponse, error) {
 	result := "Remediation did not help: "
 	if in.GetRecovered() {
-		result = "Recovery verified: "
+		result = incidentreport.RecoveryPrefix
 	}
 
 	remediation := &diagnosisv1.IncidentRecord_Remediation{Id: in.GetRemediationId(), Outcome: in}

@@ -7,7 +7,7 @@ import { QueryView } from "../../components/states";
 import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { RemediationState } from "../../gen/triflow/remediation/v1/remediation_pb";
-import { nextSteps } from "../../model/incident";
+import { nextSteps, nextStepsTitle } from "../../model/incident";
 import { incidentSeverityLabels, messageLabels, pluralize } from "../../model/labels";
 import { currentPlan, isPending, isRunning } from "../../model/plan";
 import { formatDuration, millis } from "../../model/time";
@@ -79,7 +79,7 @@ function Content({ incident }: { incident: Incident }) {
   const plan = current && <Plan key={current.id} id={current.id} compact />;
 
   const steps = (
-    <Section title="Next steps">
+    <Section title={nextStepsTitle(incident)}>
       <div class="incident-stack">
         {incident.telemetryLost && <p>{incident.impact?.summary}</p>}
         {!incident.telemetryLost && nextSteps(incident).length === 0 && (
