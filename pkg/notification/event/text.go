@@ -162,12 +162,18 @@ func (m Message) Details() []string {
 		lines = append(lines, labeled("Fact", fact))
 	}
 
+	// A fact or the cause usually quotes the error.
+	errorText := in.Cause.ErrorText
+	if strings.Contains(strings.Join(in.Facts, "\n")+m.diagnosis(), errorText) {
+		errorText = ""
+	}
+
 	lines = append(lines,
 		labeled("Cause", m.diagnosis()),
 		labeled("How", in.Cause.Hotspot),
 		labeled("Still works", in.Cause.Control),
 		labeled("Requests", in.Cause.Cohort),
-		labeled("Error", in.Cause.ErrorText),
+		labeled("Error", errorText),
 		labeled("Code", in.Cause.Frame),
 		labeled("Other errors", in.Cause.OtherErrors),
 		labeled("Change", in.Cause.Change),

@@ -32,6 +32,13 @@ func slackLines(t *testing.T, e event.Event) []string {
 	return strings.Split(client.newMessage(t.Context(), e).slack()["text"].(string), "\n")
 }
 
+func TestErrorThatAFactQuotesHasNoLineOfItsOwn(t *testing.T) {
+	e := badDeploy()
+	e.Incident.Facts = []string{`60 of 119 requests fail: "currency is missing".`}
+
+	require.Equal(t, 1, strings.Count(strings.Join(slackLines(t, e), "\n"), "currency is missing"))
+}
+
 func TestFirstMessageHasAllAnswers(t *testing.T) {
 	const headline = "CRITICAL · prod, cluster eu-1, namespace shop · POST /checkout: 50 % fail"
 
