@@ -274,7 +274,7 @@ func (c *diagnoseCmd) analyzeBundle(bundle []byte) (incidentcmd.Result, error) {
 		return incidentcmd.Result{}, err
 	}
 
-	// A bundle has no facts, which the subjects will say.
+	// The subjects will say if the bundle has no facts.
 	result := c.describeIncidents(incidents, offline.Caveats{})
 	result.Subjects = c.matching(incidents)
 
@@ -331,12 +331,17 @@ func (c *diagnoseCmd) describeIncidents(all []*diagnosisv1.Incident, caveats off
 		sections = append(sections, incidentcmd.FormatIncidents(incidents))
 	}
 
-	sections = append(sections, incidentcmd.FormatMessages(incidents))
+	// The web UI has the details, and its link must not follow many pages of them.
+	if !c.Open {
+		sections = append(sections, incidentcmd.FormatMessages(incidents))
+	}
 
 	bySeverity := func(a, b *diagnosisv1.Incident) int { return cmp.Compare(b.GetSeverity(), a.GetSeverity()) }
 
 	for _, i := range slices.SortedStableFunc(slices.Values(incidents), bySeverity) {
-		sections = append(sections, incidentcmd.FormatIncident(i))
+		if !c.Open {
+			sections = append(sections, incidentcmd.FormatIncident(i))
+		}
 
 		if slices.ContainsFunc(incidentreport.Messages(i), func(m incidentreport.Message) bool { return m.IsPage }) {
 			result.Subjects = append(result.Subjects, i)
