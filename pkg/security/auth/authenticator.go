@@ -116,8 +116,13 @@ func (a *Authenticator) WrapListener(l net.Listener) net.Listener {
 // TLSEnabled reports whether listeners use TLS.
 func (a *Authenticator) TLSEnabled() bool { return a != nil && a.tlsConfig != nil }
 
-// RequiresToken reports whether authentication is enabled.
+// RequiresToken reports whether clients need a token.
 func (a *Authenticator) RequiresToken() bool { return a != nil && a.credentials != nil }
+
+// IsEnabled reports whether clients need a token or a certificate.
+func (a *Authenticator) IsEnabled() bool {
+	return a.RequiresToken() || a.TLSEnabled() && a.tlsConfig.Get().ClientCAs != nil
+}
 
 // Authenticate returns the caller for an Authorization header, or an *Error. It may block for up to
 // 3s while contacting an OIDC issuer. It must be called only if RequiresToken is true.
