@@ -24,3 +24,11 @@ func TestDemoRelaxesOnlyTheDefaultCooldown(t *testing.T) {
 	t.Setenv("TRIFLOW_REMEDIATION_COOLDOWN", "1m")
 	require.Equal(t, time.Minute, cooldown("--demo"))
 }
+
+func TestEmptyDataFlagIsNotTheWorkingDirectory(t *testing.T) {
+	var c allCmd
+
+	_, err := kong.Must(&c, settings.Units()).Parse([]string{"--data", ""})
+	require.NoError(t, err)
+	require.Empty(t, c.Data)
+}

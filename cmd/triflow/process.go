@@ -36,7 +36,8 @@ const rpcTimeout = 10 * time.Second
 
 // commonFlags is shared by all server commands.
 type commonFlags struct {
-	Data         string       `name:"data" type:"path" help:"Data directory, with one subdirectory per service. Defaults to a temporary directory that is removed on exit." placeholder:"DIR"`
+	// Without its empty default, Kong would expand an empty value of Data to the working directory.
+	Data         string       `name:"data" type:"path" default:"" help:"Data directory, with one subdirectory per service. Defaults to a temporary directory that is removed on exit." placeholder:"DIR"`
 	Redis        settings.URL `name:"redis" help:"Optional Redis (redis://host:port) for sharing cached decisions, tenant limits and change notifications. It needs no persistence." placeholder:"URL"`
 	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. Caches and buffers follow it. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
 	LogLevel     string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
