@@ -124,7 +124,7 @@ golangci = $(BIN)/golangci-lint run $(1) ./... ./sdk/... ./test/... && cd tools/
 .PHONY: format
 format: $(BIN)/gofumpt $(BIN)/golangci-lint $(WEB_DEPS) ## Format Go and TypeScript code
 	$(call golangci,--enable-only wsl_v5 --fix)
-	$(BIN)/gofumpt -w $(MODULES)
+	$(BIN)/gofumpt -w .
 	npm --prefix $(WEB) run format
 
 .PHONY: tidy
@@ -235,7 +235,7 @@ fuzz: ## Run each fuzz target for FUZZTIME=1m
 	test -z "$$failed" || { echo "failed:$$failed"; exit 1; }
 
 .PHONY: bench
-bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sampling|assembly|sdk|system|fleet|tenants, COLLECTOR=path, BASELINE=path)
+bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sampling|assembly|sdk|system|fleet|recording|tenants, COLLECTOR=path, BASELINE=path)
 	go -C test run ./bench $(if $(ONLY),-only $(ONLY)) $(if $(COLLECTOR),-collector "$(abspath $(COLLECTOR))") \
 		$(if $(BASELINE),-baseline "$(abspath $(BASELINE))") -out ../docs/benchmarks.md
 

@@ -50,8 +50,10 @@ type options struct {
 	chserver string
 	// rounds applies to the sdk and insert benchmarks.
 	rounds int
-	fleet  system.FleetSuite
-	day    system.DaySuite
+
+	fleet     system.FleetSuite
+	day       system.DaySuite
+	recording system.RecordingSuite
 }
 
 func parse(args []string) (o options, err error) {
@@ -59,7 +61,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, fleet, tenants, day, insert, search, cluster or, with -baseline, metrics")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, fleet, recording, tenants, day, insert, search, cluster or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
@@ -72,6 +74,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.chserver, "chserver", "../.bin/chserver", "ClickHouse server for -only insert and -only search")
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds of the sdk suite and of -only insert, for which -collector needs the clickhouse exporter")
 	flags.IntVar(&o.fleet.Services, "services", 200, "number of services in the fleet and day suites")
+	flags.StringVar(&o.recording.Dir, "recording", "lab/recordings/fhir", "recording of the lab for -only recording")
 	quick := flags.Bool("quick", false, "smoke test with 1s benchmarks and small data sets")
 	o.load.Shape = loadgen.ShopShape(512)
 	flags.DurationVar(&o.load.Duration, "duration", 20*time.Second, "load duration for the system suite and for comparisons, which add a warm-up of equal length")
@@ -83,6 +86,7 @@ func parse(args []string) (o options, err error) {
 
 	o.decisions, o.incidents = 10_000_000, 10
 	o.fleet.Baseline = o.baseline
+	o.recording.Baseline = o.baseline
 	o.day = system.DaySuite{Services: o.fleet.Services, Duration: 24 * time.Hour}
 	o.fleet.Phases = system.FleetPhases{History: 20 * time.Minute, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
 	if *quick {
@@ -105,7 +109,7 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "fleet", "tenants", "day", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, fleet, tenants, day, insert, search, cluster or metrics, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "fleet", "recording", "tenants", "day", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, fleet, recording, tenants, day, insert, search, cluster or metrics, got %q", o.only)
 	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
@@ -184,6 +188,14 @@ func run(ctx context.Context, args []string) error {
 
 		sections = append(sections, section)
 	}
+	if o.only == "recording" {
+		section, err := o.recording.Measure(ctx, env, o.binary, o.data)
+		if err != nil {
+			return fmt.Errorf("recording: %w", err)
+		}
+
+		sections = append(sections, section)
+	}
 	if o.only == "tenants" {
 		section, err := system.MeasureTenants(ctx, env, o.binary, o.data)
 		if err != nil {
@@ -217,7 +229,7 @@ func run(ctx context.Context, args []string) error {
 		}
 
 		sections = append(sections, section)
-	} else if o.baseline != "" && o.only != "sdk" && o.only != "fleet" {
+	} else if o.baseline != "" && o.only != "sdk" && o.only != "fleet" && o.only != "recording" {
 		c := system.BaselineComparison(o.baseline, o.load)
 		if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err
