@@ -150,3 +150,26 @@ func TestMinorSlowdownOfAnotherClientDoesNotExplainALaterOutage(t *testing.T) {
 		assert.Len(t, unlinked([]*fault{slowdown, outage}, call(shop, "db", 0, 0)), want, grade)
 	}
 }
+
+func TestProxyHidesOnlyTheHarmOfItsOwnTime(t *testing.T) {
+	for startSeconds, want := range map[int]bool{150: true, 600: false} {
+		forwarded := call("proxy", "proxy", 0, 10)
+		forwarded.Operation = "GET"
+
+		s := &evidence.Snapshot{Edges: []evidence.Edge{{Caller: "proxy", Callee: shop}, {Caller: shop, Callee: "db"}}}
+		d := &Detection{snapshot: s, graph: incident.NewGraph(s)}
+
+		// An alert can stay open for minutes after its last harm.
+		open := func(f *fault) *Finding {
+			f.ongoing = true
+			run := &Run{Incident: f.describe(nil), fault: f, latest: f}
+
+			return &Finding{Incident: Incident{Incident: run.Incident}, lead: run}
+		}
+
+		failures := open(faultIn(forwarded, harm.Failed, startSeconds, 700))
+		slowdown := open(faultIn(call(shop, "db", 10, 0), harm.Slow, 100, 200))
+
+		assert.Equal(t, want, d.hides(failures, slowdown), startSeconds)
+	}
+}

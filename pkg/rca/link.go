@@ -256,7 +256,7 @@ func (d *Detection) hides(front, behind *Finding) bool {
 	isProxy := a.owner == a.service && spanclass.LacksRoute(worst.Entry.Operation)
 
 	// The spans of waiting requests arrive late, so either harm may seem to begin first.
-	isConcurrent := a.period.Overlaps(b.period) || front.Ongoing && behind.Ongoing
+	isConcurrent := a.beganDuring(b) || b.beganDuring(a)
 
 	return (isUnanswered || isProxy) && isConcurrent && d.graph.Reaches(a.owner, b.owner)
 }
