@@ -168,8 +168,9 @@ func (s site) mayHaveSpreadTo(later site) bool {
 	case later.owner == s.owner:
 		// Users who have long known of a slowdown must still hear of an outage.
 		isNewOutage := later.isCharged && !later.isSlowdown && !isSoon
+		isNextStage := delay <= baseline.Smoothing || later.isSlowdown && s.period.End.Sub(later.period.Start) <= baseline.Propagation
 
-		return s.waits && !isNewOutage || later.service != s.service || later.isCharged && delay <= baseline.Smoothing
+		return s.waits && !isNewOutage || later.service != s.service || later.isCharged && isNextStage
 	case later.isMinor:
 		return isSoon || !s.isMinor
 	}
@@ -190,10 +191,14 @@ func (d *Detection) areApart(effect, cause *Run) bool {
 		return true
 	}
 
+	if !a.isCharged {
+		return false
+	}
+
 	// The harm began with a change, and the other harm is older or has a change of its own.
 	own, other := d.changeAt(a), d.changeAt(b)
 
-	return a.isCharged && own.Entity != "" && own.Entity != other.Entity && (other.Entity != "" || !a.beganWith(b))
+	return own.Entity != "" && own.Entity != other.Entity && (other.Entity != "" || !a.beganWith(b))
 }
 
 // closedBefore reports whether users had been told of the end of a harm when another one was detected. Mild harm is detected

@@ -143,7 +143,7 @@ func (g *Grouping) IncidentFollows(effect, cause *group.Incident) string {
 		return "the diagnosis traces the harm to " + entity.ServiceName(causeOf(b.Incident))
 	}
 
-	if reason := g.detection.sharedPlace(a, b); reason != "" && beganTogether(effect, cause) {
+	if reason := g.detection.sharedPlace(a, b); reason != "" && g.beganTogether(effect, cause) {
 		return reason
 	}
 
@@ -182,7 +182,7 @@ func (f *Finding) isSymptomOf(other *Finding) bool {
 }
 
 // haveSameCause reports whether an incident is traced to the cause of a related one, or is tied with it. They must have begun
-// together, unless the ledger charges them to different owners. Further harm of one owner is a new fault.
+// together, unless the ledger charges them to different owners on one path. Further harm of one owner is a new fault.
 func (g *Grouping) haveSameCause(effect, cause *group.Incident) bool {
 	a, b := g.Findings[effect], g.Findings[cause]
 
@@ -195,15 +195,22 @@ func (g *Grouping) haveSameCause(effect, cause *group.Incident) bool {
 		return false
 	}
 
-	if a.lead == nil || b.lead == nil {
-		return beganTogether(effect, cause)
+	if g.beganTogether(effect, cause) {
+		return true
+	}
+	if !a.isCharged() || !b.isCharged() {
+		return false
 	}
 
-	first, second := b.lead.site(), a.lead.site()
-	hasSpread := first.isCharged && second.isCharged && first.owner != second.owner && second.beganDuring(first)
+	// The ranking only guesses which stores a service without spans for them uses, so a later harm needs known calls.
+	first, second, graph := b.lead.site(), a.lead.site(), g.detection.graph
+	isOnPath := graph.Reaches(second.owner, id) || graph.Reaches(id, second.owner)
 
-	return beganTogether(effect, cause) || hasSpread
+	return isOnPath && first.owner != second.owner && second.beganDuring(first)
 }
+
+// isCharged reports whether the ledger has the leading harm of f.
+func (f *Finding) isCharged() bool { return f.lead != nil && f.lead.latest != nil }
 
 func (d *Detection) areRelated(a, b *Finding) bool {
 	return d.graph.Relation(a.Episodes[0].Entity, b.Episodes[0].Entity) != ""
@@ -237,12 +244,12 @@ func (d *Detection) sharedPlace(a, b *Finding) string {
 // hides reports whether the owner of one finding may be charged in place of the owner of another, because it lacks the spans
 // that would lead there.
 func (d *Detection) hides(front, behind *Finding) bool {
-	if front.lead == nil || behind.lead == nil {
+	if !front.isCharged() || !behind.isCharged() {
 		return false
 	}
 
 	a, b := front.lead.site(), behind.lead.site()
-	if !a.isCharged || !b.isCharged || a.owner == b.owner {
+	if a.owner == b.owner {
 		return false
 	}
 
@@ -261,8 +268,15 @@ func (d *Detection) hides(front, behind *Finding) bool {
 	return (isUnanswered || isProxy) && isConcurrent && d.graph.Reaches(a.owner, b.owner)
 }
 
-func beganTogether(a, b *group.Incident) bool {
-	return a.Range().Overlaps(b.Range()) && a.Range().Start.Sub(b.Range().Start).Abs() <= baseline.Smoothing
+// beganTogether reports whether two explained incidents began together, within the uncertainty of their times.
+func (g *Grouping) beganTogether(a, b *group.Incident) bool {
+	// Metrics and states are sent once a minute by default.
+	tolerance := baseline.Smoothing
+	if g.Findings[a].isCharged() && g.Findings[b].isCharged() {
+		tolerance = baseline.Propagation
+	}
+
+	return a.Range().Overlaps(b.Range()) && a.Range().Start.Sub(b.Range().Start).Abs() <= tolerance
 }
 
 // haveSameChange reports whether two incidents overlap and have one Kubernetes object at fault, such as a

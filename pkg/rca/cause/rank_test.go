@@ -48,13 +48,6 @@ func quoting(text string, mentions ...string) func(*fact.Fact) {
 
 func withSeries(f *fact.Fact) { f.Series = &evidence.Series{Name: "metric"} }
 
-func onReplicaOf(id string) func(*fact.Fact) {
-	return func(f *fact.Fact) {
-		f.Confined = id
-		f.Replica = id + "-1"
-	}
-}
-
 func firstOf(t *testing.T, in Input, m Model) Candidate {
 	t.Helper()
 

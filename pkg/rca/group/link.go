@@ -69,7 +69,16 @@ func (l linker) findByDiagnosis(others []*Incident, i *Incident) (found *Inciden
 }
 
 func (i *Incident) linkBy(links rule, m *Member) string {
+	deciding := i.Deciding()
+
 	for _, other := range i.Members {
+		// A side effect of one fault must not hide the page for a later one.
+		isLaterPage := m.Pages() && m.Range.Start.Sub(other.Range.Start) > baseline.Propagation
+
+		if isLaterPage && !slices.Contains(deciding, other) && sameRun(m, other, i) == "" {
+			continue
+		}
+
 		if reason := links(m, other, i); reason != "" {
 			return reason
 		}
