@@ -118,6 +118,10 @@ func (c *collector) failureFact(share share, charge *evidence.Charge) *fact.Fact
 	f.FailedSeconds = seconds
 	f.Text = fmt.Sprintf("%.0f harmed requests to %s lead to %s.", harmed, share.Entry.Name(), placeOf(charge))
 
+	if math.RoundToEven(harmed) == 1 {
+		f.Text = fmt.Sprintf("1 harmed request to %s leads to %s.", share.Entry.Name(), placeOf(charge))
+	}
+
 	if f.Caller != "" {
 		var calls float64
 		for _, other := range share.charges {
@@ -133,7 +137,7 @@ func (c *collector) failureFact(share share, charge *evidence.Charge) *fact.Fact
 		matches = func(span *evidence.Span) bool { return span.Entity == charge.Owner && span.Peer == "" }
 	}
 
-	if t, span := exampleOf(c.snapshot, share.Window.Fault, matches); span != nil {
+	if t, span := exampleOf(tracesOf(c.snapshot, share.Entry), share.Window.Fault, matches); span != nil {
 		f.Quote = span.Error
 		f.TraceID = t.ID
 	}
@@ -194,8 +198,14 @@ func (c *collector) timeFacts(share share, charge *evidence.Charge) []*fact.Fact
 
 	slower := c.newCharge(share, charge, timeSymptoms[charge.Part])
 	slower.Harm = (added - inAddedCalls) * perSecond
-	slower.Text = fmt.Sprintf("The time in %s is %s per call instead of %s.",
-		placeOf(charge), harm.FormatSeconds(sum(charge.Seconds)/max(1, calls)), harm.FormatSeconds(usualSeconds))
+	slower.Text = fmt.Sprintf("The time in %s is %s per call", placeOf(charge), harm.FormatSeconds(sum(charge.Seconds)/max(1, calls)))
+
+	// A new charge, such as for calls whose server spans are late, has no usual time.
+	if usualSeconds > 0 {
+		slower.Text += " instead of " + harm.FormatSeconds(usualSeconds)
+	}
+
+	slower.Text += "."
 
 	if inAddedCalls == 0 {
 		return []*fact.Fact{slower}
@@ -252,9 +262,38 @@ func isOf(id string) func(*evidence.Span) bool {
 	return func(span *evidence.Span) bool { return span.Peer == id || span.Entity == id && span.Peer == "" }
 }
 
+// tracesOf returns the sampled traces of an entry, or all traces if no span has its name.
+func tracesOf(s *evidence.Snapshot, e *evidence.Entry) (traces []*evidence.Trace) {
+	for i := range s.Traces {
+		t := &s.Traces[i]
+
+		for j := range t.Spans {
+			if t.Spans[j].Entity == e.Entity && t.Spans[j].Name == e.Operation {
+				traces = append(traces, t)
+				break
+			}
+		}
+	}
+
+	if len(traces) == 0 {
+		return allTraces(s)
+	}
+
+	return traces
+}
+
+func allTraces(s *evidence.Snapshot) []*evidence.Trace {
+	traces := make([]*evidence.Trace, len(s.Traces))
+	for i := range s.Traces {
+		traces[i] = &s.Traces[i]
+	}
+
+	return traces
+}
+
 // exampleOf returns a sampled span in r with the most frequent error among the spans that match, or nil. Within a trace,
-// it prefers the error that says most.
-func exampleOf(s *evidence.Snapshot, r evidence.Range, matches func(*evidence.Span) bool) (*evidence.Trace, *evidence.Span) {
+// it prefers the error that says most. traces is sorted by start.
+func exampleOf(traces []*evidence.Trace, r evidence.Range, matches func(*evidence.Span) bool) (*evidence.Trace, *evidence.Span) {
 	type example struct {
 		trace *evidence.Trace
 		span  *evidence.Span
@@ -264,8 +303,7 @@ func exampleOf(s *evidence.Snapshot, r evidence.Range, matches func(*evidence.Sp
 
 	counts, specificity := map[string]int{}, map[string]int{}
 
-	for i := range s.Traces {
-		t := &s.Traces[i]
+	for _, t := range traces {
 		if t.Start > r.End {
 			break
 		}

@@ -111,7 +111,7 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 		}
 	}
 
-	if _, span := exampleOf(t.snapshot, t.window.Fault, isOf(c.Entity)); span != nil && out.ErrorText != "" {
+	if _, span := exampleOf(allTraces(t.snapshot), t.window.Fault, isOf(c.Entity)); span != nil && out.ErrorText != "" {
 		out.Frame = span.Frame
 	}
 
@@ -212,8 +212,14 @@ func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
 	step := c.Facts[at].Step
 	duration := func(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
+	// A store has commands and no routes.
+	noun := step.Kind
+	if noun == "route" && t.Entities[c.Facts[at].Entity].Kind == evidence.Database {
+		noun = "operation"
+	}
+
 	return &result.Hotspot{
-		Kind: step.Kind, Name: step.Name, Description: fmt.Sprintf("The most harmed %s is %s.", step.Kind, step.Name),
+		Kind: step.Kind, Name: step.Name, Description: fmt.Sprintf("The most harmed %s is %s.", noun, step.Name),
 		Before: duration(step.UsualSeconds), During: duration(step.Seconds), Calls: int(step.Calls), Harmed: int(step.Harmed),
 	}
 }
