@@ -119,6 +119,10 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 		require.Regexp(t, `1\d{3} of 1\d{3} requests to payment failed`, out)
 		require.NotContains(t, out, "(page)")
 	})
+	t.Run("counters that rose before the recording", func(t *testing.T) {
+		out, _ := diagnose(t, "../../examples/incidents/07/otlp.jsonl.zst")
+		require.NotContains(t, out, "fail outright")
+	})
 	t.Run("few points", func(t *testing.T) {
 		out, _ := diagnose(t, sparseRecording(t))
 		require.Contains(t, out, "too few points")

@@ -22,6 +22,8 @@ import (
 const (
 	// maxEvidenceRange limits the evidence that is exported to find error messages, and failures in request metrics.
 	maxEvidenceRange = time.Hour
+	// defaultExportInterval is the interval at which an SDK exports its metrics.
+	defaultExportInterval = time.Minute
 	// allRequests is the operation of a metric that is not divided by route or method.
 	allRequests = "all requests"
 )
@@ -78,6 +80,11 @@ func countRequests(snapshot *evidence.Snapshot) map[metricOperation]requestCount
 
 		sum := counts[key]
 		for i, requests := range e.Requests {
+			// The first export of a cumulative stream includes the requests from before the recording.
+			if i == 0 && e.Times[0].Sub(snapshot.Range.Start) <= defaultExportInterval {
+				continue
+			}
+
 			sum.failed += e.Charges[0].Failed[i]
 			sum.total += requests
 		}
