@@ -232,7 +232,7 @@ func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*
 	p.gatewayURL = p.scheme() + "://" + linkAddress(g.Addr().String())
 
 	if address, isTCP := g.Addr().(*net.TCPAddr); isTCP && !address.IP.IsLoopback() && !p.auth.IsEnabled() {
-		p.log.Warn("anyone who can reach this address can read and delete all data; set --auth-file", "server.address", address.String())
+		p.log.Warn("anyone who can reach this address can read and delete data and approve plans; set --auth-file", "server.address", address.String())
 	}
 
 	return g, nil
