@@ -159,8 +159,11 @@ func (s site) beganDuring(other site) bool {
 // mayHaveSpreadTo reports whether a later harm began while the harm of s could still spread. Only waiting fills the pools and
 // queues around a fault, but any fault disturbs its surroundings a little for as long as it lasts.
 func (s site) mayHaveSpreadTo(later site) bool {
+	// A metric with a long interval needs several points to show a harm.
+	const maxSteps = 4
+
 	delay := later.period.Start.Sub(s.period.Start)
-	isSoon := delay <= baseline.MaxSpread
+	isSoon := delay <= max(baseline.MaxSpread, maxSteps*later.step)
 
 	switch {
 	case !later.beganDuring(s):

@@ -3,6 +3,7 @@ package rca
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -171,5 +172,14 @@ func TestProxyHidesOnlyTheHarmOfItsOwnTime(t *testing.T) {
 		slowdown := open(faultIn(call(shop, "db", 10, 0), harm.Slow, 100, 200))
 
 		assert.Equal(t, want, d.hides(failures, slowdown), startSeconds)
+	}
+}
+
+func TestHarmSpreadsLongerInMetricsWithALongInterval(t *testing.T) {
+	for step, want := range map[time.Duration]bool{15 * time.Second: false, 5 * time.Minute: true} {
+		slowdown := site{owner: "db", period: evidence.Range{Start: second(0), End: second(1800)}, step: step, waits: true}
+		tenMinutesLater := site{owner: "api", period: evidence.Range{Start: second(600), End: second(1800)}, step: step}
+
+		assert.Equal(t, want, slowdown.mayHaveSpreadTo(tenMinutesLater), step)
 	}
 }
