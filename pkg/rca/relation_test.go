@@ -58,6 +58,22 @@ func TestEditOfAProxyWithoutTelemetryIsFoundByItsAddress(t *testing.T) {
 	assert.Equal(t, "pay", diagnosisOf(t, s).Causes[0].Entity, "the proxy delivers the calls")
 }
 
+func TestAddressInAFactSufficesWithoutSampledCalls(t *testing.T) {
+	s := load(t, "orders-down")
+	s.Traces = nil
+
+	d := diagnosisOf(t, s)
+	d.Causes[0].ErrorText = "request canceled"
+	d.Causes[0].Evidence[0].Quote = `Get "http://proxy/orders": request canceled`
+
+	e := editOf("ConfigMap", "proxy", 118, "data.UPSTREAM", "a", "b")
+	e.Started = windowTime(119)
+	e.Workload = unobserved("Deployment", "proxy")
+	s.Edits = []evidence.Edit{e}
+
+	assert.Equal(t, "proxy", change.Explain(change.WithEdits(s), d).Causes[0].Entity)
+}
+
 func TestErrorLeadsToADependencyWithoutSpans(t *testing.T) {
 	refused := evidence.Span{Entity: "pay", Kind: 2, Error: "connect ECONNREFUSED 10.96.0.7:80"}
 

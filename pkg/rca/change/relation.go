@@ -165,7 +165,8 @@ func (a *analysis) harmedAddresses() (all []address) {
 		all = append(all, address{host: dependency.Host(), client: cause})
 	}
 
-	for _, match := range quotedHost.FindAllStringSubmatch(a.cause.ErrorText, -1) {
+	// The counted facts have the address before the sample has enough calls.
+	for _, match := range quotedHost.FindAllStringSubmatch(a.errors, -1) {
 		all = append(all, address{host: match[1] + match[2], client: cause})
 	}
 
