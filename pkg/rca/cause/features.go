@@ -20,8 +20,7 @@ type feature struct {
 var features = []feature{
 	{"charges", 1, charges},
 	{"graph", 2, graph},
-	{"silence", 3, silence},
-	{"states", 3, states},
+	{"down", 3, down},
 	{"logs", 2, logs},
 	{"metrics", 2.5, metrics},
 	{"mentions", 1, mentions},
@@ -78,10 +77,11 @@ func charges(fs *facts, s scores) {
 	}
 }
 
-// silence scores an entity that has stopped sending telemetry, unless it answers calls.
-func silence(fs *facts, s scores) {
+// down scores an entity that is in a bad state, or that has stopped sending telemetry and answers no calls. A process that has
+// crashed shows both, which counts once.
+func down(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		if f.Symptom == fact.Silence && !fs.answers(f) {
+		if f.Source == fact.State || f.Symptom == fact.Silence && !fs.answers(f) {
 			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
 		}
 	}
@@ -94,15 +94,6 @@ func (fs *facts) answers(silence *fact.Fact) bool {
 		isResponse := f.Symptom == fact.Working || f.Symptom == fact.CallLatency || f.Symptom == fact.FailedCalls && !fact.IsUnprocessed(f.Quote)
 		return f.Entity == silence.Entity && f.Source == fact.Spans && f.IsClear() && isResponse
 	})
-}
-
-// states scores an entity in a bad state.
-func states(fs *facts, s scores) {
-	for _, f := range fs.Facts {
-		if f.Source == fact.State {
-			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
-		}
-	}
 }
 
 // repeatsSpans is the factor for the logs and metrics of a traced entity. These mostly show what its spans do, except that

@@ -95,8 +95,7 @@ func TestEachFeatureDecidesACase(t *testing.T) {
 	}{
 		"charges": {[]*fact.Fact{newFact(fact.Ledger, fact.OwnErrors, "orders", 60), newFact(fact.Spans, fact.OwnErrors, "search", 1000), newFact(fact.Ledger, fact.OwnErrors, "search", 0)}, "orders"},
 		"graph":   {[]*fact.Fact{newFact(fact.Detector, fact.Latency, "web", 3), newFact(fact.Detector, fact.Latency, "orders", 2)}, "orders"},
-		"silence": {tied(newFact(fact.Metrics, fact.Silence, "orders", 0)), "orders"},
-		"states":  {tied(newFact(fact.State, "crash_loop", "orders", 0)), "orders"},
+		"down":    {tied(newFact(fact.Metrics, fact.Silence, "orders", 0)), "orders"},
 		"logs":    {tied(newFact(fact.Logs, fact.ErrorLogs, "orders", 0)), "orders"},
 		"metrics": {[]*fact.Fact{newFact(fact.Ledger, fact.SelfTime, "orders", 50), newFact(fact.Ledger, fact.SelfTime, "search", 51), newFact(fact.Metrics, fact.CPU, "orders", 0, withSeries)}, "orders"},
 		"mentions": {[]*fact.Fact{
@@ -271,6 +270,15 @@ func TestChangedCallerIsTheCauseOnlyOfCallsThatWereAnswered(t *testing.T) {
 	refused := rank("connection refused")
 	assert.Equal(t, "db", refused[0].Entity)
 	assert.Equal(t, "orders", refused[1].Entity)
+}
+
+func TestCrashedEntityIsDownOnce(t *testing.T) {
+	state, silence := newFact(fact.State, "crash_loop", "orders", 0), newFact(fact.Metrics, fact.Silence, "orders", 0)
+	harm := newFact(fact.Ledger, fact.OwnErrors, "orders", 100)
+
+	alone := firstOf(t, shop(harm, state), Model{}).Scores["down"]
+	assert.Positive(t, alone)
+	assert.Equal(t, alone, firstOf(t, shop(harm, state, silence), Model{}).Scores["down"])
 }
 
 func TestStateInAnotherNamespaceExplainsNothing(t *testing.T) {
