@@ -98,9 +98,9 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
 
 		scheme := p.scheme()
-		fmt.Fprintf(out, "  Home page  %s://%s\n", scheme, g.Addr())
-		fmt.Fprintf(out, "  REST       %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, g.Addr())
-		fmt.Fprintf(out, "  OTLP       %s over gRPC, %s://%s over HTTP\n", grpcAddr, scheme, httpAddr)
+		fmt.Fprintf(out, "  Home page  %s://%s\n", scheme, localAddress(g.Addr()))
+		fmt.Fprintf(out, "  REST       %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, localAddress(g.Addr()))
+		fmt.Fprintf(out, "  OTLP       %s over gRPC, %s://%s over HTTP\n", localAddress(grpcAddr), scheme, localAddress(httpAddr))
 
 		note := ""
 		if c.Data == "" {
@@ -111,6 +111,15 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 			c.printBanner(out, c.controlURL)
 		}
 	})
+}
+
+// localAddress returns the address at which this host reaches a listener. A browser cannot open a wildcard address.
+func localAddress(listener net.Addr) net.Addr {
+	if address, isTCP := listener.(*net.TCPAddr); isTCP && address.IP.IsUnspecified() {
+		return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: address.Port}
+	}
+
+	return listener
 }
 
 // addServices creates all services except the gateway and connects them in-process.

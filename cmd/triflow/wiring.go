@@ -211,6 +211,12 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 		return nil, err
 	}
 	p.add(stageIngestion, "ingestion", s.Run, s.Ready)
+
+	grpcAddr, httpAddr := s.Addrs()
+	for _, address := range []net.Addr{grpcAddr, httpAddr} {
+		p.warnIfOpen(address, "send telemetry that opens incidents")
+	}
+
 	return s, nil
 }
 
@@ -230,12 +236,16 @@ func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*
 	}
 	p.add(stageFrontend, "gateway", g.Run, g.Ready)
 	p.gatewayURL = p.scheme() + "://" + linkAddress(g.Addr().String())
-
-	if address, isTCP := g.Addr().(*net.TCPAddr); isTCP && !address.IP.IsLoopback() && !p.auth.IsEnabled() {
-		p.log.Warn("anyone who can reach this address can read and delete data and approve plans; set --auth-file", "server.address", address.String())
-	}
+	p.warnIfOpen(g.Addr(), "read and delete data and approve plans")
 
 	return g, nil
+}
+
+// warnIfOpen logs a warning if other hosts can use a listener without authentication. actions says what they can do there.
+func (p *process) warnIfOpen(listener net.Addr, actions string) {
+	if address, isTCP := listener.(*net.TCPAddr); isTCP && !address.IP.IsLoopback() && !p.auth.IsEnabled() {
+		p.log.Warn("anyone who can reach this address can "+actions+"; set --auth-file", "server.address", address.String())
+	}
 }
 
 // scheme returns the URL scheme of the public listeners.
