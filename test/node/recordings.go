@@ -49,6 +49,12 @@ func recordings() []recording {
 		// These two faults began within 10 s, and both have the error "context deadline exceeded".
 		{name: "concurrent", paths: []string{"testdata/concurrent"}, incidents: 2},
 
+		// Other work on the node slowed a few requests 17 s before the edit.
+		{
+			name: "resize-after-noise", paths: []string{"testdata/resize-after-noise.jsonl.zst"}, incidents: 1,
+			title: "Pod resize/api-5bd66dbdd-fmffm has a faulty change of resources.limits.cpu",
+		},
+
 		// A service that has no pods is silent while the other application sends telemetry. That is no further incident.
 		{name: "two-applications", paths: []string{"testdata/limit-range.jsonl.zst", "testdata/old-configmap-edit.jsonl.zst"}, incidents: 2},
 	}

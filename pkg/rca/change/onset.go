@@ -1,7 +1,10 @@
 package change
 
 import (
+	"math"
 	"slices"
+
+	"gonum.org/v1/gonum/stat"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -45,8 +48,7 @@ func (a *analysis) firstFailure() evidence.Time {
 }
 
 // stepOfDelay returns the time from which the calls of the cause took several times as long as earlier in the fault, or
-// else the onset. That is the minimum of the cumulative deviation from their mean (Page 1954). Only a slowdown that was
-// minor until then counts, because users react to a gross one with edits.
+// else the onset. Only a slowdown that was minor until then counts, because users react to a gross one with edits.
 func (a *analysis) stepOfDelay() evidence.Time {
 	const minFactor = 2
 
@@ -57,29 +59,60 @@ func (a *analysis) stepOfDelay() evidence.Time {
 		return a.onset
 	}
 
-	mean := func(r evidence.Range) float64 { return a.secondsInCause(entry, r) / max(1, entry.Sum(entry.Timed, r)) }
-	overall := mean(fault)
+	step := a.changePoint(entry)
 
-	var sum, lowest float64
-
-	step := fault.Start
-	for _, end := range fault.Select(entry.Times) {
-		window := evidence.Range{Start: end.Add(-baseline.Resolution), End: end}
-		sum += a.secondsInCause(entry, window) - overall*entry.Sum(entry.Timed, window)
-
-		if sum < lowest {
-			lowest = sum
-			step = end
-		}
+	// The window before the step may have both levels.
+	earlier := evidence.Range{Start: fault.Start, End: step.Add(-baseline.Resolution)}
+	if earlier.Duration() <= 0 {
+		return a.onset
 	}
 
-	usual := mean(a.diagnosis.Window.Baseline[len(a.diagnosis.Window.Baseline)-1])
-	before, after := mean(evidence.Range{Start: fault.Start, End: step}), mean(evidence.Range{Start: step, End: fault.End})
+	usual := a.meanSeconds(entry, a.diagnosis.Window.Baseline[len(a.diagnosis.Window.Baseline)-1])
+	before, after := a.meanSeconds(entry, earlier), a.meanSeconds(entry, evidence.Range{Start: step, End: fault.End})
 
-	if step == fault.Start || before >= baseline.GrossFactor*usual || after < minFactor*before {
+	if before >= baseline.GrossFactor*usual || after < minFactor*before {
 		return a.onset
 	}
 	return step
+}
+
+// changePoint returns the most likely time within the fault at which the requests of an entry began to spend more time in the
+// cause. That is the minimum of the cumulative deviation from the mean (Page 1954). It uses logarithms, because the times of a
+// gross slowdown vary by more than the whole time of a minor one.
+func (a *analysis) changePoint(e *evidence.Entry) evidence.Time {
+	fault := a.diagnosis.Window.Fault
+
+	var (
+		ends   []evidence.Time
+		levels []float64
+	)
+
+	for _, end := range fault.Select(e.Times) {
+		if seconds := a.meanSeconds(e, evidence.Range{Start: end.Add(-baseline.Resolution), End: end}); seconds > 0 {
+			ends = append(ends, end)
+			levels = append(levels, math.Log(seconds))
+		}
+	}
+
+	var sum, lowest float64
+
+	step, mean := fault.Start, stat.Mean(levels, nil)
+
+	for i, level := range levels {
+		sum += level - mean
+
+		if sum < lowest {
+			lowest = sum
+			step = ends[i]
+		}
+	}
+
+	return step
+}
+
+// meanSeconds returns the time that a request of an entry spends in the cause.
+func (a *analysis) meanSeconds(e *evidence.Entry, r evidence.Range) float64 {
+	return a.secondsInCause(e, r) / max(1, e.Sum(e.Timed, r))
 }
 
 // slowestEntry returns the entry that has spent the most time in the cause, among those that had requests before the fault.
