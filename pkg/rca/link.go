@@ -280,13 +280,17 @@ func (g *Grouping) beganTogether(a, b *group.Incident) bool {
 }
 
 // haveSameChange reports whether two incidents overlap and have one Kubernetes object at fault, such as a
-// ConfigMap of several workloads, or one release.
+// ConfigMap of several workloads, or one release. A guess must not hide the page for another fault.
 func haveSameChange(later, earlier Incident) bool {
 	if len(earlier.Diagnosis.Causes) == 0 || len(later.Diagnosis.Causes) == 0 || later.Window.Fault.Start < earlier.Window.Fault.Start {
 		return false
 	}
 
 	a, b := earlier.Diagnosis.Causes[0], later.Diagnosis.Causes[0]
+	if a.IsObjectGuessed || b.IsObjectGuessed {
+		return false
+	}
+
 	isSameField := a.Object != kube.Object{} && a.Object == b.Object && a.Field == b.Field
 	isSameChange := isSameField || change.HaveSameRelease(earlier.Diagnosis, later.Diagnosis)
 

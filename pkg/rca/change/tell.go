@@ -53,6 +53,7 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 		}
 
 		a.tellEdit(&c, suspects)
+		c.IsObjectGuessed = first.relation == preceding
 
 		if witness == "" || first.edit.Entity != a.problem.Entity {
 			witness = first.reason

@@ -100,6 +100,8 @@ type Cause struct {
 	Object  kube.Object `json:",omitzero"`
 	Field   string      `json:",omitempty"`
 	Problem kube.Reason `json:",omitempty"`
+	// IsObjectGuessed is true if nothing shows that the harmed requests depend on Object.
+	IsObjectGuessed bool `json:",omitempty"`
 	// Candidates has the fields that the evidence does not distinguish, if there are several. Field is then empty.
 	Candidates []ObjectField `json:",omitempty"`
 	// Confidence orders the causes and determines the verdict, from 0 to 1. It is not calibrated.
