@@ -1,6 +1,7 @@
 package rca_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -8,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/result"
 )
 
@@ -72,6 +74,22 @@ func TestAddressInAFactSufficesWithoutSampledCalls(t *testing.T) {
 	s.Edits = []evidence.Edit{e}
 
 	assert.Equal(t, "proxy", change.Explain(change.WithEdits(s), d).Causes[0].Entity)
+}
+
+func TestCountedCallsShowASidecarWithoutSampledCalls(t *testing.T) {
+	for target, want := range map[string]string{"127.0.0.1:15001": "web", "10.0.0.1:15001": "orders"} {
+		s := load(t, "orders-down")
+		s.Traces = nil
+
+		d := diagnosisOf(t, s)
+		d.Facts.Facts = append(d.Facts.Facts, &fact.Fact{
+			Source: fact.Spans, Symptom: fact.CallErrors, Caller: "web", Entity: target, Harm: 40, Strength: 1,
+		})
+
+		s.Edits = []evidence.Edit{editOf("Deployment", "web", 118, kube.TemplatePath+"spec.containers[proxy].args[0]", "a", "b")}
+
+		assert.Equal(t, want, change.Explain(change.WithEdits(s), d).Causes[0].Entity, target)
+	}
 }
 
 func TestErrorLeadsToADependencyWithoutSpans(t *testing.T) {
@@ -160,7 +178,9 @@ func TestResolverIsASuspectUnlessTheErrorShowsAnotherAddress(t *testing.T) {
 		s := withFailedCalls(t, "orders-down", evidence.Span{Entity: "web", Kind: 3, Peer: "orders", Error: text})
 		s.Edits = []evidence.Edit{corefile}
 
-		assert.Equal(t, isSuspect, diagnosisOf(t, s).Causes[0].Entity == "coredns", text)
+		c := diagnosisOf(t, s).Causes[0]
+		assert.Equal(t, isSuspect, c.Entity == "coredns", text)
+		assert.Equal(t, isSuspect && !strings.HasPrefix(text, "lookup"), c.IsObjectGuessed, text)
 	}
 }
 

@@ -165,9 +165,13 @@ func (a *analysis) harmedAddresses() (all []address) {
 		all = append(all, address{host: dependency.Host(), client: cause})
 	}
 
-	// The counted facts have the address before the sample has enough calls.
 	for _, match := range quotedHost.FindAllStringSubmatch(a.errors, -1) {
 		all = append(all, address{host: match[1] + match[2], client: cause})
+	}
+
+	// All services share the sample, so it may have none of these calls when the first page is due.
+	for _, host := range a.countedHosts() {
+		all = append(all, address{host: host, client: client})
 	}
 
 	all = append(all, address{host: mainHost(a.sampleOf(a.cause.Entity).unanswered()), client: cause})
@@ -179,6 +183,20 @@ func (a *analysis) harmedAddresses() (all []address) {
 
 	incoming = slices.DeleteFunc(incoming, func(s *evidence.Span) bool { return s.Peer != a.cause.Entity })
 	return append(all, address{host: mainHost(incoming), client: client})
+}
+
+// countedHosts returns the hosts at which the facts count the failed calls of the client, where the ledger has another name for
+// their target. The ledger charges the service that has answered at an address, whereas a fact may name a proxy before it.
+func (a *analysis) countedHosts() (hosts []string) {
+	for _, f := range a.diagnosis.Facts.Facts {
+		isFailedCall := f.Source == fact.Spans && f.Caller != "" && f.Caller == a.client() && f.Harm > 0 && !f.IsDelay()
+
+		if isFailedCall && f.IsClear() && a.entity(f.Entity).ID == "" {
+			hosts = append(hosts, entity.ParseService(f.Entity).Host())
+		}
+	}
+
+	return hosts
 }
 
 // unanswered returns the failed calls whose callee has no span.
