@@ -121,7 +121,9 @@ func releaseScenarios() []scenario {
 			inject:  applyProxy("gateway", `"app": "gateway"`, "http://api:9090"),
 		},
 		{
-			name: "shared-labels", inject: applyProxy("worker", `"app": "api", "tier": "stable", "role": "worker"`, "http://unused") + "; kubectl scale deployment worker --replicas 4",
+			// Only new connections reach the worker. With lasting ones, chance decides whether enough requests fail.
+			name: "shared-labels", values: "services: {api: {settings: {CONNECTION_USES: 2}}}",
+			inject: applyProxy("worker", `"app": "api", "tier": "stable", "role": "worker"`, "http://unused") + "; kubectl scale deployment worker --replicas 4",
 			object: "Deployment/worker", field: "metadata.labels", workload: "none",
 		},
 		{

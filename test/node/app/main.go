@@ -1,14 +1,15 @@
 // Command app is a service of the scenarios on a real node. It sends traces, metrics and logs with the default
 // settings of the SDK. Its environment sets its behavior:
 //
-//	CALLS      URLs to call, separated by spaces; a line "calls: URL" in /config/application.yaml replaces them
-//	TIMEOUT    timeout of those calls
-//	API_KEY    key that it sends with its calls or, if it makes none, that it requires
-//	DELAY      time for which each request waits
-//	SPOOL_KIB  size that each request appends to a file in /spool
-//	WORK       CPU work per request, in units of about a millisecond
-//	CACHE_MIB  size of a cache that grows by 1 MiB per request
-//	DEFECT     "errors" fails 60 % of the requests; POST /defect has the same effect
+//	CALLS            URLs to call, separated by spaces; a line "calls: URL" in /config/application.yaml replaces them
+//	TIMEOUT          timeout of those calls
+//	API_KEY          key that it sends with its calls or, if it makes none, that it requires
+//	DELAY            time for which each request waits
+//	SPOOL_KIB        size that each request appends to a file in /spool
+//	WORK             CPU work per request, in units of about a millisecond
+//	CACHE_MIB        size of a cache that grows by 1 MiB per request
+//	DEFECT           "errors" fails 60 % of the requests; POST /defect has the same effect
+//	CONNECTION_USES  mean number of requests after which it closes a connection
 package main
 
 import (
@@ -119,6 +120,8 @@ type service struct {
 	work, cacheMiB int
 	spoolKiB       int
 	hasDefect      atomic.Bool
+	// connectionUses is the mean number of requests after which a connection is closed.
+	connectionUses int
 
 	// mu guards cache and sum.
 	mu    sync.Mutex
@@ -130,10 +133,11 @@ func serve() error {
 	work, workErr := strconv.Atoi(cmp.Or(os.Getenv("WORK"), "0"))
 	cacheMiB, cacheErr := strconv.Atoi(cmp.Or(os.Getenv("CACHE_MIB"), "0"))
 	spoolKiB, spoolErr := strconv.Atoi(cmp.Or(os.Getenv("SPOOL_KIB"), "0"))
+	uses, usesErr := strconv.Atoi(cmp.Or(os.Getenv("CONNECTION_USES"), "20"))
 	timeout, timeoutErr := time.ParseDuration(cmp.Or(os.Getenv("TIMEOUT"), "3s"))
 	delay, delayErr := time.ParseDuration(cmp.Or(os.Getenv("DELAY"), "0s"))
 
-	if err := errors.Join(workErr, cacheErr, spoolErr, timeoutErr, delayErr); err != nil {
+	if err := errors.Join(workErr, cacheErr, spoolErr, usesErr, timeoutErr, delayErr); err != nil {
 		return err
 	}
 
@@ -145,7 +149,10 @@ func serve() error {
 		return err
 	}
 
-	s := &service{log: logger, calls: calls(), key: os.Getenv("API_KEY"), delay: delay, work: work, cacheMiB: cacheMiB, spoolKiB: spoolKiB}
+	s := &service{
+		log: logger, calls: calls(), key: os.Getenv("API_KEY"),
+		delay: delay, work: work, cacheMiB: cacheMiB, spoolKiB: spoolKiB, connectionUses: uses,
+	}
 	s.client = &http.Client{Timeout: timeout, Transport: otelhttp.NewTransport(http.DefaultTransport)}
 	s.hasDefect.Store(os.Getenv("DEFECT") == "errors")
 
@@ -174,7 +181,7 @@ func serve() error {
 
 func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Closing some connections spreads the callers over new replicas.
-	if rand.IntN(20) == 0 {
+	if rand.IntN(s.connectionUses) == 0 {
 		w.Header().Set("Connection", "close")
 	}
 
