@@ -36,6 +36,8 @@ type recording struct {
 	// The cause of the only incident must match fault or title, if one is set.
 	fault *scenario
 	title string
+	// fact, if set, must be a part of the first message of the latest incident.
+	fact string
 }
 
 func recordings() []recording {
@@ -53,6 +55,15 @@ func recordings() []recording {
 		{
 			name: "resize-after-noise", paths: []string{"testdata/resize-after-noise.jsonl.zst"}, incidents: 1,
 			title: "Pod resize/api-5bd66dbdd-fmffm has a faulty change of resources.limits.cpu",
+		},
+
+		// The incidents of other applications cover the whole life of the last one, which still has a baseline.
+		{
+			name: "new-application", incidents: 3, fact: "go to the new address api:9090. Before: api:8080.",
+			paths: []string{
+				"testdata/harmless-releases.jsonl.zst", "testdata/helm-variable.jsonl.zst",
+				"testdata/config-line.jsonl.zst", "testdata/statefulset-variable.jsonl.zst",
+			},
 		},
 
 		// A service that has no pods is silent while the other application sends telemetry. That is no further incident.
@@ -95,6 +106,15 @@ func (r recording) run(ctx context.Context, runner replay.Runner) ([]replay.Chec
 
 	if r.title != "" {
 		checks = append(checks, replay.Check{Kind: replay.Score, Name: r.title, Passed: slices.Contains(titles(incidents), r.title), Got: got})
+	}
+
+	if r.fact != "" {
+		var text string
+		if len(incidents) > 0 && len(incidents[0].GetMessages()) > 0 {
+			text = incidents[0].GetMessages()[0].GetText()
+		}
+
+		checks = append(checks, replay.Check{Kind: replay.Test, Name: "the page has its fact", Passed: strings.Contains(text, r.fact), Got: text})
 	}
 
 	if r.fault != nil {

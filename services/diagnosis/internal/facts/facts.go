@@ -45,8 +45,8 @@ const (
 
 // Store provides what the diagnosis service has stored for a tenant.
 type Store interface {
-	// IncidentTimes returns the times that are no baseline.
-	IncidentTimes(tenant string) []summary.Range
+	// IncidentTimes returns the times that are no baseline for some services or, given none, for the whole system.
+	IncidentTimes(tenant string, serviceIDs []string) []summary.Range
 	ChangesIn(tenant string, r summary.Range) ([]*diagnosisv1.Change, error)
 	Links(tenant string) ([]*diagnosisv1.IdentityLink, error)
 	AddLink(tenant string, link *diagnosisv1.IdentityLink) error
@@ -221,7 +221,6 @@ func (in *reading) readSignals(ctx context.Context) error {
 		return err
 	})
 
-	in.warnOf("Replicas", in.readSenders(ctx))
 	in.warnOf("Metrics", in.readMetrics(ctx))
 	in.warnOf("Changes", in.readChanges(ctx))
 

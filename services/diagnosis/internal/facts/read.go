@@ -58,12 +58,56 @@ func (in *reading) readExtent(ctx context.Context) (stored summary.Ranges, err e
 	return stored, nil
 }
 
-func (in *reading) chooseBaseline(ctx context.Context, stored summary.Ranges) error {
-	candidates := in.baselineCandidates(stored)
+// chooseBaseline sets the baseline, and the senders from its start on.
+func (in *reading) chooseBaseline(ctx context.Context, stored summary.Ranges) (err error) {
+	available := summary.Range{Start: max(in.hull(stored).Start, in.Period.Start-maxBaselineAge.Milliseconds()), End: in.Period.Start}
 
+	if in.Baseline, err = in.healthyPartOf(ctx, in.baselineCandidates(available, stored)); err != nil {
+		return err
+	}
+
+	in.warnOf("Replicas", in.readSenders(ctx))
+
+	// The incidents of other services may cover the whole life of the selected ones.
+	ids, firstWindow := in.selectedSenders()
+	if len(ids) == 0 || len(in.Baseline) == 0 || firstWindow <= in.Baseline[len(in.Baseline)-1].End {
+		return nil
+	}
+
+	available.Start = firstWindow
+
+	own, err := in.healthyPartOf(ctx, diff.BaselineCandidates(available, append(outagesOf(stored), in.incidentTimes(ids)...)))
+	if err != nil || len(own) == 0 {
+		return err
+	}
+
+	in.Baseline = own
+	in.warnOf("Replicas", in.readSenders(ctx))
+
+	return nil
+}
+
+// selectedSenders returns the IDs of the services in the scope that send telemetry, and the end of their first window.
+func (in *reading) selectedSenders() (ids []string, firstWindow int64) {
+	firstWindow = in.Period.End
+
+	for _, s := range in.Senders {
+		isSelected := slices.Contains(in.Scope.Services, s.Service.ID()) || slices.Contains(in.Scope.Services, s.Service.Name)
+
+		if isSelected && len(s.Windows) > 0 {
+			ids = append(ids, s.Service.ID())
+			firstWindow = min(firstWindow, s.Windows[0])
+		}
+	}
+
+	return ids, align(summary.Range{End: firstWindow}).End
+}
+
+// healthyPartOf returns the baseline among some candidates. It may be empty.
+func (in *reading) healthyPartOf(ctx context.Context, candidates summary.Ranges) (summary.Ranges, error) {
 	out, err := in.Series.ReadSummaryTotals(ctx, &evidencev1.ReadSummaryTotalsRequest{Ranges: rangesToProto(candidates)})
 	if err != nil {
-		return fmt.Errorf("read summary totals: %w", err)
+		return nil, fmt.Errorf("read summary totals: %w", err)
 	}
 
 	var windows []summary.Totals
@@ -74,9 +118,7 @@ func (in *reading) chooseBaseline(ctx context.Context, stored summary.Ranges) er
 		})
 	}
 
-	in.Baseline = diff.ChooseBaseline(in.withSummaries(candidates, windows), windows)
-
-	return nil
+	return diff.ChooseBaseline(in.withSummaries(candidates, windows), windows), nil
 }
 
 // withSummaries omits the time before the first summary if it had spans or logs, as after an upgrade or a deletion.
@@ -101,22 +143,29 @@ func (in *reading) withSummaries(candidates summary.Ranges, windows []summary.To
 	return kept
 }
 
-func (in *reading) baselineCandidates(stored summary.Ranges) summary.Ranges {
-	available := summary.Range{Start: max(in.hull(stored).Start, in.Period.Start-maxBaselineAge.Milliseconds()), End: in.Period.Start}
-
-	var outages []summary.Range
+// outagesOf returns the gaps between the times with telemetry.
+func outagesOf(stored summary.Ranges) (outages []summary.Range) {
 	for i := 1; i < len(stored); i++ {
 		outages = append(outages, summary.Range{Start: stored[i-1].End, End: stored[i].Start})
 	}
 
-	excluded := slices.Clone(outages)
+	return outages
+}
+
+// incidentTimes is like Store.IncidentTimes, but adds the margins.
+func (in *reading) incidentTimes(serviceIDs []string) (ranges []summary.Range) {
 	margin := incidentMargin.Milliseconds()
 
-	for _, r := range in.Store.IncidentTimes(in.tenant) {
-		excluded = append(excluded, align(summary.Range{Start: r.Start - margin, End: r.End + margin}))
+	for _, r := range in.Store.IncidentTimes(in.tenant, serviceIDs) {
+		ranges = append(ranges, align(summary.Range{Start: r.Start - margin, End: r.End + margin}))
 	}
 
-	healthy := diff.BaselineCandidates(available, excluded)
+	return ranges
+}
+
+func (in *reading) baselineCandidates(available summary.Range, stored summary.Ranges) summary.Ranges {
+	outages := outagesOf(stored)
+	healthy := diff.BaselineCandidates(available, slices.Concat(outages, in.incidentTimes(nil)))
 
 	// A large system may always have some incident.
 	if all := diff.BaselineCandidates(available, outages); healthy.Duration() < time.Minute && all.Duration() > 2*time.Minute {
@@ -182,6 +231,8 @@ func (in *reading) readSenders(ctx context.Context) error {
 	out, err := in.Increments.ReadIncrements(ctx, &anomalyv1.ReadIncrementsRequest{
 		Selectors: []string{entity.ItemsSeries}, StartTime: timestamp(r.Start), EndTime: timestamp(r.End), Step: durationpb.New(step),
 	})
+
+	in.Senders = nil
 
 	for _, series := range out.GetSeries() {
 		var s diff.Sender

@@ -73,11 +73,15 @@ func (s *Store) DeleteLink(tenant, id string) error {
 	return s.links.Commit(tenant, map[string]*diagnosisv1.IdentityLink{id: nil}, nil)
 }
 
-// IncidentTimes returns the range from the first to the last symptom of each incident. It omits chronic incidents, whose harm
-// belongs to the baseline.
-func (s *Store) IncidentTimes(tenant string) (ranges []summary.Range) {
+// IncidentTimes returns the range from the first to the last symptom of each incident, or of each that affects one of some
+// services. It omits chronic incidents, whose harm belongs to the baseline.
+func (s *Store) IncidentTimes(tenant string, serviceIDs []string) (ranges []summary.Range) {
+	isSelected := func(id string) bool { return slices.Contains(serviceIDs, id) }
+
 	for _, e := range s.View(tenant).Entries {
-		if !e.IsChronic {
+		isAffected := len(serviceIDs) == 0 || len(e.Entities) == 0 || slices.ContainsFunc(e.Entities, isSelected)
+
+		if isAffected && !e.IsChronic {
 			ranges = append(ranges, summary.Range{Start: int64(e.Window.Fault.Start), End: int64(e.Window.Fault.End)})
 		}
 	}

@@ -26,5 +26,5 @@ func TestChronicIncidentLeavesTheBaselineOfOthers(t *testing.T) {
 	}
 
 	require.NoError(t, s.Commit("a", s.View("a"), updates))
-	require.Equal(t, []summary.Range{{Start: 600_000, End: 700_000}}, s.IncidentTimes("a"))
+	require.Equal(t, []summary.Range{{Start: 600_000, End: 700_000}}, s.IncidentTimes("a", nil))
 }
