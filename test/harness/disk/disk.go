@@ -79,6 +79,17 @@ func (d *Disk) Remount() error {
 	if err := d.Close(); err != nil {
 		return err
 	}
+
+	// A mount namespace that another test has created keeps the failed file system alive, and mounting the same image would
+	// return it again.
+	fresh := d.image + ".copy"
+	if err := run("cp", "--sparse=always", d.image, fresh); err != nil {
+		return err
+	}
+	if err := os.Rename(fresh, d.image); err != nil {
+		return fmt.Errorf("replace the image: %w", err)
+	}
+
 	return d.mount()
 }
 

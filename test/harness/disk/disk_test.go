@@ -4,6 +4,7 @@ package disk
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -55,6 +56,19 @@ func TestIntegrationFailIOKeepsWrittenData(t *testing.T) {
 	require.NoError(t, d.Remount())
 	require.FileExists(t, filepath.Join(d.Dir, "written"))
 	require.NoFileExists(t, filepath.Join(d.Dir, "late"))
+}
+
+func TestIntegrationRemountRecoversBesideAnotherMountNamespace(t *testing.T) {
+	d := newDisk(t)
+
+	holder := exec.CommandContext(t.Context(), "sleep", "600")
+	holder.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	require.NoError(t, holder.Start())
+	t.Cleanup(func() { _ = holder.Wait() })
+
+	require.NoError(t, d.FailIO())
+	require.NoError(t, d.Remount())
+	require.NoError(t, os.WriteFile(filepath.Join(d.Dir, "later"), []byte("here"), 0o600))
 }
 
 func TestIntegrationFullDiskRejectsWrites(t *testing.T) {
