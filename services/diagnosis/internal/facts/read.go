@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/facts/identity"
 	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -61,41 +62,64 @@ func (in *reading) readExtent(ctx context.Context) (stored summary.Ranges, err e
 // chooseBaseline sets the baseline, and the senders from its start on.
 func (in *reading) chooseBaseline(ctx context.Context, stored summary.Ranges) (err error) {
 	available := summary.Range{Start: max(in.hull(stored).Start, in.Period.Start-maxBaselineAge.Milliseconds()), End: in.Period.Start}
+	candidates, overlapsIncidents := in.baselineCandidates(available, stored)
 
-	if in.Baseline, err = in.healthyPartOf(ctx, in.baselineCandidates(available, stored)); err != nil {
+	if in.Baseline, err = in.healthyPartOf(ctx, candidates); err != nil {
 		return err
 	}
 
 	in.warnOf("Replicas", in.readSenders(ctx))
 
-	// The incidents of other services may cover the whole life of the selected ones.
-	ids, firstWindow := in.selectedSenders()
-	if len(ids) == 0 || len(in.Baseline) == 0 || firstWindow <= in.Baseline[len(in.Baseline)-1].End {
-		return nil
-	}
-
-	available.Start = firstWindow
-
-	own, err := in.healthyPartOf(ctx, diff.BaselineCandidates(available, append(outagesOf(stored), in.incidentTimes(ids)...)))
-	if err != nil || len(own) == 0 {
+	own, err := in.baselineOfNewServices(ctx, stored)
+	if err != nil {
 		return err
 	}
 
-	in.Baseline = own
-	in.warnOf("Replicas", in.readSenders(ctx))
+	switch {
+	case len(own) > 0:
+		in.Baseline = own
+		in.warnOf("Replicas", in.readSenders(ctx))
+	case overlapsIncidents:
+		in.warn("The baseline overlaps incidents, because there is no recent time without them.")
+	}
 
 	return nil
 }
 
+// baselineOfNewServices returns a baseline for selected services that have sent nothing during in.Baseline, and otherwise nil.
+// The incidents of other services may cover the whole life of such services, so it ignores those incidents.
+func (in *reading) baselineOfNewServices(ctx context.Context, stored summary.Ranges) (summary.Ranges, error) {
+	if len(in.Scope.Services) == 0 || len(in.Baseline) == 0 {
+		return nil, nil
+	}
+
+	table, err := in.identify()
+	if err != nil {
+		return nil, err
+	}
+
+	ids, firstWindow := in.selectedSenders(table)
+	if len(ids) == 0 || firstWindow <= in.Baseline[len(in.Baseline)-1].End {
+		return nil, nil
+	}
+
+	life := summary.Range{Start: firstWindow, End: in.Period.Start}
+
+	return in.healthyPartOf(ctx, diff.BaselineCandidates(life, append(outagesOf(stored), in.incidentTimes(ids)...)))
+}
+
 // selectedSenders returns the IDs of the services in the scope that send telemetry, and the end of their first window.
-func (in *reading) selectedSenders() (ids []string, firstWindow int64) {
+func (in *reading) selectedSenders(table *identity.Table) (ids []string, firstWindow int64) {
+	var selected []*identity.Entity
+	for _, name := range in.Scope.Services {
+		selected = append(selected, table.Find(name)...)
+	}
+
 	firstWindow = in.Period.End
 
 	for _, s := range in.Senders {
-		isSelected := slices.Contains(in.Scope.Services, s.Service.ID()) || slices.Contains(in.Scope.Services, s.Service.Name)
-
-		if isSelected && len(s.Windows) > 0 {
-			ids = append(ids, s.Service.ID())
+		if id := s.Service.ID(); len(s.Windows) > 0 && slices.Contains(selected, table.Sender(id, s.Replica())) {
+			ids = append(ids, id)
 			firstWindow = min(firstWindow, s.Windows[0])
 		}
 	}
@@ -163,17 +187,16 @@ func (in *reading) incidentTimes(serviceIDs []string) (ranges []summary.Range) {
 	return ranges
 }
 
-func (in *reading) baselineCandidates(available summary.Range, stored summary.Ranges) summary.Ranges {
+func (in *reading) baselineCandidates(available summary.Range, stored summary.Ranges) (candidates summary.Ranges, overlapsIncidents bool) {
 	outages := outagesOf(stored)
 	healthy := diff.BaselineCandidates(available, slices.Concat(outages, in.incidentTimes(nil)))
 
 	// A large system may always have some incident.
 	if all := diff.BaselineCandidates(available, outages); healthy.Duration() < time.Minute && all.Duration() > 2*time.Minute {
-		in.warn("The baseline overlaps incidents, because there is no recent time without them.")
-		return all
+		return all, true
 	}
 
-	return healthy
+	return healthy, false
 }
 
 // Rows returns the summary of a short range. It returns no rows if some are unreadable, so that their absence is not
