@@ -70,7 +70,7 @@ func main() {
 
 func (e *evaluation) run(ctx context.Context, out io.Writer) error {
 	if len(e.Recordings) > 0 {
-		if err := e.writePrompts(ctx); err != nil {
+		if err := e.writePrompts(ctx, out); err != nil {
 			return err
 		}
 	}
@@ -84,6 +84,7 @@ func (e *evaluation) run(ctx context.Context, out io.Writer) error {
 	fmt.Fprintln(table, "CASE\tRECORDING\tFAULT\tTRIFLOW\tMODEL\tANSWER")
 
 	own, model := map[string]int{}, map[string]int{}
+	wrongConfirmed := 0
 
 	for n, c := range cases {
 		r, err := e.score(ctx, n, c)
@@ -94,10 +95,15 @@ func (e *evaluation) run(ctx context.Context, out io.Writer) error {
 		own[r.own]++
 		model[r.model]++
 
+		if r.own == wrong && r.isConfirmed {
+			wrongConfirmed++
+		}
+
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\n", n+1, c.Recording, c.Fault.Name, r.own, r.model, r.detail)
 	}
 
 	fmt.Fprintf(table, "\nOf %d faults, %d have a page, and %d of these pages name the right entity.\n", len(cases), len(cases)-own[noPage], own[right])
+	fmt.Fprintf(table, "Wrong, but confirmed: %d.\n", wrongConfirmed)
 	fmt.Fprintf(table, "The model: %d right, %d wrong, %d unknown, %d discarded, %d unanswered.\n",
 		model[right], model[wrong], model[unknown], model[discarded], model[unanswered])
 
@@ -108,8 +114,9 @@ func (e *evaluation) path(n int, kind string) string {
 	return filepath.Join(e.Dir, fmt.Sprintf("%03d.%s.txt", n+1, kind))
 }
 
-// writePrompts replays the recordings. It refuses a used directory, whose answers may belong to other prompts.
-func (e *evaluation) writePrompts(ctx context.Context) error {
+// writePrompts replays the recordings, and prints their numbers of other pages. It refuses a used directory, whose answers may
+// belong to other prompts.
+func (e *evaluation) writePrompts(ctx context.Context, out io.Writer) error {
 	if entries, _ := os.ReadDir(e.Dir); len(entries) > 0 {
 		return fmt.Errorf("%s is not empty; omit the recordings to use its prompts", e.Dir)
 	}
@@ -122,10 +129,12 @@ func (e *evaluation) writePrompts(ctx context.Context) error {
 	for _, recording := range e.Recordings {
 		fmt.Fprintln(os.Stderr, "Replaying", recording)
 
-		found, err := e.replay(ctx, recording)
+		found, otherPages, err := e.replay(ctx, recording)
 		if err != nil {
 			return fmt.Errorf("%s: %w", recording, err)
 		}
+
+		fmt.Fprintf(out, "Repeated, late or false pages of %s: %d.\n", filepath.Base(recording), otherPages)
 
 		cases = append(cases, found...)
 	}
@@ -151,11 +160,11 @@ func (e *evaluation) writePrompts(ctx context.Context) error {
 	return os.WriteFile(filepath.Join(e.Dir, keyFile), key, 0o644)
 }
 
-// replay returns a case for each fault of a recording.
-func (e *evaluation) replay(ctx context.Context, recording string) (cases []testCase, err error) {
+// replay returns a case for each fault of a recording, and the number of pages that no fault needs.
+func (e *evaluation) replay(ctx context.Context, recording string) (cases []testCase, otherPages int, err error) {
 	var faults []fault
 	if err := readJSON(filepath.Join(recording, "faults.json"), &faults); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 
 	// The environment must not configure a model for the replay.
@@ -165,12 +174,12 @@ func (e *evaluation) replay(ctx context.Context, recording string) (cases []test
 
 	output, err := cmd.Output()
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 
 	list := new(diagnosisv1.ListIncidentsResponse)
 	if err := protojson.Unmarshal(output, list); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 
 	messages := incidentreport.Messages(list.GetIncidents()...)
@@ -184,14 +193,35 @@ func (e *evaluation) replay(ctx context.Context, recording string) (cases []test
 
 		if first := slices.IndexFunc(messages, f.isPagedBy); first >= 0 {
 			if c.Page, err = protojson.Marshal(messages[first].IncidentMessage); err != nil {
-				return nil, err
+				return nil, 0, err
 			}
 		}
 
 		cases = append(cases, c)
 	}
 
-	return cases, nil
+	return cases, countOtherPages(messages, faults), nil
+}
+
+func countOtherPages(messages []incidentreport.Message, faults []fault) (count int) {
+	needed := make([]int, len(faults))
+
+	for i, f := range faults {
+		needed[i] = min(len(f.Entities), 1) + min(len(f.SecondEntities), 1)
+	}
+
+	for _, m := range messages {
+		i := slices.IndexFunc(faults, func(f fault) bool { return len(f.Entities) > 0 && f.isPagedBy(m) })
+
+		switch {
+		case i >= 0 && needed[i] > 0:
+			needed[i]--
+		case m.IsPage:
+			count++
+		}
+	}
+
+	return count
 }
 
 func (f fault) isPagedBy(m incidentreport.Message) bool {
@@ -240,7 +270,10 @@ const (
 )
 
 // result has the grades of Triflow's page and of the model. detail is the model's entity, or the reason for its lack.
-type result struct{ own, model, detail string }
+type result struct {
+	own, model, detail string
+	isConfirmed        bool
+}
 
 func (e *evaluation) score(ctx context.Context, n int, c testCase) (result, error) {
 	page, prompt, err := c.parse()
@@ -248,9 +281,16 @@ func (e *evaluation) score(ctx context.Context, n int, c testCase) (result, erro
 		return result{own: noPage}, err
 	}
 
-	own := c.Fault.grade(page.GetServiceId())
+	r := result{own: c.Fault.grade(page.GetServiceId()), isConfirmed: page.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED}
+	r.model, r.detail, err = e.gradeModel(ctx, n, c.Fault, prompt)
+
+	return r, err
+}
+
+// gradeModel grades the stored answer of a case. If there is none, it asks the model.
+func (e *evaluation) gradeModel(ctx context.Context, n int, f fault, prompt *opinion.Prompt) (grade, detail string, err error) {
 	if prompt == nil {
-		return result{own, unanswered, opinion.ErrNoFacts.Error()}, nil
+		return unanswered, opinion.ErrNoFacts.Error(), nil
 	}
 
 	text, err := os.ReadFile(e.path(n, "answer"))
@@ -260,7 +300,7 @@ func (e *evaluation) score(ctx context.Context, n int, c testCase) (result, erro
 
 		reply, sendErr := e.Model.Send(ctx, prompt.Text)
 		if sendErr != nil {
-			return result{own, unanswered, sendErr.Error()}, nil
+			return unanswered, sendErr.Error(), nil
 		}
 
 		text = []byte(reply.Text)
@@ -268,18 +308,18 @@ func (e *evaluation) score(ctx context.Context, n int, c testCase) (result, erro
 	}
 
 	if errors.Is(err, fs.ErrNotExist) {
-		return result{own: own, model: unanswered}, nil
+		return unanswered, "", nil
 	}
 	if err != nil {
-		return result{}, err
+		return "", "", err
 	}
 
 	answer, reason := prompt.Parse(e.Model.Name, string(text))
 	if answer == nil {
-		return result{own, discarded, reason.Error()}, nil
+		return discarded, reason.Error(), nil
 	}
 
-	return result{own, c.Fault.grade(answer.GetEntity(), answer.GetEntityIds()...), answer.GetEntity()}, nil
+	return f.grade(answer.GetEntity(), answer.GetEntityIds()...), answer.GetEntity(), nil
 }
 
 // grade grades the entity with a name, which is empty if it is unknown.

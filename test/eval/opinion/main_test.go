@@ -24,12 +24,12 @@ func TestScoresAnswersFromFilesAndFromAModel(t *testing.T) {
 			{"name":"second", "start_unix":200, "end_unix":260, "entities":["web"]},
 			{"name":"missed", "start_unix":400, "end_unix":460, "entities":["web"]}]`
 		page = `{"messages":[{"time":"1970-01-01T00:%sZ", "kind":"INCIDENT_MESSAGE_KIND_OPENED", "severity":"SEVERITY_WARNING", "serviceId":"web",
-			"difference":{"facts":[{"text":"Calls fail."}], "entities":[{"id":"db", "name":"the database of web", "aliases":["db:5432"]}]}}]}`
+			"verdict":"VERDICT_CONFIRMED", "difference":{"facts":[{"text":"Calls fail."}], "entities":[{"id":"db", "name":"the database of web", "aliases":["db:5432"]}]}}]}`
 		answer = `{"facts":[1], "what_happened":"It is full.", "entity":"the database of web"}`
 	)
 
 	recording := t.TempDir()
-	incidents := fmt.Sprintf(`{"incidents":[`+page+","+page+"]}", "00:20", "03:40")
+	incidents := fmt.Sprintf(`{"incidents":[`+page+","+page+","+page+","+page+"]}", "00:20", "00:40", "02:00", "03:40")
 
 	require.NoError(t, os.WriteFile(filepath.Join(recording, "faults.json"), []byte(labels), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(recording, "triflow"), []byte("#!/bin/sh\necho '"+incidents+"'"), 0o700))
@@ -43,7 +43,10 @@ func TestScoresAnswersFromFilesAndFromAModel(t *testing.T) {
 		return out.String()
 	}
 
-	require.Contains(t, report(), "Of 3 faults, 2 have a page, and 1 of these pages name the right entity.\nThe model: 0 right, 0 wrong, 0 unknown, 0 discarded, 2 unanswered.")
+	first := report()
+	require.Contains(t, first, "Repeated, late or false pages of "+filepath.Base(recording)+": 2.")
+	require.Contains(t, first, "Of 3 faults, 2 have a page, and 1 of these pages name the right entity.\nWrong, but confirmed: 1.")
+	require.Contains(t, first, "The model: 0 right, 0 wrong, 0 unknown, 0 discarded, 2 unanswered.")
 	require.FileExists(t, filepath.Join(e.Dir, "002.prompt.txt"))
 	require.ErrorContains(t, e.run(t.Context(), nil), "is not empty")
 
