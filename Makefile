@@ -76,10 +76,12 @@ RELEASE := dist/release
 # The archives have fixed owners and times, so that the same commit gives the same checksums.
 TAR = tar --sort=name --owner=0 --group=0 --numeric-owner --mtime=@$$(git log -1 --format=%ct)
 
+# cyclonedx-gomod v1.10.0 writes the platform of its environment into the package URLs, instead of the platform of the binary.
+# Its license detection is off, because some results are wrong. See findings/cyclonedx-gomod-*.sh.
 .PHONY: release
 release: $(call binaries,$(PLATFORMS)) image chart $(BIN)/cyclonedx-gomod ## Build archives, SBOMs, the image, the chart and checksums into dist/release (needs GNU tar and helm; publishes nothing)
 	rm -rf $(RELEASE) dist/archive && mkdir -p $(RELEASE)
-	tools/release/web-sbom.sh >$(RELEASE)/triflow-$(VERSION)-web.cdx.json
+	tools/release/web-sbom.sh $(CHART_VERSION) >$(RELEASE)/triflow-$(VERSION)-web.cdx.json
 	@set -e; for binary in $(call binaries,$(PLATFORMS)); do \
 		name=$${binary#dist/}; dir=dist/archive/$$name; echo "archive $$name"; \
 		mkdir -p $$dir/examples; \
@@ -87,7 +89,8 @@ release: $(call binaries,$(PLATFORMS)) image chart $(BIN)/cyclonedx-gomod ## Bui
 		cp -R LICENSE tools/release/README.md dist/licenses $$dir; \
 		cp -R test/lab/recordings/flowable $$dir/examples; \
 		$(TAR) -C dist/archive -czf $(RELEASE)/$$name.tar.gz $$name; \
-		$(BIN)/cyclonedx-gomod bin -json -std -noserial -notimestamp -version $(VERSION) -output $(RELEASE)/$$name.cdx.json $$binary; \
+		platform=$${name#triflow-$(VERSION)-}; \
+		GOOS=$${platform%-*} GOARCH=$${platform#*-} $(BIN)/cyclonedx-gomod bin -json -std -noserial -notimestamp -version $(VERSION) -output $(RELEASE)/$$name.cdx.json $$binary; \
 	done
 	$(TAR) -C dist/image -cf $(RELEASE)/triflow-$(VERSION)-image.oci.tar .
 	cp dist/triflow-$(CHART_VERSION).tgz $(RELEASE)

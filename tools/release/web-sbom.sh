@@ -1,4 +1,6 @@
 #!/bin/sh
+# Usage: tools/release/web-sbom.sh SEMANTIC_VERSION
+#
 # Prints the CycloneDX SBOM of the packages that the web UI uses at run time. Called by "make release".
 #
 # With "--omit dev", npm sbom 11.19 also omits a run-time package on which a development package depends,
@@ -13,5 +15,6 @@ cp gateway/web/package.json gateway/web/package-lock.json "$dir/triflow-web"
 cd "$dir/triflow-web"
 
 npm pkg delete devDependencies
+npm pkg set version="$1"
 npm install --package-lock-only --offline --no-audit --no-fund >&2
 npm sbom --package-lock-only --sbom-format cyclonedx
