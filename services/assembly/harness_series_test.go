@@ -18,10 +18,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/internal/testing/incrementstest"
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )

@@ -8,7 +8,7 @@ import (
 	"unique"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // Evidence is a natural logarithm of a likelihood ratio.

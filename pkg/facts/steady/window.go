@@ -11,7 +11,7 @@ import (
 	"unique"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // WindowMillis is the length of a window.

@@ -4,7 +4,7 @@ package fact
 import (
 	"slices"
 
-	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 

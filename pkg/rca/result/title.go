@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // quoteSeparator precedes the error in a title. The quotation ends the title.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 

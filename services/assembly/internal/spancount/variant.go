@@ -10,9 +10,9 @@ import (
 
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/statement"
 	"github.com/triflow/triflow/services/assembly/internal/spantext"

@@ -5,8 +5,8 @@ package spantext
 import (
 	"bytes"
 
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/diff"
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/security/redact"
+	"github.com/triflow/triflow/pkg/summary"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 

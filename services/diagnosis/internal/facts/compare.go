@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/pkg/facts/diff"
-	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/diff"
+	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/cause"

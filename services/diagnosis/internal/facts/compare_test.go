@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/triflow/triflow/pkg/facts/diff"
+	"github.com/triflow/triflow/pkg/diff"
 )
 
 func TestRelatedMessageDoesNotReplaceAReason(t *testing.T) {

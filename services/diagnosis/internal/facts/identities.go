@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/facts/identity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 

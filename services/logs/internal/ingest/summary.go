@@ -12,9 +12,9 @@ import (
 
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/services/logs/internal/body"
 )
 

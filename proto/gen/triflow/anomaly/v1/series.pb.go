@@ -531,7 +531,7 @@ func (x *AddIncrementsRequest) GetDeleteSummaries() bool {
 	return false
 }
 
-// SummaryBlock holds keys or rows, in the encoding of the Go package pkg/facts/summary.
+// SummaryBlock holds keys or rows, in the encoding of the Go package pkg/summary.
 type SummaryBlock struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Partition int64                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`

@@ -864,7 +864,7 @@ func (x *ReadSummaryRequest) GetSettled() int64 {
 // ReadSummaryResponse contains the rows.
 type ReadSummaryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the encoding of the Go package pkg/facts/summary.
+	// In the encoding of the Go package pkg/summary.
 	Rows []byte `protobuf:"bytes,1,opt,name=rows,proto3" json:"rows,omitempty"`
 	// Whether some stored rows could not be read.
 	Incomplete    bool `protobuf:"varint,2,opt,name=incomplete,proto3" json:"incomplete,omitempty"`

@@ -296,7 +296,7 @@ export const AddIncrementsRequestSchema: GenMessage<AddIncrementsRequest> = /*@_
   messageDesc(file_triflow_anomaly_v1_series, 6);
 
 /**
- * SummaryBlock holds keys or rows, in the encoding of the Go package pkg/facts/summary.
+ * SummaryBlock holds keys or rows, in the encoding of the Go package pkg/summary.
  *
  * @generated from message triflow.anomaly.v1.SummaryBlock
  */

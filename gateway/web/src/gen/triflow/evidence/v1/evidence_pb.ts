@@ -444,7 +444,7 @@ export const ReadSummaryRequestSchema: GenMessage<ReadSummaryRequest> = /*@__PUR
  */
 export type ReadSummaryResponse = Message<"triflow.evidence.v1.ReadSummaryResponse"> & {
   /**
-   * In the encoding of the Go package pkg/facts/summary.
+   * In the encoding of the Go package pkg/summary.
    *
    * @generated from field: bytes rows = 1;
    */

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/facts/identity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // Symptom is what a fact has measured of one entity, for programs that must not read its text.

@@ -3,8 +3,8 @@ package diff
 import (
 	"fmt"
 
-	"github.com/triflow/triflow/pkg/facts/identity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // compareStalls reports the spans that stalled in the period but ended after it. They are known only in hindsight.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // slowdown compares the durations of some spans with their usual durations.

@@ -11,10 +11,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/facts/identity"
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // Input holds the telemetry of a period and its baseline. Any signal may be missing.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // New returns the table for some telemetry. Of two aliases from one entity, the first applies.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 const (

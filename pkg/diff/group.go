@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/facts/identity"
-	"github.com/triflow/triflow/pkg/facts/summary"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // maxSourceTraces limits Source.Traces.

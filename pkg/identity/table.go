@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // Entity is a service, a store, an endpoint or a host.

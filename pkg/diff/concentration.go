@@ -3,7 +3,7 @@ package diff
 import (
 	"fmt"
 
-	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/identity"
 )
 
 func countOf(r *row) float64 { return r.Count }

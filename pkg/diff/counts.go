@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // compareCounts reports the requests and calls that stop, multiply or change their address.

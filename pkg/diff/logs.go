@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/triflow/triflow/pkg/facts/identity"
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // logSource holds what the records of one fact have in common.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/facts/identity"
+	"github.com/triflow/triflow/pkg/identity"
 )
 
 // maxDiversified is the number of facts whose rank depends on the facts before them.

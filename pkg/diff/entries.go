@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/facts/summary"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 // maxUnchanged limits the operations or edges that one fact names.
