@@ -38,9 +38,6 @@ var (
 		pointbase postgres postgresql progress pulsar rabbit rabbitmq redis redshift rocketmq sap.hana sap.maxdb servicebus sidekiq softwareag.adabas
 		spanner sqlite sybase teradata trino valkey vertica`)
 
-	// otherSystem matches the names of most systems that the semantic conventions do not list.
-	otherSystem = regexp.MustCompile(`^[a-z]{4,}(?:db|mq|sql)$`)
-
 	// cardNumbers are the ways of writing a card number, the longest first.
 	cardNumbers = []*regexp.Regexp{
 		regexp.MustCompile(`\d{13,}`),
@@ -116,8 +113,7 @@ func isEmailAddress(s string, match []int) bool {
 	local := s[match[2]:match[3]]
 	domain := strings.ToLower(s[match[4]:match[5]])
 
-	registered, _ := publicsuffix.EffectiveTLDPlusOne(domain) // empty for a public suffix
-	isDependency := slices.Contains(systemNames, local) || otherSystem.MatchString(local) && domain != registered
+	isDependency := slices.Contains(systemNames, local)
 	isMachine := slices.ContainsFunc(machineDomains, func(suffix string) bool { return strings.HasSuffix(domain, suffix) })
 	precedesHost := local == mask || urlUser.MatchString(s[max(0, match[0]-maxUserBytes):match[0]])
 
