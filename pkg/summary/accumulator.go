@@ -56,7 +56,7 @@ func NewSeries(tenant string, k *Key) *Series {
 	return &Series{
 		tenant: tenant, key: encoded, hash: xxhash.Sum64String(encoded),
 		traits: traits{
-			isEntry:        k.Flags&(Entry|Waits) == Entry,
+			isEntry:        k.Measure == Duration && k.Flags&(Entry|Waits) == Entry,
 			isError:        k.Measure == SelfTime && isSource && k.Outcome >= Rejected,
 			isStalled:      k.Measure == Stalled,
 			isOK:           k.Outcome == OK,

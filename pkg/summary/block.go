@@ -29,6 +29,8 @@ type Block struct {
 	// Window is 0 for a block of keys.
 	Window int64
 	Data   []byte
+	// Sequence is that of the flush. Only the store sets it.
+	Sequence uint64
 }
 
 // appendKeyBlocks appends the unsent keys of the dictionary of w.

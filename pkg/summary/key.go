@@ -51,6 +51,16 @@ const (
 	Stalled
 	// Unfinished counts each trace that lacks a parent span, at the last span that has ended.
 	Unfinished
+	// Charged counts each entry once, with its duration. Its Step has the name and the path of the entry, and the peer
+	// and the error of the span that is charged: the origin of its failure, or else the wait with most of its time.
+	// Spans that end long after the entry have no part in that.
+	Charged
+	// Hanging counts a trace in which a request is still open HangTime after the last span has ended, with the step of
+	// that span. It is counted at the end of that time, so spans that arrive afterward do not change it.
+	Hanging
+	// Delivery counts a message for each of its usual consumers, DeliveryTime after it was sent. It has the outcome OK
+	// if that consumer had handled it by then, and otherwise Failed.
+	Delivery
 )
 
 // Flags describe the position of a span in its trace.
@@ -105,12 +115,19 @@ type Callee struct {
 	Replica string
 }
 
+// Charge names who is responsible for a row of the measure Charged or Delivery.
+type Charge struct {
+	// Owner is the ID of a service or of a dependency. Client is the service that has called it, or is empty.
+	Owner, Client string
+}
+
 // Key identifies a row.
 type Key struct {
 	Step
 	// Request is the name of the request that the span belongs to, or empty if that span is missing.
 	Request string
 	Callee  Callee
+	Charge  Charge
 	Role    Role
 	Outcome Outcome
 	Measure Measure
@@ -118,11 +135,18 @@ type Key struct {
 }
 
 // textFields returns the strings of k in their stored order.
-func (k *Key) textFields() [15]*string {
-	return [...]*string{
+func (k *Key) textFields() []*string {
+	all := []*string{
 		&k.Service, &k.Replica, &k.Version, &k.Name, &k.Detail, &k.Peer.ID, &k.Peer.Kind, &k.Peer.Address,
 		&k.Status, &k.Template, &k.Text, &k.Request, &k.Callee.Service, &k.Callee.Request, &k.Callee.Replica,
+		&k.Charge.Owner, &k.Charge.Client,
 	}
+
+	if k.Measure < Charged {
+		return all[:len(all)-2]
+	}
+
+	return all
 }
 
 func (k *Key) append(b []byte) []byte {

@@ -19,6 +19,9 @@ const (
 	Scale = 2
 	// StallTime is the self time from which a span is also counted as Stalled.
 	StallTime = 10 * time.Second
+	// HangTime and DeliveryTime define the measures Hanging and Delivery.
+	HangTime     = 5 * time.Second
+	DeliveryTime = 10 * time.Second
 	// maxBucket exceeds the magnitude of the bucket of any duration.
 	maxBucket = 64 << Scale
 	// maxDecodedBytes limits the memory that malformed data can claim.

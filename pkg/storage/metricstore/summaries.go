@@ -144,6 +144,7 @@ func (s *summaryScanner) scanWindows(ctx context.Context, partition, first, last
 	for s.it.First(); s.it.Valid() && ctx.Err() == nil; s.it.Next() {
 		suffix := s.it.Key()[len(prefix):]
 		b := summary.Block{Tenant: s.tenant, Partition: partition, Window: int64(binary.BigEndian.Uint64(suffix)), Data: s.it.Value()}
+		b.Sequence = binary.BigEndian.Uint64(suffix[16:])
 
 		if err := s.visit(binary.BigEndian.Uint64(suffix[8:]), b); err != nil {
 			return err

@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
@@ -38,6 +40,8 @@ const (
 	causedDegradation
 	// awaitedRevision has the time for which entries were provisional.
 	awaitedRevision
+	// summarized marks an account that is a row of the summary instead of a series.
+	summarized
 )
 
 var (
@@ -67,6 +71,8 @@ type accountFields struct {
 	Part                  part
 	Outcome               outcome
 	Stage                 stage `json:",omitempty"`
+	// Row is set for the outcome summarized.
+	Row summary.Key `json:",omitzero"`
 }
 
 // account is one line of the request ledger.
@@ -75,12 +81,19 @@ type account struct {
 	symbol symbol
 	// seconds is nil if the account only counts entries. count is nil for wholeEntry.
 	seconds, count *increments.Series
+	// row replaces both for the outcome summarized.
+	row *summary.Series
 	// position is the index of the latest posting to the account; see ledgerBuilder.add.
 	position int
 }
 
 func newAccount(f accountFields) *account {
 	a := &account{accountFields: f}
+	if f.Outcome == summarized {
+		a.row = summary.NewSeries(f.Tenant, &f.Row)
+		return a
+	}
+
 	labels := []string{spanseries.Service, f.Service, spanseries.SpanName, f.Name, spanseries.SpanKind, "SPAN_KIND_" + spanKinds[f.Kind]}
 
 	if f.Outcome == awaitedRevision {
@@ -128,9 +141,14 @@ type posting struct {
 }
 
 // countPostings adds or retracts postings.
-func (c *Counter) countPostings(postings []posting, sign float64) {
+func (c *Counter) countPostings(postings []posting, sign float64, trace id.Trace) {
 	for _, p := range postings {
 		a, weight := p.account, sign*p.weight
+		if a.row != nil {
+			c.summaries.Observe(a.row, p.window, p.nanos, weight, trace)
+			continue
+		}
+
 		if a.Part == wholeEntry && a.Outcome != awaitedRevision {
 			c.sums.Observe(a.seconds, p.window, p.nanos, weight)
 			continue

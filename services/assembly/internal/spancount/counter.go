@@ -159,8 +159,8 @@ func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
 		return changed
 	}
 
-	c.countPostings(t.postings, retract)
-	c.countPostings(postings, add)
+	c.countPostings(t.postings, retract, t.id)
+	c.countPostings(postings, add, t.id)
 	t.postings = append(t.postings[:0], postings...)
 	return true
 }

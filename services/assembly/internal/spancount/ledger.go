@@ -22,6 +22,8 @@ type ledgerBuilder struct {
 	postings []posting
 	// jobs has the awaited jobs that are being posted.
 	jobs []int32
+	// ends is a buffer of postHanging.
+	ends []uint64
 
 	// entry is the entry that is being posted, and first the index of its first posting.
 	entry namedEntry
@@ -34,8 +36,10 @@ func (g *graphBuilder) post() []posting {
 	l := &g.ledger
 	l.postings = l.postings[:0]
 
+	g.postHanging()
+
 	if !g.divide() {
-		return nil
+		return l.postings
 	}
 
 	late := g.findRevision()
@@ -223,50 +227,82 @@ func (g *graphBuilder) postEntry(entry int32, version stage) {
 
 	blocker, isBlocked := g.blockerOf(entry)
 
+	// The origin of an unsuccessful entry is charged for it.
+	origin := verdict{span: share.Origin}
+
 	switch {
 	case isBlocked:
-		l.addOnce(blocker, causedFailure)
+		origin.subject = blocker
+		origin.outcome = causedFailure
 	case result == failed:
-		l.addOnce(g.originOf(share.Origin), causedFailure)
+		origin.subject = g.originOf(share.Origin)
+		origin.outcome = causedFailure
 	case share.Outcome == charge.Rejected:
-		l.addOnce(g.originOf(share.Origin), causedRejection)
+		origin.subject = g.originOf(share.Origin)
+		origin.outcome = causedRejection
 	case share.Outcome == charge.Degraded && marks&spanclass.Excluded == 0:
-		l.addOnce(g.originOf(share.Origin), causedDegradation)
+		origin.subject = g.originOf(share.Origin)
+		origin.outcome = causedDegradation
 	case share.Outcome == charge.OK && marks&spanclass.Excluded == 0:
-		g.postInternalError(entry)
+		origin = g.internalErrorOf(entry)
 	}
+
+	if origin.owner != nil {
+		l.addOnce(origin.subject, origin.outcome)
+	}
+
 	if marks&(spanclass.Excluded|spanclass.LongRunning) != 0 {
+		g.postCharge(entry, origin, 0)
 		return
 	}
 
+	// Any other entry is charged to the subject with most of its time.
+	longest := verdict{span: entry}
+
+	var longestNanos uint64
+
+	addTime := func(i int32, s subject, nanos, calls uint64) {
+		if total := l.add(l.accounts.get(&l.entry, 0, s, result), nanos, calls).nanos; total > longestNanos {
+			longest = verdict{subject: s, span: i}
+			longestNanos = total
+		}
+	}
+
 	if isQueued {
-		queue := subject{owner: &l.entry.op.service, client: &g.results[entry].edge.client, part: partQueue}
-		l.add(l.accounts.get(&l.entry, 0, queue, result), delay, 1)
+		addTime(entry, subject{owner: &l.entry.op.service, client: &g.results[entry].edge.client, part: partQueue}, delay, 1)
 	}
 
 	for i := entry; i != tree.None; i = l.next[i] {
 		nanos := l.shares[i].Nanos
 		if isBlocked && i == share.Origin {
-			l.add(l.accounts.get(&l.entry, 0, blocker, result), nanos, 1)
+			addTime(i, blocker, nanos, 1)
 			nanos = 0
 		}
 
 		owner := g.subjectOf(i)
-		l.add(l.accounts.get(&l.entry, 0, owner, result), nanos, g.callsOf(i))
+		addTime(i, owner, nanos, g.callsOf(i))
 		g.postUnfinished(i, owner)
 	}
+
+	if origin.owner == nil {
+		origin = longest
+	}
+
+	g.postCharge(entry, origin, delay)
 }
 
-// postInternalError degrades a successful entry if it waited for a request that ends with an error.
-func (g *graphBuilder) postInternalError(entry int32) {
+// internalErrorOf returns the degradation of a successful entry that has waited for a request that ends with an error.
+// It has no owner if there is no such request.
+func (g *graphBuilder) internalErrorOf(entry int32) verdict {
 	l := &g.ledger
 
 	for i := entry; i != tree.None; i = l.next[i] {
 		if g.nodes[i].EndsWithError && l.shares[i].Nanos > 0 {
-			l.addOnce(subject{owner: &g.spans[i].op.service, part: partSelf}, causedDegradation)
-			return
+			return verdict{subject: subject{owner: &g.spans[i].op.service, part: partSelf}, span: i, outcome: causedDegradation}
 		}
 	}
+
+	return verdict{span: entry}
 }
 
 // queueingTime returns the nanoseconds for which the message of span i waited, if they are known.
@@ -393,7 +429,13 @@ func (g *graphBuilder) postUnfinished(i int32, owner subject) {
 	consumers := g.usualChildren(s)
 	for c := range consumers {
 		consumer := &consumers[c]
-		if consumer.Kind == spanclass.NoPeer && consumer.isExpectedAt(s.end) && !g.isDeliveredTo(i, &consumer.node) {
+		if consumer.Kind != spanclass.NoPeer || !consumer.isExpectedAt(s.end) {
+			continue
+		}
+
+		g.postDelivery(i, &consumer.node)
+
+		if !g.isDeliveredTo(i, &consumer.node) {
 			l.addOnce(subject{owner: &consumer.node, client: &s.op.service, part: partQueue}, leftUnfinished)
 		}
 	}
