@@ -35,7 +35,8 @@ type Replica struct {
 func APIs() []*grpc.ServiceDesc {
 	return []*grpc.ServiceDesc{
 		&anomalyv1.AnomalyService_ServiceDesc, &anomalyv1.SeriesService_ServiceDesc,
-		&evidencev1.SeriesEvidenceService_ServiceDesc, &handoffv1.HandoffService_ServiceDesc,
+		&evidencev1.SeriesEvidenceService_ServiceDesc, &evidencev1.AlertEvidenceService_ServiceDesc,
+		&handoffv1.HandoffService_ServiceDesc,
 	}
 }
 

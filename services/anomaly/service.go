@@ -29,6 +29,7 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/api"
 	"github.com/triflow/triflow/services/anomaly/internal/evidenceapi"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
+	"github.com/triflow/triflow/services/anomaly/internal/loop"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
 
@@ -73,6 +74,7 @@ type Service struct {
 	store     *metricstore.Store
 	anomalies *anomalystore.Store
 	monitor   *monitor.Monitor
+	loops     *loop.Server
 	ingester  ingester
 	spanView  func(metricstore.Source) metricstore.Source
 	remote    *remote.Storage // nil if not configured
@@ -151,6 +153,12 @@ func (s *Service) openDetection(ctx context.Context, cfg Config, shared *table.S
 	if err != nil {
 		return err
 	}
+
+	s.loops = loop.NewServer(loop.Deps{
+		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Store: s.store, Checkpoints: s.anomalies, Watermarks: s.monitor.CurrentWatermarks,
+	})
+	s.closers = append(s.closers, s.loops.Close)
+
 	if err := s.monitor.LoadBaselines(); err != nil {
 		s.deps.Log.Error("failed to restore baselines; rebuilding them from recent data", "error", err)
 	}
@@ -191,8 +199,19 @@ func (s *Service) notify(tenant, id string) {
 // Register registers the gRPC services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.store, s.monitor, s.anomalies, s.deps.Logs))
-	anomalyv1.RegisterSeriesServiceServer(r, api.NewSeries(s.store, s.monitor, s.ingester.AddIncrements, s.deps.Now))
+	anomalyv1.RegisterSeriesServiceServer(r, api.NewSeries(s.store, s.monitor, s.addIncrements, s.deps.Now))
 	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidenceapi.New(s.store, s.monitor, s.anomalies, s.ingester.RecordStoredTraces))
+	evidencev1.RegisterAlertEvidenceServiceServer(r, s.loops)
+}
+
+func (s *Service) addIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest) error {
+	if err := s.ingester.AddIncrements(ctx, in); err != nil {
+		return err
+	}
+
+	s.loops.NoteStored(tenant.FromContext(ctx), in)
+
+	return nil
 }
 
 // Push implements handoff.Consumer for metrics. After Run returns, it returns ErrStopped.

@@ -41,6 +41,11 @@ func parseSummaryPartition(number int64, value []byte) summaryPartition {
 	return summaryPartition{number: number, lastWrite: r.Varint(), sizeBytes: r.Varint()}
 }
 
+// SummaryWriter returns the number by which ScanSummaries identifies the sender of a request.
+func SummaryWriter(in *anomalyv1.AddIncrementsRequest) uint64 {
+	return xxhash.Sum64String(in.GetSource())
+}
+
 // addSummaries stores the blocks of a request without decoding them.
 func (x *transaction) addSummaries(in *anomalyv1.AddIncrementsRequest) {
 	if in.GetDeleteSummaries() {
@@ -50,7 +55,7 @@ func (x *transaction) addSummaries(in *anomalyv1.AddIncrementsRequest) {
 		}
 	}
 
-	writer := int64(xxhash.Sum64String(in.GetSource()))
+	writer := int64(SummaryWriter(in))
 	addedBytes := map[int64]int64{}
 
 	for i, b := range in.GetSummaries() {

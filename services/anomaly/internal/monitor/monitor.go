@@ -172,6 +172,9 @@ func (m *Monitor) AddBacklog(in *anomalyv1.ReportBacklogRequest) {
 	m.watermarks.AddBacklog(m.now(), in)
 }
 
+// CurrentWatermarks returns the event times up to which telemetry has been stored.
+func (m *Monitor) CurrentWatermarks() watermark.Watermarks { return m.watermarks.Compute(m.now()) }
+
 // Watermarks returns the event time up to which the anomalies of each tenant are stored.
 func (m *Monitor) Watermarks() map[string]int64 {
 	m.mu.Lock()

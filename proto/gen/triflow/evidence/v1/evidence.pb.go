@@ -2292,6 +2292,490 @@ func (x *KubernetesEvent) GetCount() int64 {
 	return 0
 }
 
+// ListLoopsRequest selects the watermark.
+type ListLoopsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether a finite input has been stored completely. Its end then replaces the watermark.
+	InputEnded    bool `protobuf:"varint,1,opt,name=input_ended,json=inputEnded,proto3" json:"input_ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLoopsRequest) Reset() {
+	*x = ListLoopsRequest{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLoopsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLoopsRequest) ProtoMessage() {}
+
+func (x *ListLoopsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLoopsRequest.ProtoReflect.Descriptor instead.
+func (*ListLoopsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ListLoopsRequest) GetInputEnded() bool {
+	if x != nil {
+		return x.InputEnded
+	}
+	return false
+}
+
+// ListLoopsResponse lists the tenants that have telemetry.
+type ListLoopsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Loops         []*LoopPosition        `protobuf:"bytes,1,rep,name=loops,proto3" json:"loops,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLoopsResponse) Reset() {
+	*x = ListLoopsResponse{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLoopsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLoopsResponse) ProtoMessage() {}
+
+func (x *ListLoopsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLoopsResponse.ProtoReflect.Descriptor instead.
+func (*ListLoopsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ListLoopsResponse) GetLoops() []*LoopPosition {
+	if x != nil {
+		return x.Loops
+	}
+	return nil
+}
+
+// LoopPosition describes the loop of a tenant. Times are in Unix milliseconds.
+type LoopPosition struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The end of the latest judged window. It is 0 until the loop has been read.
+	Judged int64 `protobuf:"varint,2,opt,name=judged,proto3" json:"judged,omitempty"`
+	// Whether ReadAlerts has work to do.
+	Due bool `protobuf:"varint,3,opt,name=due,proto3" json:"due,omitempty"`
+	// The time by which detection is behind the telemetry that Triflow has accepted, in milliseconds.
+	Delay int64 `protobuf:"varint,4,opt,name=delay,proto3" json:"delay,omitempty"`
+	// The end of the latest stored telemetry.
+	Stored        int64 `protobuf:"varint,5,opt,name=stored,proto3" json:"stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoopPosition) Reset() {
+	*x = LoopPosition{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoopPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoopPosition) ProtoMessage() {}
+
+func (x *LoopPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoopPosition.ProtoReflect.Descriptor instead.
+func (*LoopPosition) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *LoopPosition) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *LoopPosition) GetJudged() int64 {
+	if x != nil {
+		return x.Judged
+	}
+	return 0
+}
+
+func (x *LoopPosition) GetDue() bool {
+	if x != nil {
+		return x.Due
+	}
+	return false
+}
+
+func (x *LoopPosition) GetDelay() int64 {
+	if x != nil {
+		return x.Delay
+	}
+	return 0
+}
+
+func (x *LoopPosition) GetStored() int64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+// ReadAlertsRequest acknowledges earlier updates, and passes the settings that the reader stores.
+type ReadAlertsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time of the latest update that the reader has stored, in Unix milliseconds. A loop without state begins there.
+	After int64 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`
+	// As in ListLoopsRequest.
+	InputEnded    bool                      `protobuf:"varint,2,opt,name=input_ended,json=inputEnded,proto3" json:"input_ended,omitempty"`
+	Knowledge     []*ReadAlertsRequest_File `protobuf:"bytes,3,rep,name=knowledge,proto3" json:"knowledge,omitempty"`
+	Links         []*ReadAlertsRequest_Link `protobuf:"bytes,4,rep,name=links,proto3" json:"links,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadAlertsRequest) Reset() {
+	*x = ReadAlertsRequest{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadAlertsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadAlertsRequest) ProtoMessage() {}
+
+func (x *ReadAlertsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadAlertsRequest.ProtoReflect.Descriptor instead.
+func (*ReadAlertsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ReadAlertsRequest) GetAfter() int64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ReadAlertsRequest) GetInputEnded() bool {
+	if x != nil {
+		return x.InputEnded
+	}
+	return false
+}
+
+func (x *ReadAlertsRequest) GetKnowledge() []*ReadAlertsRequest_File {
+	if x != nil {
+		return x.Knowledge
+	}
+	return nil
+}
+
+func (x *ReadAlertsRequest) GetLinks() []*ReadAlertsRequest_Link {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+// ReadAlertsResponse contains updates in the order of time.
+type ReadAlertsResponse struct {
+	state   protoimpl.MessageState       `protogen:"open.v1"`
+	Updates []*ReadAlertsResponse_Update `protobuf:"bytes,1,rep,name=updates,proto3" json:"updates,omitempty"`
+	// The position after the last update.
+	Position      *LoopPosition `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadAlertsResponse) Reset() {
+	*x = ReadAlertsResponse{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadAlertsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadAlertsResponse) ProtoMessage() {}
+
+func (x *ReadAlertsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadAlertsResponse.ProtoReflect.Descriptor instead.
+func (*ReadAlertsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ReadAlertsResponse) GetUpdates() []*ReadAlertsResponse_Update {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
+}
+
+func (x *ReadAlertsResponse) GetPosition() *LoopPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+// File is a knowledge file.
+type ReadAlertsRequest_File struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadAlertsRequest_File) Reset() {
+	*x = ReadAlertsRequest_File{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadAlertsRequest_File) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadAlertsRequest_File) ProtoMessage() {}
+
+func (x *ReadAlertsRequest_File) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadAlertsRequest_File.ProtoReflect.Descriptor instead.
+func (*ReadAlertsRequest_File) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31, 0}
+}
+
+func (x *ReadAlertsRequest_File) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReadAlertsRequest_File) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// Link is an identity.Link.
+type ReadAlertsRequest_Link struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          int32                  `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadAlertsRequest_Link) Reset() {
+	*x = ReadAlertsRequest_Link{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadAlertsRequest_Link) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadAlertsRequest_Link) ProtoMessage() {}
+
+func (x *ReadAlertsRequest_Link) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadAlertsRequest_Link.ProtoReflect.Descriptor instead.
+func (*ReadAlertsRequest_Link) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31, 1}
+}
+
+func (x *ReadAlertsRequest_Link) GetKind() int32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *ReadAlertsRequest_Link) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *ReadAlertsRequest_Link) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+// Update is the state of the alerts at the end of a window.
+type ReadAlertsResponse_Update struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In Unix milliseconds.
+	Time int64 `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	// The result of alert.Update.Encode.
+	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	// Whether the telemetry of the window arrived as it was produced, or with a steady delay. It is false for a backfill.
+	Live bool `protobuf:"varint,3,opt,name=live,proto3" json:"live,omitempty"`
+	// For a live update, the time by which it was judged late, in milliseconds.
+	Delay         int64 `protobuf:"varint,4,opt,name=delay,proto3" json:"delay,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadAlertsResponse_Update) Reset() {
+	*x = ReadAlertsResponse_Update{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadAlertsResponse_Update) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadAlertsResponse_Update) ProtoMessage() {}
+
+func (x *ReadAlertsResponse_Update) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadAlertsResponse_Update.ProtoReflect.Descriptor instead.
+func (*ReadAlertsResponse_Update) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{32, 0}
+}
+
+func (x *ReadAlertsResponse_Update) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *ReadAlertsResponse_Update) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *ReadAlertsResponse_Update) GetLive() bool {
+	if x != nil {
+		return x.Live
+	}
+	return false
+}
+
+func (x *ReadAlertsResponse_Update) GetDelay() int64 {
+	if x != nil {
+		return x.Delay
+	}
+	return 0
+}
+
 var File_triflow_evidence_v1_evidence_proto protoreflect.FileDescriptor
 
 const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
@@ -2476,7 +2960,39 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x06 \x01(\tR\amessage\x12\x18\n" +
 	"\awarning\x18\a \x01(\bR\awarning\x12\x14\n" +
-	"\x05count\x18\b \x01(\x03R\x05count*q\n" +
+	"\x05count\x18\b \x01(\x03R\x05count\"3\n" +
+	"\x10ListLoopsRequest\x12\x1f\n" +
+	"\vinput_ended\x18\x01 \x01(\bR\n" +
+	"inputEnded\"L\n" +
+	"\x11ListLoopsResponse\x127\n" +
+	"\x05loops\x18\x01 \x03(\v2!.triflow.evidence.v1.LoopPositionR\x05loops\"~\n" +
+	"\fLoopPosition\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06judged\x18\x02 \x01(\x03R\x06judged\x12\x10\n" +
+	"\x03due\x18\x03 \x01(\bR\x03due\x12\x14\n" +
+	"\x05delay\x18\x04 \x01(\x03R\x05delay\x12\x16\n" +
+	"\x06stored\x18\x05 \x01(\x03R\x06stored\"\xc8\x02\n" +
+	"\x11ReadAlertsRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x1f\n" +
+	"\vinput_ended\x18\x02 \x01(\bR\n" +
+	"inputEnded\x12I\n" +
+	"\tknowledge\x18\x03 \x03(\v2+.triflow.evidence.v1.ReadAlertsRequest.FileR\tknowledge\x12A\n" +
+	"\x05links\x18\x04 \x03(\v2+.triflow.evidence.v1.ReadAlertsRequest.LinkR\x05links\x1a.\n" +
+	"\x04File\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x1a>\n" +
+	"\x04Link\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\x05R\x04kind\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\xf9\x01\n" +
+	"\x12ReadAlertsResponse\x12H\n" +
+	"\aupdates\x18\x01 \x03(\v2..triflow.evidence.v1.ReadAlertsResponse.UpdateR\aupdates\x12=\n" +
+	"\bposition\x18\x02 \x01(\v2!.triflow.evidence.v1.LoopPositionR\bposition\x1aZ\n" +
+	"\x06Update\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
+	"\x04live\x18\x03 \x01(\bR\x04live\x12\x14\n" +
+	"\x05delay\x18\x04 \x01(\x03R\x05delay*q\n" +
 	"\x06Source\x12\x16\n" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSOURCE_SPANS\x10\x01\x12\x12\n" +
@@ -2494,7 +3010,11 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x11ReadSummaryTotals\x12-.triflow.evidence.v1.ReadSummaryTotalsRequest\x1a..triflow.evidence.v1.ReadSummaryTotalsResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vListMetrics\x12'.triflow.evidence.v1.ListMetricsRequest\x1a(.triflow.evidence.v1.ListMetricsResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vListUpdates\x12'.triflow.evidence.v1.ListUpdatesRequest\x1a(.triflow.evidence.v1.ListUpdatesResponse\"\x04ب\x19\x02\x12{\n" +
-	"\x12ReportStoredTraces\x12..triflow.evidence.v1.ReportStoredTracesRequest\x1a/.triflow.evidence.v1.ReportStoredTracesResponse\"\x04ب\x19\x022\x81\x01\n" +
+	"\x12ReportStoredTraces\x12..triflow.evidence.v1.ReportStoredTracesRequest\x1a/.triflow.evidence.v1.ReportStoredTracesResponse\"\x04ب\x19\x022\xdd\x01\n" +
+	"\x14AlertEvidenceService\x12`\n" +
+	"\tListLoops\x12%.triflow.evidence.v1.ListLoopsRequest\x1a&.triflow.evidence.v1.ListLoopsResponse\"\x04ب\x19\x02\x12c\n" +
+	"\n" +
+	"ReadAlerts\x12&.triflow.evidence.v1.ReadAlertsRequest\x1a'.triflow.evidence.v1.ReadAlertsResponse\"\x04ب\x19\x022\x81\x01\n" +
 	"\x14TraceEvidenceService\x12i\n" +
 	"\fSampleTraces\x12(.triflow.evidence.v1.SampleTracesRequest\x1a).triflow.evidence.v1.SampleTracesResponse\"\x04ب\x19\x022\x98\x01\n" +
 	"\x12LogEvidenceService\x12\x81\x01\n" +
@@ -2514,7 +3034,7 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
 	(SpanView)(0),                        // 1: triflow.evidence.v1.SpanView
@@ -2546,7 +3066,15 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*ListKubernetesEventsResponse)(nil), // 27: triflow.evidence.v1.ListKubernetesEventsResponse
 	(*KubernetesReport)(nil),             // 28: triflow.evidence.v1.KubernetesReport
 	(*KubernetesEvent)(nil),              // 29: triflow.evidence.v1.KubernetesEvent
-	nil,                                  // 30: triflow.evidence.v1.Series.AttributesEntry
+	(*ListLoopsRequest)(nil),             // 30: triflow.evidence.v1.ListLoopsRequest
+	(*ListLoopsResponse)(nil),            // 31: triflow.evidence.v1.ListLoopsResponse
+	(*LoopPosition)(nil),                 // 32: triflow.evidence.v1.LoopPosition
+	(*ReadAlertsRequest)(nil),            // 33: triflow.evidence.v1.ReadAlertsRequest
+	(*ReadAlertsResponse)(nil),           // 34: triflow.evidence.v1.ReadAlertsResponse
+	nil,                                  // 35: triflow.evidence.v1.Series.AttributesEntry
+	(*ReadAlertsRequest_File)(nil),       // 36: triflow.evidence.v1.ReadAlertsRequest.File
+	(*ReadAlertsRequest_Link)(nil),       // 37: triflow.evidence.v1.ReadAlertsRequest.Link
+	(*ReadAlertsResponse_Update)(nil),    // 38: triflow.evidence.v1.ReadAlertsResponse.Update
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
@@ -2555,7 +3083,7 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	6,  // 3: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
 	5,  // 4: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
 	5,  // 5: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	30, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	35, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
 	7,  // 7: triflow.evidence.v1.Series.durations:type_name -> triflow.evidence.v1.Durations
 	2,  // 8: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
 	2,  // 9: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
@@ -2573,27 +3101,36 @@ var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	29, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
 	28, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
 	28, // 23: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	3,  // 24: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	8,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
-	10, // 26: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
-	13, // 27: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	16, // 28: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	19, // 29: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	21, // 30: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	26, // 31: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	4,  // 32: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	9,  // 33: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
-	11, // 34: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
-	14, // 35: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	17, // 36: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	20, // 37: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	22, // 38: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	27, // 39: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	32, // [32:40] is the sub-list for method output_type
-	24, // [24:32] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	32, // 24: triflow.evidence.v1.ListLoopsResponse.loops:type_name -> triflow.evidence.v1.LoopPosition
+	36, // 25: triflow.evidence.v1.ReadAlertsRequest.knowledge:type_name -> triflow.evidence.v1.ReadAlertsRequest.File
+	37, // 26: triflow.evidence.v1.ReadAlertsRequest.links:type_name -> triflow.evidence.v1.ReadAlertsRequest.Link
+	38, // 27: triflow.evidence.v1.ReadAlertsResponse.updates:type_name -> triflow.evidence.v1.ReadAlertsResponse.Update
+	32, // 28: triflow.evidence.v1.ReadAlertsResponse.position:type_name -> triflow.evidence.v1.LoopPosition
+	3,  // 29: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	8,  // 30: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
+	10, // 31: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
+	13, // 32: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	16, // 33: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	19, // 34: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
+	30, // 35: triflow.evidence.v1.AlertEvidenceService.ListLoops:input_type -> triflow.evidence.v1.ListLoopsRequest
+	33, // 36: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:input_type -> triflow.evidence.v1.ReadAlertsRequest
+	21, // 37: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	26, // 38: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	4,  // 39: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	9,  // 40: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
+	11, // 41: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
+	14, // 42: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	17, // 43: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	20, // 44: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
+	31, // 45: triflow.evidence.v1.AlertEvidenceService.ListLoops:output_type -> triflow.evidence.v1.ListLoopsResponse
+	34, // 46: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:output_type -> triflow.evidence.v1.ReadAlertsResponse
+	22, // 47: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	27, // 48: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	39, // [39:49] is the sub-list for method output_type
+	29, // [29:39] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2608,9 +3145,9 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   29,
+			NumMessages:   37,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_triflow_evidence_v1_evidence_proto_goTypes,
 		DependencyIndexes: file_triflow_evidence_v1_evidence_proto_depIdxs,

@@ -335,6 +335,158 @@ var SeriesEvidenceService_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	AlertEvidenceService_ListLoops_FullMethodName  = "/triflow.evidence.v1.AlertEvidenceService/ListLoops"
+	AlertEvidenceService_ReadAlerts_FullMethodName = "/triflow.evidence.v1.AlertEvidenceService/ReadAlerts"
+)
+
+// AlertEvidenceServiceClient is the client API for AlertEvidenceService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// AlertEvidenceService is served by the anomaly service. It runs the loop of the Go package pkg/alert for each tenant. A loop
+// advances only when it is read, so no update is lost while the reader is down. It must have one reader.
+type AlertEvidenceServiceClient interface {
+	// ListLoops returns the position of the loop of every tenant.
+	ListLoops(ctx context.Context, in *ListLoopsRequest, opts ...grpc.CallOption) (*ListLoopsResponse, error)
+	// ReadAlerts judges some of the windows that the watermark has passed, and returns the updates that the reader has not
+	// applied. Errors: INVALID_ARGUMENT for invalid knowledge files.
+	ReadAlerts(ctx context.Context, in *ReadAlertsRequest, opts ...grpc.CallOption) (*ReadAlertsResponse, error)
+}
+
+type alertEvidenceServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewAlertEvidenceServiceClient(cc grpc.ClientConnInterface) AlertEvidenceServiceClient {
+	return &alertEvidenceServiceClient{cc}
+}
+
+func (c *alertEvidenceServiceClient) ListLoops(ctx context.Context, in *ListLoopsRequest, opts ...grpc.CallOption) (*ListLoopsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListLoopsResponse)
+	err := c.cc.Invoke(ctx, AlertEvidenceService_ListLoops_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *alertEvidenceServiceClient) ReadAlerts(ctx context.Context, in *ReadAlertsRequest, opts ...grpc.CallOption) (*ReadAlertsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadAlertsResponse)
+	err := c.cc.Invoke(ctx, AlertEvidenceService_ReadAlerts_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// AlertEvidenceServiceServer is the server API for AlertEvidenceService service.
+// All implementations must embed UnimplementedAlertEvidenceServiceServer
+// for forward compatibility.
+//
+// AlertEvidenceService is served by the anomaly service. It runs the loop of the Go package pkg/alert for each tenant. A loop
+// advances only when it is read, so no update is lost while the reader is down. It must have one reader.
+type AlertEvidenceServiceServer interface {
+	// ListLoops returns the position of the loop of every tenant.
+	ListLoops(context.Context, *ListLoopsRequest) (*ListLoopsResponse, error)
+	// ReadAlerts judges some of the windows that the watermark has passed, and returns the updates that the reader has not
+	// applied. Errors: INVALID_ARGUMENT for invalid knowledge files.
+	ReadAlerts(context.Context, *ReadAlertsRequest) (*ReadAlertsResponse, error)
+	mustEmbedUnimplementedAlertEvidenceServiceServer()
+}
+
+// UnimplementedAlertEvidenceServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedAlertEvidenceServiceServer struct{}
+
+func (UnimplementedAlertEvidenceServiceServer) ListLoops(context.Context, *ListLoopsRequest) (*ListLoopsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListLoops not implemented")
+}
+func (UnimplementedAlertEvidenceServiceServer) ReadAlerts(context.Context, *ReadAlertsRequest) (*ReadAlertsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadAlerts not implemented")
+}
+func (UnimplementedAlertEvidenceServiceServer) mustEmbedUnimplementedAlertEvidenceServiceServer() {}
+func (UnimplementedAlertEvidenceServiceServer) testEmbeddedByValue()                              {}
+
+// UnsafeAlertEvidenceServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to AlertEvidenceServiceServer will
+// result in compilation errors.
+type UnsafeAlertEvidenceServiceServer interface {
+	mustEmbedUnimplementedAlertEvidenceServiceServer()
+}
+
+func RegisterAlertEvidenceServiceServer(s grpc.ServiceRegistrar, srv AlertEvidenceServiceServer) {
+	// If the following call panics, it indicates UnimplementedAlertEvidenceServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&AlertEvidenceService_ServiceDesc, srv)
+}
+
+func _AlertEvidenceService_ListLoops_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListLoopsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AlertEvidenceServiceServer).ListLoops(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AlertEvidenceService_ListLoops_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AlertEvidenceServiceServer).ListLoops(ctx, req.(*ListLoopsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AlertEvidenceService_ReadAlerts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadAlertsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AlertEvidenceServiceServer).ReadAlerts(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AlertEvidenceService_ReadAlerts_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AlertEvidenceServiceServer).ReadAlerts(ctx, req.(*ReadAlertsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// AlertEvidenceService_ServiceDesc is the grpc.ServiceDesc for AlertEvidenceService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var AlertEvidenceService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "triflow.evidence.v1.AlertEvidenceService",
+	HandlerType: (*AlertEvidenceServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ListLoops",
+			Handler:    _AlertEvidenceService_ListLoops_Handler,
+		},
+		{
+			MethodName: "ReadAlerts",
+			Handler:    _AlertEvidenceService_ReadAlerts_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "triflow/evidence/v1/evidence.proto",
+}
+
+const (
 	TraceEvidenceService_SampleTraces_FullMethodName = "/triflow.evidence.v1.TraceEvidenceService/SampleTraces"
 )
 

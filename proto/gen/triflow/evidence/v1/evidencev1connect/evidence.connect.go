@@ -26,6 +26,8 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// SeriesEvidenceServiceName is the fully-qualified name of the SeriesEvidenceService service.
 	SeriesEvidenceServiceName = "triflow.evidence.v1.SeriesEvidenceService"
+	// AlertEvidenceServiceName is the fully-qualified name of the AlertEvidenceService service.
+	AlertEvidenceServiceName = "triflow.evidence.v1.AlertEvidenceService"
 	// TraceEvidenceServiceName is the fully-qualified name of the TraceEvidenceService service.
 	TraceEvidenceServiceName = "triflow.evidence.v1.TraceEvidenceService"
 	// LogEvidenceServiceName is the fully-qualified name of the LogEvidenceService service.
@@ -58,6 +60,12 @@ const (
 	// SeriesEvidenceServiceReportStoredTracesProcedure is the fully-qualified name of the
 	// SeriesEvidenceService's ReportStoredTraces RPC.
 	SeriesEvidenceServiceReportStoredTracesProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ReportStoredTraces"
+	// AlertEvidenceServiceListLoopsProcedure is the fully-qualified name of the AlertEvidenceService's
+	// ListLoops RPC.
+	AlertEvidenceServiceListLoopsProcedure = "/triflow.evidence.v1.AlertEvidenceService/ListLoops"
+	// AlertEvidenceServiceReadAlertsProcedure is the fully-qualified name of the AlertEvidenceService's
+	// ReadAlerts RPC.
+	AlertEvidenceServiceReadAlertsProcedure = "/triflow.evidence.v1.AlertEvidenceService/ReadAlerts"
 	// TraceEvidenceServiceSampleTracesProcedure is the fully-qualified name of the
 	// TraceEvidenceService's SampleTraces RPC.
 	TraceEvidenceServiceSampleTracesProcedure = "/triflow.evidence.v1.TraceEvidenceService/SampleTraces"
@@ -282,6 +290,109 @@ func (UnimplementedSeriesEvidenceServiceHandler) ListUpdates(context.Context, *c
 
 func (UnimplementedSeriesEvidenceServiceHandler) ReportStoredTraces(context.Context, *connect.Request[v1.ReportStoredTracesRequest]) (*connect.Response[v1.ReportStoredTracesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces is not implemented"))
+}
+
+// AlertEvidenceServiceClient is a client for the triflow.evidence.v1.AlertEvidenceService service.
+type AlertEvidenceServiceClient interface {
+	// ListLoops returns the position of the loop of every tenant.
+	ListLoops(context.Context, *connect.Request[v1.ListLoopsRequest]) (*connect.Response[v1.ListLoopsResponse], error)
+	// ReadAlerts judges some of the windows that the watermark has passed, and returns the updates that the reader has not
+	// applied. Errors: INVALID_ARGUMENT for invalid knowledge files.
+	ReadAlerts(context.Context, *connect.Request[v1.ReadAlertsRequest]) (*connect.Response[v1.ReadAlertsResponse], error)
+}
+
+// NewAlertEvidenceServiceClient constructs a client for the
+// triflow.evidence.v1.AlertEvidenceService service. By default, it uses the Connect protocol with
+// the binary Protobuf Codec, asks for gzipped responses, and sends uncompressed requests. To use
+// the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewAlertEvidenceServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AlertEvidenceServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	alertEvidenceServiceMethods := v1.File_triflow_evidence_v1_evidence_proto.Services().ByName("AlertEvidenceService").Methods()
+	return &alertEvidenceServiceClient{
+		listLoops: connect.NewClient[v1.ListLoopsRequest, v1.ListLoopsResponse](
+			httpClient,
+			baseURL+AlertEvidenceServiceListLoopsProcedure,
+			connect.WithSchema(alertEvidenceServiceMethods.ByName("ListLoops")),
+			connect.WithClientOptions(opts...),
+		),
+		readAlerts: connect.NewClient[v1.ReadAlertsRequest, v1.ReadAlertsResponse](
+			httpClient,
+			baseURL+AlertEvidenceServiceReadAlertsProcedure,
+			connect.WithSchema(alertEvidenceServiceMethods.ByName("ReadAlerts")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// alertEvidenceServiceClient implements AlertEvidenceServiceClient.
+type alertEvidenceServiceClient struct {
+	listLoops  *connect.Client[v1.ListLoopsRequest, v1.ListLoopsResponse]
+	readAlerts *connect.Client[v1.ReadAlertsRequest, v1.ReadAlertsResponse]
+}
+
+// ListLoops calls triflow.evidence.v1.AlertEvidenceService.ListLoops.
+func (c *alertEvidenceServiceClient) ListLoops(ctx context.Context, req *connect.Request[v1.ListLoopsRequest]) (*connect.Response[v1.ListLoopsResponse], error) {
+	return c.listLoops.CallUnary(ctx, req)
+}
+
+// ReadAlerts calls triflow.evidence.v1.AlertEvidenceService.ReadAlerts.
+func (c *alertEvidenceServiceClient) ReadAlerts(ctx context.Context, req *connect.Request[v1.ReadAlertsRequest]) (*connect.Response[v1.ReadAlertsResponse], error) {
+	return c.readAlerts.CallUnary(ctx, req)
+}
+
+// AlertEvidenceServiceHandler is an implementation of the triflow.evidence.v1.AlertEvidenceService
+// service.
+type AlertEvidenceServiceHandler interface {
+	// ListLoops returns the position of the loop of every tenant.
+	ListLoops(context.Context, *connect.Request[v1.ListLoopsRequest]) (*connect.Response[v1.ListLoopsResponse], error)
+	// ReadAlerts judges some of the windows that the watermark has passed, and returns the updates that the reader has not
+	// applied. Errors: INVALID_ARGUMENT for invalid knowledge files.
+	ReadAlerts(context.Context, *connect.Request[v1.ReadAlertsRequest]) (*connect.Response[v1.ReadAlertsResponse], error)
+}
+
+// NewAlertEvidenceServiceHandler builds an HTTP handler from the service implementation. It returns
+// the path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewAlertEvidenceServiceHandler(svc AlertEvidenceServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	alertEvidenceServiceMethods := v1.File_triflow_evidence_v1_evidence_proto.Services().ByName("AlertEvidenceService").Methods()
+	alertEvidenceServiceListLoopsHandler := connect.NewUnaryHandler(
+		AlertEvidenceServiceListLoopsProcedure,
+		svc.ListLoops,
+		connect.WithSchema(alertEvidenceServiceMethods.ByName("ListLoops")),
+		connect.WithHandlerOptions(opts...),
+	)
+	alertEvidenceServiceReadAlertsHandler := connect.NewUnaryHandler(
+		AlertEvidenceServiceReadAlertsProcedure,
+		svc.ReadAlerts,
+		connect.WithSchema(alertEvidenceServiceMethods.ByName("ReadAlerts")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/triflow.evidence.v1.AlertEvidenceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case AlertEvidenceServiceListLoopsProcedure:
+			alertEvidenceServiceListLoopsHandler.ServeHTTP(w, r)
+		case AlertEvidenceServiceReadAlertsProcedure:
+			alertEvidenceServiceReadAlertsHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedAlertEvidenceServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedAlertEvidenceServiceHandler struct{}
+
+func (UnimplementedAlertEvidenceServiceHandler) ListLoops(context.Context, *connect.Request[v1.ListLoopsRequest]) (*connect.Response[v1.ListLoopsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.AlertEvidenceService.ListLoops is not implemented"))
+}
+
+func (UnimplementedAlertEvidenceServiceHandler) ReadAlerts(context.Context, *connect.Request[v1.ReadAlertsRequest]) (*connect.Response[v1.ReadAlertsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.AlertEvidenceService.ReadAlerts is not implemented"))
 }
 
 // TraceEvidenceServiceClient is a client for the triflow.evidence.v1.TraceEvidenceService service.

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/evidence/v1/evidence.proto.
  */
 export const file_triflow_evidence_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyLpAgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB2hpc3RvcnkYAyABKAgSEAoIc2VydmljZXMYBCADKAkSEQoJZXhjbHVzaXZlGAYgASgIEhUKDXN0YXRlX21ldHJpY3MYByADKAkSKwoEdmlldxgIIAEoDjIdLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhblZpZXcSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSHAoUb21pdF90ZWxlbWV0cnlfcmF0ZXMYDiABKAgSFwoPcXVhbnRpbGVzX2FmdGVyGA8gASgDEhUKDW9taXRfY29uc3RhbnQYECABKAhKBAgFEAZKBAgJEApKBAgKEAtKBAgMEA1KBAgNEA4iWQoSUmVhZFNlcmllc1Jlc3BvbnNlEisKBnNlcmllcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzEhAKCHdhcm5pbmdzGAIgAygJSgQIAxAEItgCCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIMCgRob3N0GAUgASgJEgsKA3BvZBgGIAEoCRIRCgljb250YWluZXIYByABKAkSFAoMY29udGFpbmVyX2lkGAggASgJEhEKCW5hbWVzcGFjZRgJIAEoCRIQCgh3b3JrbG9hZBgKIAEoCRIKCgJpcBgLIAEoCRIPCgdwcm9jZXNzGAwgASgJEhIKCmV4ZWN1dGFibGUYDSABKAkSDgoGdGFyZ2V0GA4gASgJEg8KB2NsdXN0ZXIYDyABKAkSDgoGY29tbWl0GBAgASgJEhUKDXdvcmtsb2FkX2tpbmQYESABKAkSEwoLY3JpdGljYWxpdHkYEiABKAkSEAoIaG9zdG5hbWUYEyABKAki7AMKBlNlcmllcxIKCgJpZBgBIAEoBhIvCghyZXNvdXJjZRgCIAEoCzIdLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVzb3VyY2USDgoGc2lnbmFsGAMgASgJEhEKCW9wZXJhdGlvbhgEIAEoCRIrCgRwZWVyGAUgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRINCgVhc3luYxgGIAEoCBIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAESCwoDcDUwGA4gAygBEgsKA3A5MBgPIAMoARIaCg1pbml0aWFsX3RvdGFsGBAgASgBSACIAQESMQoJZHVyYXRpb25zGBEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5EdXJhdGlvbnMaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCEAoOX2luaXRpYWxfdG90YWwiLAoJRHVyYXRpb25zEg8KB2luZGV4ZXMYASADKBESDgoGY291bnRzGAIgAygBIlEKElJlYWRTdW1tYXJ5UmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB3NldHRsZWQYAiABKAMiNwoTUmVhZFN1bW1hcnlSZXNwb25zZRIMCgRyb3dzGAEgASgMEhIKCmluY29tcGxldGUYAiABKAgiRgoYUmVhZFN1bW1hcnlUb3RhbHNSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2UiUAoZUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZRIzCgd3aW5kb3dzGAEgAygLMiIudHJpZmxvdy5ldmlkZW5jZS52MS5TdW1tYXJ5VG90YWxzImgKDVN1bW1hcnlUb3RhbHMSDgoGd2luZG93GAEgASgDEg8KB2VudHJpZXMYAiABKAESFQoNZW50cnlfc2Vjb25kcxgDIAEoARIOCgZlcnJvcnMYBCABKAESDwoHc3RhbGxlZBgFIAEoASIUChJMaXN0TWV0cmljc1JlcXVlc3QiQwoTTGlzdE1ldHJpY3NSZXNwb25zZRIsCgdtZXRyaWNzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5NZXRyaWMiUgoGTWV0cmljEgwKBG5hbWUYASABKAkSDAoEdW5pdBgCIAEoCRIUCgxkaXN0cmlidXRpb24YAyABKAgSFgoOYXR0cmlidXRlX2tleXMYBCADKAkiQQoSTGlzdFVwZGF0ZXNSZXF1ZXN0EhYKDmFmdGVyX3JldmlzaW9uGAEgASgEEhMKC2FsbF90ZW5hbnRzGAIgASgIImgKE0xpc3RVcGRhdGVzUmVzcG9uc2USLAoHdXBkYXRlcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuVXBkYXRlEhAKCHJldmlzaW9uGAIgASgEEhEKCXdhdGVybWFyaxgDIAEoAyKCAQoGVXBkYXRlEg4KBnRlbmFudBgBIAEoCRIrCgZzb3VyY2UYAiABKA4yGy50cmlmbG93LmV2aWRlbmNlLnYxLlNvdXJjZRIpCgVyYW5nZRgDIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USEAoIcmV2aXNpb24YBCABKAQiRwoZUmVwb3J0U3RvcmVkVHJhY2VzUmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIhwKGlJlcG9ydFN0b3JlZFRyYWNlc1Jlc3BvbnNlIogBChNTYW1wbGVUcmFjZXNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRINCgVsaW1pdBgCIAEoBRIXCg93aXRoX2F0dHJpYnV0ZXMYAyABKAgSDQoFdW50aWwYBSABKANKBAgEEAVSCXRyYWNlX2lkcyJiChRTYW1wbGVUcmFjZXNSZXNwb25zZRIqCgZ0cmFjZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlEgwKBG1vcmUYAiABKAgSEAoIbmV4dF9lbmQYAyABKAMibQoFVHJhY2USCgoCaWQYASABKAwSDQoFc3RhcnQYAiABKAMSDgoGd2VpZ2h0GAMgASgBEigKBXNwYW5zGAQgAygLMhkudHJpZmxvdy5ldmlkZW5jZS52MS5TcGFuEg8KB2Ryb3BwZWQYBSABKAgimAMKBFNwYW4SCgoCaWQYASABKAYSDgoGcGFyZW50GAIgASgREg4KBmVudGl0eRgDIAEoCRIQCghpbnN0YW5jZRgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBGtpbmQYBiABKAUSDwoHYWRkcmVzcxgHIAEoCRIOCgZjYWxsZWUYCCABKAkSDgoGb2Zmc2V0GAkgASgDEhAKCGR1cmF0aW9uGAogASgDEhAKCGNyaXRpY2FsGAsgASgDEg8KB2Nvbm5lY3QYDCABKAgSDgoGZmFpbGVkGA0gASgIEg0KBWVycm9yGA4gASgJEg0KBXF1ZXJ5GA8gASgJEg0KBW1hcmtzGBAgASgNEhQKDHVuaWRlbnRpZmllZBgRIAEoCBIOCgZvcnBoYW4YEiABKAgSMgoKYXR0cmlidXRlcxgTIAMoCzIeLnRyaWZsb3cuZXZpZGVuY2UudjEuQXR0cmlidXRlEg4KBmRlbmllZBgUIAEoCBINCgVmcmFtZRgVIAEoCRINCgVyb3V0ZRgWIAEoCRILCgN1cmwYFyABKAkiOQoJQXR0cmlidXRlEgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCRIQCghyZXNvdXJjZRgDIAEoCCJIChtMaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QSKQoFcmFuZ2UYASABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIu4BChxMaXN0S3ViZXJuZXRlc0V2ZW50c1Jlc3BvbnNlEjQKBmV2ZW50cxgBIAMoCzIkLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc0V2ZW50EhEKCXRydW5jYXRlZBgCIAEoCBI0CgVlZGl0cxgDIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBI3Cghwcm9ibGVtcxgEIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBIWCg5pbnZhbGlkX3JlcG9ydBgFIAEoCSIxChBLdWJlcm5ldGVzUmVwb3J0EgwKBGRhdGEYASABKAwSDwoHY2x1c3RlchgCIAEoCSKPAQoPS3ViZXJuZXRlc0V2ZW50EgwKBHRpbWUYASABKAMSDAoEa2luZBgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDAoEbmFtZRgEIAEoCRIOCgZyZWFzb24YBSABKAkSDwoHbWVzc2FnZRgGIAEoCRIPCgd3YXJuaW5nGAcgASgIEg0KBWNvdW50GAggASgDKnEKBlNvdXJjZRIWChJTT1VSQ0VfVU5TUEVDSUZJRUQQABIQCgxTT1VSQ0VfU1BBTlMQARISCg5TT1VSQ0VfTUVUUklDUxACEg8KC1NPVVJDRV9MT0dTEAMSGAoUU09VUkNFX1NUT1JFRF9UUkFDRVMQBCpZCghTcGFuVmlldxIZChVTUEFOX1ZJRVdfVU5TUEVDSUZJRUQQABIUChBTUEFOX1ZJRVdfTEVER0VSEAISFgoSU1BBTl9WSUVXX1NFUlZJQ0VTEAMiBAgBEAEyqwUKFVNlcmllc0V2aWRlbmNlU2VydmljZRJjCgpSZWFkU2VyaWVzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1Jlc3BvbnNlIgTYqBkCEmYKC1JlYWRTdW1tYXJ5EicudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVJlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5UmVzcG9uc2UiBNioGQISeAoRUmVhZFN1bW1hcnlUb3RhbHMSLS50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5VG90YWxzUmVxdWVzdBouLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZSIE2KgZAhJmCgtMaXN0TWV0cmljcxInLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdE1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1Jlc3BvbnNlIgTYqBkCEmYKC0xpc3RVcGRhdGVzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0VXBkYXRlc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVzcG9uc2UiBNioGQISewoSUmVwb3J0U3RvcmVkVHJhY2VzEi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXF1ZXN0Gi8udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXNwb25zZSIE2KgZAjKBAQoUVHJhY2VFdmlkZW5jZVNlcnZpY2USaQoMU2FtcGxlVHJhY2VzEigudHJpZmxvdy5ldmlkZW5jZS52MS5TYW1wbGVUcmFjZXNSZXF1ZXN0GikudHJpZmxvdy5ldmlkZW5jZS52MS5TYW1wbGVUcmFjZXNSZXNwb25zZSIE2KgZAjKYAQoSTG9nRXZpZGVuY2VTZXJ2aWNlEoEBChRMaXN0S3ViZXJuZXRlc0V2ZW50cxIwLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdEt1YmVybmV0ZXNFdmVudHNSZXF1ZXN0GjEudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1Jlc3BvbnNlIgTYqBkCQtsBChdjb20udHJpZmxvdy5ldmlkZW5jZS52MUINRXZpZGVuY2VQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9ldmlkZW5jZS92MTtldmlkZW5jZXYxogIDVEVYqgITVHJpZmxvdy5FdmlkZW5jZS5WMcoCE1RyaWZsb3dcRXZpZGVuY2VcVjHiAh9UcmlmbG93XEV2aWRlbmNlXFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6RXZpZGVuY2U6OlYxYgZwcm90bzM", [file_triflow_api_v1_stability]);
+  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyLpAgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB2hpc3RvcnkYAyABKAgSEAoIc2VydmljZXMYBCADKAkSEQoJZXhjbHVzaXZlGAYgASgIEhUKDXN0YXRlX21ldHJpY3MYByADKAkSKwoEdmlldxgIIAEoDjIdLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhblZpZXcSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSHAoUb21pdF90ZWxlbWV0cnlfcmF0ZXMYDiABKAgSFwoPcXVhbnRpbGVzX2FmdGVyGA8gASgDEhUKDW9taXRfY29uc3RhbnQYECABKAhKBAgFEAZKBAgJEApKBAgKEAtKBAgMEA1KBAgNEA4iWQoSUmVhZFNlcmllc1Jlc3BvbnNlEisKBnNlcmllcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzEhAKCHdhcm5pbmdzGAIgAygJSgQIAxAEItgCCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIMCgRob3N0GAUgASgJEgsKA3BvZBgGIAEoCRIRCgljb250YWluZXIYByABKAkSFAoMY29udGFpbmVyX2lkGAggASgJEhEKCW5hbWVzcGFjZRgJIAEoCRIQCgh3b3JrbG9hZBgKIAEoCRIKCgJpcBgLIAEoCRIPCgdwcm9jZXNzGAwgASgJEhIKCmV4ZWN1dGFibGUYDSABKAkSDgoGdGFyZ2V0GA4gASgJEg8KB2NsdXN0ZXIYDyABKAkSDgoGY29tbWl0GBAgASgJEhUKDXdvcmtsb2FkX2tpbmQYESABKAkSEwoLY3JpdGljYWxpdHkYEiABKAkSEAoIaG9zdG5hbWUYEyABKAki7AMKBlNlcmllcxIKCgJpZBgBIAEoBhIvCghyZXNvdXJjZRgCIAEoCzIdLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVzb3VyY2USDgoGc2lnbmFsGAMgASgJEhEKCW9wZXJhdGlvbhgEIAEoCRIrCgRwZWVyGAUgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRINCgVhc3luYxgGIAEoCBIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAESCwoDcDUwGA4gAygBEgsKA3A5MBgPIAMoARIaCg1pbml0aWFsX3RvdGFsGBAgASgBSACIAQESMQoJZHVyYXRpb25zGBEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5EdXJhdGlvbnMaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCEAoOX2luaXRpYWxfdG90YWwiLAoJRHVyYXRpb25zEg8KB2luZGV4ZXMYASADKBESDgoGY291bnRzGAIgAygBIlEKElJlYWRTdW1tYXJ5UmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB3NldHRsZWQYAiABKAMiNwoTUmVhZFN1bW1hcnlSZXNwb25zZRIMCgRyb3dzGAEgASgMEhIKCmluY29tcGxldGUYAiABKAgiRgoYUmVhZFN1bW1hcnlUb3RhbHNSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2UiUAoZUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZRIzCgd3aW5kb3dzGAEgAygLMiIudHJpZmxvdy5ldmlkZW5jZS52MS5TdW1tYXJ5VG90YWxzImgKDVN1bW1hcnlUb3RhbHMSDgoGd2luZG93GAEgASgDEg8KB2VudHJpZXMYAiABKAESFQoNZW50cnlfc2Vjb25kcxgDIAEoARIOCgZlcnJvcnMYBCABKAESDwoHc3RhbGxlZBgFIAEoASIUChJMaXN0TWV0cmljc1JlcXVlc3QiQwoTTGlzdE1ldHJpY3NSZXNwb25zZRIsCgdtZXRyaWNzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5NZXRyaWMiUgoGTWV0cmljEgwKBG5hbWUYASABKAkSDAoEdW5pdBgCIAEoCRIUCgxkaXN0cmlidXRpb24YAyABKAgSFgoOYXR0cmlidXRlX2tleXMYBCADKAkiQQoSTGlzdFVwZGF0ZXNSZXF1ZXN0EhYKDmFmdGVyX3JldmlzaW9uGAEgASgEEhMKC2FsbF90ZW5hbnRzGAIgASgIImgKE0xpc3RVcGRhdGVzUmVzcG9uc2USLAoHdXBkYXRlcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuVXBkYXRlEhAKCHJldmlzaW9uGAIgASgEEhEKCXdhdGVybWFyaxgDIAEoAyKCAQoGVXBkYXRlEg4KBnRlbmFudBgBIAEoCRIrCgZzb3VyY2UYAiABKA4yGy50cmlmbG93LmV2aWRlbmNlLnYxLlNvdXJjZRIpCgVyYW5nZRgDIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USEAoIcmV2aXNpb24YBCABKAQiRwoZUmVwb3J0U3RvcmVkVHJhY2VzUmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIhwKGlJlcG9ydFN0b3JlZFRyYWNlc1Jlc3BvbnNlIogBChNTYW1wbGVUcmFjZXNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRINCgVsaW1pdBgCIAEoBRIXCg93aXRoX2F0dHJpYnV0ZXMYAyABKAgSDQoFdW50aWwYBSABKANKBAgEEAVSCXRyYWNlX2lkcyJiChRTYW1wbGVUcmFjZXNSZXNwb25zZRIqCgZ0cmFjZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlEgwKBG1vcmUYAiABKAgSEAoIbmV4dF9lbmQYAyABKAMibQoFVHJhY2USCgoCaWQYASABKAwSDQoFc3RhcnQYAiABKAMSDgoGd2VpZ2h0GAMgASgBEigKBXNwYW5zGAQgAygLMhkudHJpZmxvdy5ldmlkZW5jZS52MS5TcGFuEg8KB2Ryb3BwZWQYBSABKAgimAMKBFNwYW4SCgoCaWQYASABKAYSDgoGcGFyZW50GAIgASgREg4KBmVudGl0eRgDIAEoCRIQCghpbnN0YW5jZRgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBGtpbmQYBiABKAUSDwoHYWRkcmVzcxgHIAEoCRIOCgZjYWxsZWUYCCABKAkSDgoGb2Zmc2V0GAkgASgDEhAKCGR1cmF0aW9uGAogASgDEhAKCGNyaXRpY2FsGAsgASgDEg8KB2Nvbm5lY3QYDCABKAgSDgoGZmFpbGVkGA0gASgIEg0KBWVycm9yGA4gASgJEg0KBXF1ZXJ5GA8gASgJEg0KBW1hcmtzGBAgASgNEhQKDHVuaWRlbnRpZmllZBgRIAEoCBIOCgZvcnBoYW4YEiABKAgSMgoKYXR0cmlidXRlcxgTIAMoCzIeLnRyaWZsb3cuZXZpZGVuY2UudjEuQXR0cmlidXRlEg4KBmRlbmllZBgUIAEoCBINCgVmcmFtZRgVIAEoCRINCgVyb3V0ZRgWIAEoCRILCgN1cmwYFyABKAkiOQoJQXR0cmlidXRlEgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCRIQCghyZXNvdXJjZRgDIAEoCCJIChtMaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QSKQoFcmFuZ2UYASABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIu4BChxMaXN0S3ViZXJuZXRlc0V2ZW50c1Jlc3BvbnNlEjQKBmV2ZW50cxgBIAMoCzIkLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc0V2ZW50EhEKCXRydW5jYXRlZBgCIAEoCBI0CgVlZGl0cxgDIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBI3Cghwcm9ibGVtcxgEIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBIWCg5pbnZhbGlkX3JlcG9ydBgFIAEoCSIxChBLdWJlcm5ldGVzUmVwb3J0EgwKBGRhdGEYASABKAwSDwoHY2x1c3RlchgCIAEoCSKPAQoPS3ViZXJuZXRlc0V2ZW50EgwKBHRpbWUYASABKAMSDAoEa2luZBgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDAoEbmFtZRgEIAEoCRIOCgZyZWFzb24YBSABKAkSDwoHbWVzc2FnZRgGIAEoCRIPCgd3YXJuaW5nGAcgASgIEg0KBWNvdW50GAggASgDIicKEExpc3RMb29wc1JlcXVlc3QSEwoLaW5wdXRfZW5kZWQYASABKAgiRQoRTGlzdExvb3BzUmVzcG9uc2USMAoFbG9vcHMYASADKAsyIS50cmlmbG93LmV2aWRlbmNlLnYxLkxvb3BQb3NpdGlvbiJaCgxMb29wUG9zaXRpb24SDgoGdGVuYW50GAEgASgJEg4KBmp1ZGdlZBgCIAEoAxILCgNkdWUYAyABKAgSDQoFZGVsYXkYBCABKAMSDgoGc3RvcmVkGAUgASgDIocCChFSZWFkQWxlcnRzUmVxdWVzdBINCgVhZnRlchgBIAEoAxITCgtpbnB1dF9lbmRlZBgCIAEoCBI+Cglrbm93bGVkZ2UYAyADKAsyKy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRBbGVydHNSZXF1ZXN0LkZpbGUSOgoFbGlua3MYBCADKAsyKy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRBbGVydHNSZXF1ZXN0LkxpbmsaIgoERmlsZRIMCgRuYW1lGAEgASgJEgwKBHRleHQYAiABKAkaLgoETGluaxIMCgRraW5kGAEgASgFEgwKBGZyb20YAiABKAkSCgoCdG8YAyABKAkizQEKElJlYWRBbGVydHNSZXNwb25zZRI/Cgd1cGRhdGVzGAEgAygLMi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVzcG9uc2UuVXBkYXRlEjMKCHBvc2l0aW9uGAIgASgLMiEudHJpZmxvdy5ldmlkZW5jZS52MS5Mb29wUG9zaXRpb24aQQoGVXBkYXRlEgwKBHRpbWUYASABKAMSDAoEZGF0YRgCIAEoDBIMCgRsaXZlGAMgASgIEg0KBWRlbGF5GAQgASgDKnEKBlNvdXJjZRIWChJTT1VSQ0VfVU5TUEVDSUZJRUQQABIQCgxTT1VSQ0VfU1BBTlMQARISCg5TT1VSQ0VfTUVUUklDUxACEg8KC1NPVVJDRV9MT0dTEAMSGAoUU09VUkNFX1NUT1JFRF9UUkFDRVMQBCpZCghTcGFuVmlldxIZChVTUEFOX1ZJRVdfVU5TUEVDSUZJRUQQABIUChBTUEFOX1ZJRVdfTEVER0VSEAISFgoSU1BBTl9WSUVXX1NFUlZJQ0VTEAMiBAgBEAEyqwUKFVNlcmllc0V2aWRlbmNlU2VydmljZRJjCgpSZWFkU2VyaWVzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1Jlc3BvbnNlIgTYqBkCEmYKC1JlYWRTdW1tYXJ5EicudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVJlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5UmVzcG9uc2UiBNioGQISeAoRUmVhZFN1bW1hcnlUb3RhbHMSLS50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5VG90YWxzUmVxdWVzdBouLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZSIE2KgZAhJmCgtMaXN0TWV0cmljcxInLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdE1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1Jlc3BvbnNlIgTYqBkCEmYKC0xpc3RVcGRhdGVzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0VXBkYXRlc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVzcG9uc2UiBNioGQISewoSUmVwb3J0U3RvcmVkVHJhY2VzEi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXF1ZXN0Gi8udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXNwb25zZSIE2KgZAjLdAQoUQWxlcnRFdmlkZW5jZVNlcnZpY2USYAoJTGlzdExvb3BzEiUudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXF1ZXN0GiYudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXNwb25zZSIE2KgZAhJjCgpSZWFkQWxlcnRzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZEFsZXJ0c1Jlc3BvbnNlIgTYqBkCMoEBChRUcmFjZUV2aWRlbmNlU2VydmljZRJpCgxTYW1wbGVUcmFjZXMSKC50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1JlcXVlc3QaKS50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1Jlc3BvbnNlIgTYqBkCMpgBChJMb2dFdmlkZW5jZVNlcnZpY2USgQEKFExpc3RLdWJlcm5ldGVzRXZlbnRzEjAudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QaMS50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2UiBNioGQJC2wEKF2NvbS50cmlmbG93LmV2aWRlbmNlLnYxQg1FdmlkZW5jZVByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2V2aWRlbmNlL3YxO2V2aWRlbmNldjGiAgNURViqAhNUcmlmbG93LkV2aWRlbmNlLlYxygITVHJpZmxvd1xFdmlkZW5jZVxWMeICH1RyaWZsb3dcRXZpZGVuY2VcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpFdmlkZW5jZTo6VjFiBnByb3RvMw", [file_triflow_api_v1_stability]);
 
 /**
  * Range is the event-time range (start, end] in Unix milliseconds.
@@ -1184,6 +1184,252 @@ export const KubernetesEventSchema: GenMessage<KubernetesEvent> = /*@__PURE__*/
   messageDesc(file_triflow_evidence_v1_evidence, 27);
 
 /**
+ * ListLoopsRequest selects the watermark.
+ *
+ * @generated from message triflow.evidence.v1.ListLoopsRequest
+ */
+export type ListLoopsRequest = Message<"triflow.evidence.v1.ListLoopsRequest"> & {
+  /**
+   * Whether a finite input has been stored completely. Its end then replaces the watermark.
+   *
+   * @generated from field: bool input_ended = 1;
+   */
+  inputEnded: boolean;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ListLoopsRequest.
+ * Use `create(ListLoopsRequestSchema)` to create a new message.
+ */
+export const ListLoopsRequestSchema: GenMessage<ListLoopsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 28);
+
+/**
+ * ListLoopsResponse lists the tenants that have telemetry.
+ *
+ * @generated from message triflow.evidence.v1.ListLoopsResponse
+ */
+export type ListLoopsResponse = Message<"triflow.evidence.v1.ListLoopsResponse"> & {
+  /**
+   * @generated from field: repeated triflow.evidence.v1.LoopPosition loops = 1;
+   */
+  loops: LoopPosition[];
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ListLoopsResponse.
+ * Use `create(ListLoopsResponseSchema)` to create a new message.
+ */
+export const ListLoopsResponseSchema: GenMessage<ListLoopsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 29);
+
+/**
+ * LoopPosition describes the loop of a tenant. Times are in Unix milliseconds.
+ *
+ * @generated from message triflow.evidence.v1.LoopPosition
+ */
+export type LoopPosition = Message<"triflow.evidence.v1.LoopPosition"> & {
+  /**
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+
+  /**
+   * The end of the latest judged window. It is 0 until the loop has been read.
+   *
+   * @generated from field: int64 judged = 2;
+   */
+  judged: bigint;
+
+  /**
+   * Whether ReadAlerts has work to do.
+   *
+   * @generated from field: bool due = 3;
+   */
+  due: boolean;
+
+  /**
+   * The time by which detection is behind the telemetry that Triflow has accepted, in milliseconds.
+   *
+   * @generated from field: int64 delay = 4;
+   */
+  delay: bigint;
+
+  /**
+   * The end of the latest stored telemetry.
+   *
+   * @generated from field: int64 stored = 5;
+   */
+  stored: bigint;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.LoopPosition.
+ * Use `create(LoopPositionSchema)` to create a new message.
+ */
+export const LoopPositionSchema: GenMessage<LoopPosition> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 30);
+
+/**
+ * ReadAlertsRequest acknowledges earlier updates, and passes the settings that the reader stores.
+ *
+ * @generated from message triflow.evidence.v1.ReadAlertsRequest
+ */
+export type ReadAlertsRequest = Message<"triflow.evidence.v1.ReadAlertsRequest"> & {
+  /**
+   * The time of the latest update that the reader has stored, in Unix milliseconds. A loop without state begins there.
+   *
+   * @generated from field: int64 after = 1;
+   */
+  after: bigint;
+
+  /**
+   * As in ListLoopsRequest.
+   *
+   * @generated from field: bool input_ended = 2;
+   */
+  inputEnded: boolean;
+
+  /**
+   * @generated from field: repeated triflow.evidence.v1.ReadAlertsRequest.File knowledge = 3;
+   */
+  knowledge: ReadAlertsRequest_File[];
+
+  /**
+   * @generated from field: repeated triflow.evidence.v1.ReadAlertsRequest.Link links = 4;
+   */
+  links: ReadAlertsRequest_Link[];
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadAlertsRequest.
+ * Use `create(ReadAlertsRequestSchema)` to create a new message.
+ */
+export const ReadAlertsRequestSchema: GenMessage<ReadAlertsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 31);
+
+/**
+ * File is a knowledge file.
+ *
+ * @generated from message triflow.evidence.v1.ReadAlertsRequest.File
+ */
+export type ReadAlertsRequest_File = Message<"triflow.evidence.v1.ReadAlertsRequest.File"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string text = 2;
+   */
+  text: string;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadAlertsRequest.File.
+ * Use `create(ReadAlertsRequest_FileSchema)` to create a new message.
+ */
+export const ReadAlertsRequest_FileSchema: GenMessage<ReadAlertsRequest_File> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 31, 0);
+
+/**
+ * Link is an identity.Link.
+ *
+ * @generated from message triflow.evidence.v1.ReadAlertsRequest.Link
+ */
+export type ReadAlertsRequest_Link = Message<"triflow.evidence.v1.ReadAlertsRequest.Link"> & {
+  /**
+   * @generated from field: int32 kind = 1;
+   */
+  kind: number;
+
+  /**
+   * @generated from field: string from = 2;
+   */
+  from: string;
+
+  /**
+   * @generated from field: string to = 3;
+   */
+  to: string;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadAlertsRequest.Link.
+ * Use `create(ReadAlertsRequest_LinkSchema)` to create a new message.
+ */
+export const ReadAlertsRequest_LinkSchema: GenMessage<ReadAlertsRequest_Link> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 31, 1);
+
+/**
+ * ReadAlertsResponse contains updates in the order of time.
+ *
+ * @generated from message triflow.evidence.v1.ReadAlertsResponse
+ */
+export type ReadAlertsResponse = Message<"triflow.evidence.v1.ReadAlertsResponse"> & {
+  /**
+   * @generated from field: repeated triflow.evidence.v1.ReadAlertsResponse.Update updates = 1;
+   */
+  updates: ReadAlertsResponse_Update[];
+
+  /**
+   * The position after the last update.
+   *
+   * @generated from field: triflow.evidence.v1.LoopPosition position = 2;
+   */
+  position?: LoopPosition | undefined;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadAlertsResponse.
+ * Use `create(ReadAlertsResponseSchema)` to create a new message.
+ */
+export const ReadAlertsResponseSchema: GenMessage<ReadAlertsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 32);
+
+/**
+ * Update is the state of the alerts at the end of a window.
+ *
+ * @generated from message triflow.evidence.v1.ReadAlertsResponse.Update
+ */
+export type ReadAlertsResponse_Update = Message<"triflow.evidence.v1.ReadAlertsResponse.Update"> & {
+  /**
+   * In Unix milliseconds.
+   *
+   * @generated from field: int64 time = 1;
+   */
+  time: bigint;
+
+  /**
+   * The result of alert.Update.Encode.
+   *
+   * @generated from field: bytes data = 2;
+   */
+  data: Uint8Array;
+
+  /**
+   * Whether the telemetry of the window arrived as it was produced, or with a steady delay. It is false for a backfill.
+   *
+   * @generated from field: bool live = 3;
+   */
+  live: boolean;
+
+  /**
+   * For a live update, the time by which it was judged late, in milliseconds.
+   *
+   * @generated from field: int64 delay = 4;
+   */
+  delay: bigint;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ReadAlertsResponse.Update.
+ * Use `create(ReadAlertsResponse_UpdateSchema)` to create a new message.
+ */
+export const ReadAlertsResponse_UpdateSchema: GenMessage<ReadAlertsResponse_Update> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 32, 0);
+
+/**
  * Source is a type of stored telemetry.
  *
  * @generated from enum triflow.evidence.v1.Source
@@ -1329,6 +1575,37 @@ export const SeriesEvidenceService: GenService<{
   serviceDesc(file_triflow_evidence_v1_evidence, 0);
 
 /**
+ * AlertEvidenceService is served by the anomaly service. It runs the loop of the Go package pkg/alert for each tenant. A loop
+ * advances only when it is read, so no update is lost while the reader is down. It must have one reader.
+ *
+ * @generated from service triflow.evidence.v1.AlertEvidenceService
+ */
+export const AlertEvidenceService: GenService<{
+  /**
+   * ListLoops returns the position of the loop of every tenant.
+   *
+   * @generated from rpc triflow.evidence.v1.AlertEvidenceService.ListLoops
+   */
+  listLoops: {
+    methodKind: "unary";
+    input: typeof ListLoopsRequestSchema;
+    output: typeof ListLoopsResponseSchema;
+  },
+  /**
+   * ReadAlerts judges some of the windows that the watermark has passed, and returns the updates that the reader has not
+   * applied. Errors: INVALID_ARGUMENT for invalid knowledge files.
+   *
+   * @generated from rpc triflow.evidence.v1.AlertEvidenceService.ReadAlerts
+   */
+  readAlerts: {
+    methodKind: "unary";
+    input: typeof ReadAlertsRequestSchema;
+    output: typeof ReadAlertsResponseSchema;
+  },
+}> = /*@__PURE__*/
+  serviceDesc(file_triflow_evidence_v1_evidence, 1);
+
+/**
  * TraceEvidenceService is served by the assembly service.
  *
  * @generated from service triflow.evidence.v1.TraceEvidenceService
@@ -1345,7 +1622,7 @@ export const TraceEvidenceService: GenService<{
     output: typeof SampleTracesResponseSchema;
   },
 }> = /*@__PURE__*/
-  serviceDesc(file_triflow_evidence_v1_evidence, 1);
+  serviceDesc(file_triflow_evidence_v1_evidence, 2);
 
 /**
  * LogEvidenceService is served by the logs service.
@@ -1365,5 +1642,5 @@ export const LogEvidenceService: GenService<{
     output: typeof ListKubernetesEventsResponseSchema;
   },
 }> = /*@__PURE__*/
-  serviceDesc(file_triflow_evidence_v1_evidence, 2);
+  serviceDesc(file_triflow_evidence_v1_evidence, 3);
 

@@ -1,0 +1,293 @@
+package alert
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/identity"
+)
+
+const (
+	// An update follows after youngInterval while an alert is younger than youngTime, and otherwise after oldInterval.
+	youngInterval = 10 * time.Second
+	oldInterval   = 30 * time.Second
+	youngTime     = 5 * time.Minute
+
+	// Harm begins suspectBefore earlier than it shows. Caches refill and queues drain for suspectAfter.
+	suspectBefore = 15 * time.Second
+	suspectAfter  = 30 * time.Second
+	// maxNoticeSuspicion is the time after which the service of a notice is learned again.
+	maxNoticeSuspicion = 15 * time.Minute
+	// Aftermath is the time after a fault in which the requests that have waited for it end.
+	Aftermath = 20 * time.Second
+
+	// namesLifetime is the time for which one identity table is used.
+	namesLifetime = 30 * time.Second
+	// maxTests limits the pending and firing alerts of a tenant. Further harm starts no test.
+	maxTests = 20_000
+)
+
+// Loop holds all state of detection for one tenant. The zero value is ready to use. It can be stored with encoding/gob.
+type Loop struct {
+	Detector detect.Detector
+	// Tests is in the order of their creation.
+	Tests   []*test
+	History history
+	// Cooling has the resolved tests whose windows have not all been judged for learning.
+	Cooling []*test
+	// Time is the end of the latest window, and Reported that of the latest update.
+	Time, Reported int64
+	// Links has the declarations of users. The caller may replace them between steps.
+	Links []identity.Link
+
+	bySubject map[detect.Subject]*test
+	names     *names
+	namedAt   int64
+}
+
+// Update is the state of the alerts at the end of a window. It shares no memory that the loop changes.
+type Update struct {
+	Time int64
+	// Alerts has all firing alerts, and those that have resolved in this window. It is in the order in which they have fired.
+	// Within one window, the alerts with an owner precede those that are only symptoms.
+	Alerts []*Alert
+	// Graph is set if an alert has fired or has begun to page in this window.
+	Graph Graph
+	// HasChanged is false if only the counts of the alerts differ from those of the previous update.
+	HasChanged bool
+}
+
+// Step judges a window, which must end after the previous one. It returns an update if an alert has fired, escalated or
+// resolved, and at intervals while any fires. Otherwise it returns nil.
+func (l *Loop) Step(w *detect.Window) *Update {
+	l.Time = w.End
+	u := &Update{Time: w.End}
+
+	observations := l.Detector.Step(w, l.subjects())
+	for i := range observations {
+		l.apply(&observations[i], u)
+	}
+
+	// An outage of all telemetry says nothing about the other alerts.
+	for _, t := range l.Tests {
+		if !w.IsOutage || t.Seen == w.End {
+			l.advance(t, u)
+		}
+	}
+
+	l.removeEnded(u)
+	l.Detector.Learn(l.isSuspect)
+
+	return l.report(u)
+}
+
+func (l *Loop) subjects() []detect.Subject {
+	if l.bySubject == nil {
+		l.bySubject = map[detect.Subject]*test{}
+		for _, t := range l.Tests {
+			l.bySubject[t.Subject] = t
+		}
+	}
+
+	subjects := make([]detect.Subject, 0, len(l.Tests))
+	for _, t := range l.Tests {
+		subjects = append(subjects, t.Subject)
+	}
+
+	return subjects
+}
+
+// apply gives an observation to the test of its subject, which it starts if necessary.
+func (l *Loop) apply(o *detect.Observation, u *Update) {
+	t := l.bySubject[o.Subject]
+
+	if t != nil && t.isReplacedBy(o, l.Time) {
+		l.end(t, u)
+		t = nil
+	}
+
+	if t == nil {
+		if !startsTest(o) || len(l.Tests) >= maxTests {
+			return
+		}
+
+		t = newTest(o, l.Time)
+		l.bySubject[o.Subject] = t
+		l.Tests = append(l.Tests, t)
+	}
+
+	t.observe(o, l.Time)
+}
+
+// advance makes the transition of a test, if one is due.
+func (l *Loop) advance(t *test, u *Update) {
+	switch {
+	case t.Resolved != 0:
+	case t.isOver(l.Time):
+		l.end(t, u)
+	case t.isFiring():
+		l.escalate(t, u)
+	case t.isDue(l.Time):
+		if t.IsDaily = l.History.isDaily(t); !t.IsDaily {
+			l.fire(t, u)
+		}
+	}
+}
+
+func (l *Loop) fire(t *test, u *Update) {
+	t.Fired = l.Time
+	t.ID = xxhash.Sum64String(fmt.Sprint(t.Subject, t.Fired))
+	t.Blame = l.currentNames().blame(&t.Alert)
+
+	l.History.noteReturn(t)
+	l.addEarlierPoints(t)
+	l.escalate(t, u)
+}
+
+// addEarlierPoints begins the chart of an alert with the windows before its test.
+func (l *Loop) addEarlierPoints(t *test) {
+	var earlier []Point
+
+	times, tallies := l.Detector.History(t.Subject)
+	for i, at := range times {
+		if len(t.Points) > 0 && at < t.Points[0].Time && len(t.Points)+len(earlier) < maxPoints {
+			earlier = append(earlier, Point{Time: at, Tally: tallies[i]})
+		}
+	}
+
+	t.Points = append(earlier, t.Points...)
+}
+
+func (l *Loop) escalate(t *test, u *Update) {
+	severity := t.grade()
+	if severity <= t.Severity {
+		return
+	}
+
+	t.Severity = severity
+	t.Suspects = l.currentNames().suspects(&t.Alert)
+
+	u.HasChanged = true
+	u.Graph = l.currentNames().graph
+}
+
+func (l *Loop) end(t *test, u *Update) {
+	t.Resolved = l.Time
+	delete(l.bySubject, t.Subject)
+
+	if t.isFiring() || t.IsDaily {
+		l.History.add(t)
+	}
+	if !t.isFiring() {
+		return
+	}
+
+	t.Adopted = t.StateSeverity == 0 && t.Duration() >= detect.Day-time.Minute && t.Healthy.Share() >= t.Total.Share()/2
+
+	u.HasChanged = true
+	u.Alerts = append(u.Alerts, t.clone())
+	l.Cooling = append(l.Cooling, t)
+
+	l.spendEvidence(t, u)
+}
+
+// spendEvidence ends the pending tests that the fault of a resolved alert has started. One more error would otherwise fire them.
+func (l *Loop) spendEvidence(resolved *test, u *Update) {
+	if !resolved.Pages() {
+		return
+	}
+
+	for _, t := range l.Tests {
+		_, isSuspect := slices.BinarySearch(resolved.Suspects, t.Service)
+		isOfFault := resolved.Start <= t.Last && t.Last <= resolved.Last+Aftermath.Milliseconds()
+
+		if isSuspect && isOfFault && !t.isFiring() && t.Resolved == 0 {
+			l.end(t, u)
+		}
+	}
+}
+
+func (l *Loop) removeEnded(u *Update) {
+	l.Tests = slices.DeleteFunc(l.Tests, func(t *test) bool { return t.Resolved != 0 })
+	l.Cooling = slices.DeleteFunc(l.Cooling, func(t *test) bool {
+		return since(t.Last, u.Time) > suspectAfter+detect.LearningDelay
+	})
+}
+
+// isSuspect reports whether an alert may have disturbed a service at some time.
+func (l *Loop) isSuspect(service string, at int64) bool {
+	suspects := func(t *test) bool {
+		if len(t.Suspects) == 0 {
+			return false
+		}
+
+		limit := detect.Day
+		if !t.Pages() {
+			limit = maxNoticeSuspicion
+		}
+
+		_, isListed := slices.BinarySearch(t.Suspects, service)
+
+		return isListed && since(at, t.Start) < suspectBefore && since(t.Last, at) < suspectAfter && since(t.Start, at) < limit
+	}
+
+	return slices.ContainsFunc(l.Tests, suspects) || slices.ContainsFunc(l.Cooling, suspects)
+}
+
+func (l *Loop) currentNames() *names {
+	if l.names == nil || since(l.namedAt, l.Time) >= namesLifetime {
+		l.names = newNames(&l.Detector.Profile, l.Links)
+		l.namedAt = l.Time
+	}
+
+	return l.names
+}
+
+// report completes an update, or returns nil if none is due.
+func (l *Loop) report(u *Update) *Update {
+	isDue := u.HasChanged
+
+	for _, t := range l.Tests {
+		interval := oldInterval
+		if since(t.Fired, l.Time) < youngTime {
+			interval = youngInterval
+		}
+
+		isDue = isDue || t.isFiring() && since(l.Reported, l.Time) >= interval
+	}
+
+	if !isDue {
+		return nil
+	}
+
+	for _, t := range l.Tests {
+		if t.isFiring() {
+			u.Alerts = append(u.Alerts, t.clone())
+		}
+	}
+
+	slices.SortStableFunc(u.Alerts, func(a, b *Alert) int {
+		return cmp.Or(cmp.Compare(a.Fired, b.Fired), cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Total.Excess(), a.Total.Excess()))
+	})
+
+	l.Reported = l.Time
+
+	return u
+}
+
+// rank orders the alerts of one window.
+func rank(a *Alert) int {
+	switch {
+	case !a.Pages():
+		return 2
+	case a.IsSymptom():
+		return 1
+	}
+
+	return 0
+}

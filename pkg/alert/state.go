@@ -1,0 +1,226 @@
+package alert
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/eventtime"
+)
+
+// The states of a test:
+//
+//	            evidence of harm           enough, for long enough           health, for long enough
+//	(absent) ──────────────────► pending ─────────────────────────► firing ─────────────────────────► resolved
+//	    ▲                           │
+//	    └───── no evidence left ────┘
+//
+// A bad state fires in its first window, and resolves in the first window without it.
+
+const (
+	// windowEvidence is the most that one window adds, in nats, so that one burst is not enough.
+	windowEvidence = 3
+	// minBadWindows is the number of harmed windows that fire an alert.
+	minBadWindows = detect.Threshold / windowEvidence
+	// maxWindows limits the windows for which one observation stands, so that one is not enough either.
+	maxWindows = minBadWindows - 1
+	// minHarmTime exceeds the four windows that a blip of 15 s touches.
+	minHarmTime = 25 * time.Second
+
+	// minQuietTime is the time without harm before an alert resolves. A long alert needs quietShare of its duration, up
+	// to maxQuietTime, and quietPauses times its mean pause, so that the alert of a rare route stays open.
+	minQuietTime = 45 * time.Second
+	maxQuietTime = 15 * time.Minute
+	quietShare   = 0.1
+	quietPauses  = 6
+
+	// Harm of up to burstTime is likely to return, so it needs burstQuietTime. If it has returned within returnTime, it
+	// needs holdPauses times that pause.
+	burstTime      = time.Minute
+	burstQuietTime = 2 * time.Minute
+	returnTime     = 15 * time.Minute
+	holdPauses     = 3
+
+	// maxPendingTime is the time for which evidence is kept while requests succeed, and maxIdleTime without any request.
+	maxPendingTime = 30 * time.Minute
+	maxIdleTime    = 2 * detect.Day
+)
+
+// test is the state of one subject. Its fields are exported for encoding/gob.
+type test struct {
+	// Alert is complete once Alert.Fired is set.
+	Alert
+	Evidence [detect.Alternatives]float64
+	// BadWindows counts the harmed windows. Burst is the start of the harm after its last long pause.
+	BadWindows float64
+	Burst      int64
+	// Healthy has the windows after Alert.Last, and Seen is the latest window with an observation.
+	Healthy detect.Tally
+	Seen    int64
+
+	// For and PageAfter are those of the latest harmed observation.
+	For, PageAfter time.Duration
+	// StateSeverity is set for a bad state.
+	StateSeverity Severity
+
+	// Pause is the time since the previous alert of the same harm, and Returns the number of such returns in a row.
+	Pause   time.Duration
+	Returns int
+	// IsDaily is true if the test would fire, but earlier days had the same harm at this time.
+	IsDaily bool
+	// Suspects lists the senders that are not learned while the alert fires, sorted.
+	Suspects []string
+}
+
+// startsTest reports whether an observation is evidence of harm.
+func startsTest(o *detect.Observation) bool {
+	return o.State != nil || o.IsBad && slices.Max(o.Evidence[:]) > 0
+}
+
+func newTest(o *detect.Observation, now int64) *test {
+	start := now - eventtime.Step.Milliseconds()
+	if o.Kind == detect.Silence || o.Kind == detect.StoppedWork {
+		start = now - int64(max(1, o.Windows))*eventtime.Step.Milliseconds()
+	}
+
+	return &test{Alert: Alert{Subject: o.Subject, Start: start, Last: start}, Burst: start}
+}
+
+func (t *test) isFiring() bool { return t.Fired != 0 }
+
+// observe adds the observation of the window that ends at a time.
+func (t *test) observe(o *detect.Observation, now int64) {
+	t.Seen = now
+
+	if o.State != nil {
+		t.Start = min(t.Start, o.State.Since)
+		t.StateSeverity = severityNamed(o.State.Severity)
+		t.addHarm(o, now)
+
+		return
+	}
+
+	windows := min(max(1, o.Windows), maxWindows)
+	for i, evidence := range o.Evidence {
+		t.Evidence[i] = min(max(0, t.Evidence[i]+min(evidence, windows*windowEvidence)), detect.Threshold)
+	}
+
+	if o.Requests > 0 {
+		t.addPoint(now, o.Tally)
+	}
+
+	// Once an alert fires, a bad window counts only while the evidence is still there. So ordinary errors do not keep it open.
+	if !o.IsBad || t.isFiring() && t.strength() < detect.Threshold/2 {
+		t.Healthy.Add(o.Tally, 1)
+		return
+	}
+
+	if since(t.Last, now) > minQuietTime && windows == 1 {
+		t.startBurst(now)
+	}
+
+	t.BadWindows += windows
+	t.addHarm(o, now)
+}
+
+func (t *test) strength() float64 { return slices.Max(t.Evidence[:]) }
+
+// startBurst notes harm after a long pause. In a pending test, the earlier harm was by chance, unless requests are rare.
+func (t *test) startBurst(now int64) {
+	t.Burst = now - eventtime.Step.Milliseconds()
+
+	if isRare := t.Healthy.Requests < t.Total.Harmed*quietPauses; !t.isFiring() && !isRare {
+		t.Start = t.Burst
+		t.Total = detect.Tally{}
+		t.Healthy = detect.Tally{}
+		t.Parts = nil
+	}
+}
+
+func (t *test) addHarm(o *detect.Observation, now int64) {
+	t.Healthy.Add(o.Tally, 1)
+	t.Total.Add(t.Healthy, 1)
+
+	recent := t.Healthy
+	recent.Add(t.Recent, math.Pow(recentKept, max(1, min(t.Healthy.Requests, float64(since(t.Last, now)/eventtime.Step)))))
+	t.Recent = recent
+
+	t.Healthy = detect.Tally{}
+	t.Last = now
+	t.For = o.For
+	t.PageAfter = o.PageAfter
+	t.Statement = cmp.Or(o.Statement, t.Statement)
+	t.addExamples(o.Examples)
+
+	if o.Time != 0 {
+		t.Lag = since(o.Time, now)
+	}
+}
+
+// isDue reports whether a pending test fires in the window that ends at a time.
+func (t *test) isDue(now int64) bool {
+	if t.Last != now || t.StateSeverity != 0 {
+		return t.Last == now
+	}
+
+	hasEvidence := t.strength() >= detect.Threshold && t.BadWindows >= minBadWindows
+
+	return hasEvidence && t.Duration() >= max(minHarmTime, t.For) && t.isHarm()
+}
+
+// isOver reports whether a test ends in the window that ends at a time.
+func (t *test) isOver(now int64) bool {
+	quiet := since(t.Last, now)
+	isRefuted := t.Seen > t.Last
+
+	switch {
+	case t.StateSeverity != 0:
+		return quiet > 0
+	case t.isFiring():
+		// Without requests, nothing shows that the harm has ended.
+		return quiet > t.quietTime() && isRefuted || quiet > max(maxQuietTime, 2*t.quietTime())
+	case isRefuted:
+		return t.strength() == 0 || quiet > maxPendingTime
+	}
+
+	return quiet > maxIdleTime
+}
+
+// quietTime returns the time without harm after which a firing alert resolves.
+func (t *test) quietTime() time.Duration {
+	burst := since(t.Burst, t.Last)
+	meanPause := t.Duration().Seconds() / t.BadWindows
+
+	quiet := max(minQuietTime, min(seconds(quietShare*burst.Seconds()), maxQuietTime))
+	if burst <= burstTime || t.Burst == t.Start {
+		quiet = max(quiet, seconds(quietPauses*meanPause))
+	}
+
+	isBurst := burst <= burstTime
+	if isBurst && t.Pages() {
+		quiet = max(quiet, burstQuietTime)
+	}
+
+	if isBurst && t.Returns > 0 || t.Returns > 1 {
+		quiet = max(quiet, holdPauses*t.Pause)
+	}
+
+	return quiet
+}
+
+// isReplacedBy reports whether a firing alert only waits for its harm to return, and an observation has another error.
+func (t *test) isReplacedBy(o *detect.Observation, now int64) bool {
+	if !t.isFiring() || !startsTest(o) || len(o.Examples) == 0 || since(t.Last, now) <= burstQuietTime || t.Seen == t.Last {
+		return false
+	}
+
+	return !slices.ContainsFunc(o.Examples, func(e detect.Example) bool {
+		return slices.ContainsFunc(t.Parts, func(p Part) bool { return p.Template == e.Template })
+	})
+}
+
+func since(from, to int64) time.Duration { return time.Duration(to-from) * time.Millisecond }
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

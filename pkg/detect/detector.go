@@ -1,0 +1,165 @@
+package detect
+
+import (
+	"math"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
+)
+
+// stepMillis is the length of a window.
+const stepMillis = int64(eventtime.Step / time.Millisecond)
+
+// Window is the telemetry of a tenant that is judged together.
+type Window struct {
+	End int64
+	// Samples includes the rows of other windows that have arrived late, or whose clock is ahead.
+	Samples []*summary.Sample
+	// Senders lists the resources that have sent any signal.
+	Senders []identity.Sender
+	// IsOutage marks a window without telemetry, after which none has arrived for OutageTime. No other window may be empty.
+	IsOutage bool
+}
+
+// Detector runs all tests for one tenant. The zero value is ready to use. It can be stored with encoding/gob, and then
+// lacks only the windows that it has not learned yet.
+type Detector struct {
+	Profile Profile
+	// First is the first window with telemetry, and Latest the latest one. Steady is the first since the last long gap.
+	First, Latest, Steady int64
+	// Learned is the latest window in the profile, and Aged the time at which that was last discounted.
+	Learned, Aged int64
+
+	// recent is in the order of time.
+	recent []*window
+}
+
+// window holds the counts of one Window.
+type window struct {
+	*Window
+	profile *Profile
+	// gap is the number of windows since the previous one with telemetry.
+	gap float64
+
+	// operations is in the order of their first rows.
+	operations []*counts
+	services   map[*service]*serviceCounts
+
+	observations []Observation
+}
+
+// Step returns the observations of a window, which must follow the previous one. It has one for each subject that the
+// window shows to be harmed, and for each of watched about which the window has any evidence.
+func (d *Detector) Step(in *Window, watched []Subject) []Observation {
+	d.Profile.link()
+
+	if in.IsOutage {
+		return d.testOutage()
+	}
+
+	w := &window{Window: in, profile: &d.Profile, gap: d.advance(in.End), services: map[*service]*serviceCounts{}}
+	d.recent = append(d.recent[max(0, len(d.recent)-recentWindows):], w)
+
+	w.count()
+
+	if !d.isWarmingUp() {
+		w.testShares(watched)
+		w.testCallCounts(watched)
+		w.testServices(watched)
+	}
+
+	return w.release()
+}
+
+// advance records a window with telemetry, and returns the number of windows since the previous one.
+func (d *Detector) advance(end int64) (gap float64) {
+	if d.First == 0 {
+		d.First = end
+		d.Latest = end - stepMillis
+		d.Aged = end
+	}
+
+	if d.Steady == 0 || end-d.Latest > OutageTime.Milliseconds() {
+		d.Steady = end
+	}
+
+	gap = float64((end - d.Latest) / stepMillis)
+	d.Latest = end
+
+	return gap
+}
+
+func (d *Detector) isWarmingUp() bool { return d.Latest-d.First < warmUp.Milliseconds() }
+
+// release drops the input of w, of which only the counts are kept, and returns the observations.
+func (w *window) release() []Observation {
+	observations := w.observations
+
+	w.Window = &Window{End: w.End}
+	w.observations = nil
+
+	for _, c := range w.operations {
+		for i := range c.harms {
+			c.harms[i].examples = nil
+		}
+	}
+
+	return observations
+}
+
+func (w *window) observe(o *Observation) { w.observations = append(w.observations, *o) }
+
+// Learn adds the windows that are LearningDelay old to the profile. It must follow each Step. It leaves out the services
+// for which isSuspect is true at the time of a window.
+func (d *Detector) Learn(isSuspect func(service string, at int64) bool) {
+	now := d.Latest
+
+	due := now - LearningDelay.Milliseconds()
+	if d.isWarmingUp() {
+		due = now
+	}
+
+	for _, w := range d.recent {
+		if d.Learned < w.End && w.End <= due {
+			d.Learned = w.End
+			w.learn(func(service string) bool { return !isSuspect(service, w.End) })
+		}
+	}
+
+	// A long time without telemetry teaches nothing, so it discounts the profile only once.
+	if now-d.Aged >= time.Hour.Milliseconds() {
+		d.Profile.age(now, math.Exp2(-time.Hour.Seconds()/halfLife.Seconds()))
+		d.Aged = now
+	}
+}
+
+// testOutage reports the loss of all telemetry, if that has arrived steadily.
+func (d *Detector) testOutage() []Observation {
+	if d.Latest-d.Steady < steadyTime.Milliseconds() {
+		return nil
+	}
+
+	return []Observation{{
+		Subject: Subject{Operation{Class: Entity}, Harm{Kind: LostTelemetry}},
+		State:   &State{Since: d.Latest, Severity: "warning"}, Statement: "No telemetry arrives.",
+	}}
+}
+
+// History returns the tallies of a subject in the windows of the last minutes, by the end of each window with requests. It
+// is empty for a subject without a share.
+func (d *Detector) History(s Subject) (times []int64, tallies []Tally) {
+	op := d.Profile.byKey[s.Operation]
+
+	for _, w := range d.recent {
+		for _, c := range w.operations {
+			if c.op == op && c.requests > 0 {
+				times = append(times, w.End)
+				tallies = append(tallies, c.tally(s.Harm))
+			}
+		}
+	}
+
+	return times, tallies
+}

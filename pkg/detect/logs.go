@@ -1,0 +1,84 @@
+package detect
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/triflow/triflow/pkg/summary"
+)
+
+// countLog keeps the warnings and errors of a window, and the lines of an access log that report an error.
+func (w *window) countLog(s *summary.Sample) {
+	isTrouble := s.Outcome >= summary.Warning || s.Status != "" && s.Status != "404"
+	if !isTrouble || s.Count <= 0 {
+		return
+	}
+
+	if service := w.profile.service(s.Service, w.End); service != nil {
+		service.Last = w.End
+
+		if c := w.serviceCounts(service); len(c.logs) < maxKinds {
+			c.logs = append(c.logs, s)
+		}
+	}
+}
+
+// messageOf returns a hash of what tells a log record from the others. The lines of an access log differ only in their status.
+func messageOf(s *summary.Sample) uint64 {
+	switch {
+	case s.Status != "":
+		return xxhash.Sum64String(s.Status)
+	case s.Template == summary.Overflow:
+		return xxhash.Sum64String(s.Name)
+	}
+
+	return xxhash.Sum64String(s.Template)
+}
+
+func (s *service) isRare(message uint64) bool {
+	return s.Logs[message] < rareLogShare*max(1, s.Windows)
+}
+
+func (s *service) learnLogs(logs []*summary.Sample) {
+	if len(logs) == 0 {
+		return
+	}
+
+	hasRare := false
+	isLearned := map[uint64]bool{}
+
+	for _, l := range logs {
+		if message := messageOf(l); !isLearned[message] {
+			hasRare = hasRare || s.isRare(message)
+			isLearned[message] = true
+
+			addTo(&s.Logs, message, 1)
+		}
+	}
+
+	if hasRare {
+		s.LogWindows++
+	}
+}
+
+// testLogs tests whether more windows have a rare warning or error. It returns nil for a service that has just appeared,
+// because all of its messages are new.
+func (w *window) testLogs(s *service, c *serviceCounts) *Observation {
+	if s.Clock < float64(warmUp.Milliseconds()/stepMillis) && w.profile.Services[0].First+stepMillis >= s.First {
+		return nil
+	}
+
+	o := &Observation{Subject: Subject{Operation{Class: Entity, Service: s.ID}, Harm{Kind: NewErrorLog, Owner: s.ID}}, PageAfter: logPageTime}
+	o.Requests = 1
+
+	for _, l := range c.logs {
+		if s.isRare(messageOf(l)) && len(o.Examples) < maxExamples {
+			o.Harmed = 1
+			o.Time = max(o.Time, l.Window)
+			o.Examples = append(o.Examples, Example{Key: l.Key, Count: l.Count, Trace: l.Trace})
+		}
+	}
+
+	o.bernoulli(normalShare(ratio(s.LogWindows, max(s.Windows, 1/logFloor)), logFloor))
+
+	return o
+}

@@ -1,0 +1,340 @@
+package detect
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/stats/exphist"
+	"github.com/triflow/triflow/pkg/summary"
+)
+
+// Profile is the only definition of normal: the sum of all healthy windows, halved every two days. Its fields are exported
+// only for encoding/gob. Each of its tables has a bound.
+type Profile struct {
+	// Operations has each wider level before its narrower ones.
+	Operations []*operation
+	Services   []*service
+	// Senders has the latest window of each resource and signal.
+	Senders map[identity.Sender]int64
+
+	byKey     map[Operation]*operation
+	byService map[string]*service
+}
+
+// operation holds the healthy counts of an Operation.
+type operation struct {
+	Key Operation
+	// First and Last are its first and last window, healthy or not.
+	First, Last int64
+
+	Requests float64
+	Harmed   map[Harm]float64
+	// Background is the part of Requests for which no caller waits.
+	Background float64
+	// Rate is the number of requests per window in the last healthy minutes before RateTime, which is a value of service.Clock.
+	Rate, RateTime float64
+	Rhythm         rhythm
+	// Streak is the number of consecutive windows in which all runs of a job have failed.
+	Streak int
+
+	// Durations has the successful entries. Total has them too, and ByOwner divides them by the owner of most of their time.
+	Durations exphist.Histogram[float64]
+	Total     logMean
+	ByOwner   map[string]logMean
+	// UsualSeconds is the usualQuantile of Durations.
+	UsualSeconds float64
+
+	// Callees counts the calls that each service has answered, or the entries that it has answered for a proxy.
+	Callees map[string]float64
+	// Calls counts the calls of the requests, by the widest level of their operation.
+	Calls map[Operation]float64
+
+	// wider is nil at the widest level.
+	wider   *operation
+	service *service
+	// current is valid if its window is the one that is being judged.
+	current *counts
+}
+
+// logMean has the sums for a mean and a geometric mean of seconds.
+type logMean struct{ Count, Seconds, LogSeconds float64 }
+
+func (m logMean) plus(o logMean, factor float64) logMean {
+	return logMean{m.Count + factor*o.Count, m.Seconds + factor*o.Seconds, m.LogSeconds + factor*o.LogSeconds}
+}
+
+func (m logMean) geometric() float64 { return math.Exp(ratio(m.LogSeconds, m.Count)) }
+
+// link builds the indexes, unless they exist.
+func (p *Profile) link() {
+	if p.byKey != nil {
+		return
+	}
+
+	p.byKey = map[Operation]*operation{}
+	p.byService = map[string]*service{}
+
+	if p.Senders == nil {
+		p.Senders = map[identity.Sender]int64{}
+	}
+
+	for _, s := range p.Services {
+		p.byService[s.ID] = s
+		s.operations = nil
+	}
+
+	for _, op := range p.Operations {
+		p.index(op)
+	}
+}
+
+func (p *Profile) index(op *operation) {
+	if wider := op.Key.wider(); wider != op.Key {
+		op.wider = p.byKey[wider]
+	}
+
+	op.service = p.byService[op.Key.Service]
+	op.service.operations = append(op.service.operations, op)
+	p.byKey[op.Key] = op
+}
+
+// wider returns the next wider level, or o itself. A call without a peer keeps its name, which is all that tells its target.
+func (o Operation) wider() Operation {
+	switch {
+	case o.Detail != "":
+		o.Detail = ""
+	case o.Class != Call || o.Peer != summary.Peer{}:
+		o.Name = ""
+	}
+
+	return o
+}
+
+// widest returns the widest level.
+func (o Operation) widest() Operation { return o.wider().wider() }
+
+// operation returns an operation, which it adds if necessary. Beyond a limit, it returns a wider level or nil.
+func (p *Profile) operation(key Operation, now int64) *operation {
+	if op := p.byKey[key]; op != nil {
+		return op
+	}
+
+	s := p.service(key.Service, now)
+	if s == nil {
+		return nil
+	}
+
+	var wider *operation
+	if key.wider() != key {
+		if wider = p.operation(key.wider(), now); wider == nil || wider.Key != key.wider() {
+			return wider
+		}
+	}
+
+	if len(p.Operations) >= maxOperations || len(s.operations) >= maxServiceOperations && wider != nil {
+		return wider
+	}
+
+	// An operation that appears late has been absent until now. So a nightly job is not missed when it ends.
+	op := &operation{Key: key, First: now, RateTime: s.Clock, Rhythm: rhythm{Gap: min(s.Clock, windowsPerDay)}}
+	p.Operations = append(p.Operations, op)
+	p.index(op)
+
+	return op
+}
+
+// service returns a service, which it adds if necessary. It returns nil beyond the limit.
+func (p *Profile) service(id string, now int64) *service {
+	if p.byService[id] == nil && len(p.Services) < maxSenders {
+		p.byService[id] = &service{ID: id, First: now}
+		p.Services = append(p.Services, p.byService[id])
+	}
+
+	return p.byService[id]
+}
+
+// known returns the narrowest level that has healthy requests, or else the widest one.
+func (op *operation) known() *operation {
+	for op.Requests == 0 && op.wider != nil {
+		op = op.wider
+	}
+
+	return op
+}
+
+// harmShare returns the share of the healthy requests that have a harm.
+func (op *operation) harmShare(h Harm) float64 { return (op.Harmed[h] + priorHarm) / (op.Requests + 1) }
+
+// isBackground reports whether no caller usually waits for the operation.
+func (op *operation) isBackground() bool { return op.Background > usualShare*op.Requests }
+
+// usualCallee returns the service that answers most of the calls, or "".
+func (op *operation) usualCallee() string {
+	for id, count := range op.Callees {
+		if count > usualShare*op.Requests {
+			return id
+		}
+	}
+
+	return ""
+}
+
+// usualSeconds returns the usual duration of the entries whose time is mostly that of an owner, or 0 if it is unknown. One
+// route may serve cheap and expensive features, which differ in that owner.
+func (op *operation) usualSeconds(owner string) float64 {
+	switch {
+	case op.Key.Name == "":
+		return op.UsualSeconds
+	case op.Total.Count == 0 && op.Key.Detail == "":
+		return 0
+	case op.Total.Count < minSamples:
+		if wider := op.wider.usualSeconds(owner); wider > 0 {
+			return max(op.UsualSeconds, wider)
+		}
+
+		return 0
+	}
+
+	if own := op.ByOwner[owner]; own.Count >= max(minSamples, minOwnerShare*op.Total.Count) {
+		return max(op.UsualSeconds, own.geometric())
+	}
+
+	return op.UsualSeconds
+}
+
+// recentRate returns the number of requests per window in the last healthy minutes.
+func (op *operation) recentRate() float64 {
+	clock := op.service.Clock
+	if clock == 0 {
+		return 0
+	}
+
+	// The divisor corrects for the time before the first window.
+	return op.Rate * math.Pow(1-rateForgetting, clock-op.RateTime) / (1 - math.Pow(1-rateForgetting, clock))
+}
+
+// learn adds the counts of a healthy window. The clock of its service must include that window.
+func (op *operation) learn(c *counts) {
+	op.Rate = op.Rate*math.Pow(1-rateForgetting, op.service.Clock-op.RateTime) + rateForgetting*max(0, c.requests)
+	op.RateTime = op.service.Clock
+
+	if c.requests <= 0 || c.isInStreak {
+		return
+	}
+
+	op.Requests += c.requests
+	op.Background += c.background
+
+	for _, h := range c.harms {
+		addTo(&op.Harmed, h.Harm, h.count)
+	}
+
+	for _, callee := range c.callees {
+		addTo(&op.Callees, callee.key, callee.count)
+	}
+
+	for _, call := range c.calls {
+		addTo(&op.Calls, call.key, call.count)
+	}
+
+	if len(c.owners) > 0 {
+		op.learnDurations(c)
+	}
+}
+
+func (op *operation) learnDurations(c *counts) {
+	if op.ByOwner == nil {
+		op.ByOwner = map[string]logMean{}
+	}
+
+	for _, o := range c.owners {
+		if o.Count <= 0 {
+			continue
+		}
+
+		op.Total = op.Total.plus(o.logMean, 1)
+
+		if _, isKnown := op.ByOwner[o.owner]; isKnown || len(op.ByOwner) < maxKinds {
+			op.ByOwner[o.owner] = op.ByOwner[o.owner].plus(o.logMean, 1)
+		}
+	}
+
+	op.Durations.Scale = summary.Scale
+
+	var total float64
+
+	for i, count := range c.durations.Buckets {
+		if count > 0 {
+			op.Durations.AddBucket(c.durations.First+i, count)
+		}
+	}
+
+	for _, count := range op.Durations.Buckets {
+		total += count
+	}
+
+	op.UsualSeconds = op.Durations.AtRank(usualQuantile*total) / 1e9
+}
+
+// addTo adds a positive count to a map, which it creates if necessary, unless that is full.
+func addTo[K comparable](counts *map[K]float64, key K, count float64) {
+	if *counts == nil {
+		*counts = map[K]float64{}
+	}
+
+	if count > 0 && ((*counts)[key] > 0 || len(*counts) < maxKinds) {
+		(*counts)[key] += count
+	}
+}
+
+// scale multiplies the counts in a map, and removes the small ones.
+func scale[K comparable](counts map[K]float64, factor float64) {
+	for key := range counts {
+		if counts[key] *= factor; counts[key] < forgottenCount {
+			delete(counts, key)
+		}
+	}
+}
+
+// age multiplies all counts by a factor, and forgets whatever has not been seen for long.
+func (p *Profile) age(now int64, factor float64) {
+	oldest := now - retention.Milliseconds()
+
+	p.Operations = slices.DeleteFunc(p.Operations, func(op *operation) bool { return op.Last < oldest })
+	p.Services = slices.DeleteFunc(p.Services, func(s *service) bool { return s.Last < oldest })
+	maps.DeleteFunc(p.Senders, func(_ identity.Sender, last int64) bool { return last < now-Day.Milliseconds() })
+
+	for _, op := range p.Operations {
+		op.age(factor)
+	}
+
+	for _, s := range p.Services {
+		s.age(now, factor)
+	}
+
+	p.byKey = nil
+	p.link()
+}
+
+func (op *operation) age(factor float64) {
+	op.Requests *= factor
+	op.Background *= factor
+	op.Rhythm.age(factor)
+	op.Total = logMean{}.plus(op.Total, factor)
+
+	scale(op.Harmed, factor)
+	scale(op.Callees, factor)
+	scale(op.Calls, factor)
+
+	for i := range op.Durations.Buckets {
+		op.Durations.Buckets[i] *= factor
+	}
+
+	for owner, m := range op.ByOwner {
+		if op.ByOwner[owner] = (logMean{}).plus(m, factor); m.Count < forgottenCount {
+			delete(op.ByOwner, owner)
+		}
+	}
+}

@@ -1,0 +1,229 @@
+package detect
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/summary"
+)
+
+// Day is the time after which harm that stays is taken as intended.
+const Day = 24 * time.Hour
+
+const windowsPerDay = float64(Day / eventtime.Step)
+
+// service holds the healthy counts of a sender that belong to no operation.
+type service struct {
+	ID string
+	// First and Last are its first and last window with any signal, and LastRequest the last one with a request.
+	First, Last, LastRequest int64
+	// Clock counts its healthy windows, without the long gaps in all telemetry. Windows is discounted like other counts.
+	Clock, Windows float64
+
+	Traffic  traffic
+	Replicas []*replica
+
+	// Logs counts the windows with each warning or error, by its hash, and LogWindows the windows with any that was rare.
+	Logs       map[uint64]float64
+	LogWindows float64
+
+	operations []*operation
+}
+
+// replica is a process of a service that handles requests.
+type replica struct {
+	Name        string
+	First, Last int64
+	Rhythm      rhythm
+}
+
+// serviceCounts holds what one window has of a service.
+type serviceCounts struct {
+	// served counts the requests for which a caller waits, and entries the part of them whose caller sends no spans.
+	served, entries float64
+	replicas        []keyedCount[string]
+	// logs has the warnings and errors.
+	logs []*summary.Sample
+}
+
+// rhythm describes in which healthy windows something is present. Its times are values of service.Clock.
+type rhythm struct {
+	// Present is the number of those windows, and Last the time of the latest.
+	Present, Last float64
+	// Gap is the time for which it was absent before it was first seen, until that is learned.
+	Gap             float64
+	LongestGap, Age float64
+}
+
+func (r *rhythm) learn(now float64, isPresent bool) {
+	if !isPresent {
+		return
+	}
+
+	gap := max(1, now-r.Last)
+	if r.Present == 0 {
+		gap = max(1, r.Gap)
+	}
+
+	r.Present++
+	r.Last = now
+	r.LongestGap = max(r.LongestGap, gap)
+	r.Age += gap
+}
+
+func (r *rhythm) age(factor float64) {
+	r.Present *= factor
+	r.LongestGap *= factor
+}
+
+// isRegular reports whether the longest gap is known well enough to tell a longer one.
+func (r *rhythm) isRegular() bool { return r.Present >= minGaps && r.Age >= minGaps*r.LongestGap }
+
+// evidencePerWindow returns the evidence of one more window of absence. A gap exceeds the longest of n earlier ones with the
+// probability 1/(n+1), and exceeds m times that with at most the mth power. This holds for timers and for random arrivals.
+func (r *rhythm) evidencePerWindow() float64 {
+	return min(math.Log(r.Present+1), Threshold/minGapFactor) / max(1, r.LongestGap)
+}
+
+func (w *window) serviceCounts(s *service) *serviceCounts {
+	if w.services[s] == nil {
+		w.services[s] = &serviceCounts{}
+	}
+
+	return w.services[s]
+}
+
+func (c *serviceCounts) addRequests(s *summary.Sample) {
+	if s.Flags&summary.Background != 0 {
+		return
+	}
+
+	c.served += s.Count
+	c.replicas = addCount(c.replicas, s.Replica, s.Count)
+
+	if s.Flags&summary.Entry != 0 {
+		c.entries += s.Count
+	}
+}
+
+// countSenders records who has been heard. The rows must have been counted.
+func (w *window) countSenders() {
+	p := w.profile
+
+	for _, sender := range w.Senders {
+		if _, isKnown := p.Senders[sender]; isKnown || len(p.Senders) < maxSenders {
+			p.Senders[sender] = w.End
+		}
+
+		if s := p.service(sender.Service.ID(), w.End); s != nil {
+			s.Last = w.End
+		}
+	}
+
+	for s, c := range w.services {
+		if c.served > 0 {
+			s.LastRequest = w.End
+		}
+
+		for _, served := range c.replicas {
+			if r := s.replica(served.key, w.End); r != nil && served.count > 0 {
+				r.Last = w.End
+			}
+		}
+	}
+}
+
+// replica returns a replica, which it adds if necessary. It returns nil beyond the limit.
+func (s *service) replica(name string, now int64) *replica {
+	if i := slices.IndexFunc(s.Replicas, func(r *replica) bool { return r.Name == name }); i >= 0 {
+		return s.Replicas[i]
+	}
+	if len(s.Replicas) >= maxKinds {
+		return nil
+	}
+
+	r := &replica{Name: name, First: now}
+	s.Replicas = append(s.Replicas, r)
+
+	return r
+}
+
+// learn adds a healthy window.
+func (s *service) learn(w *window) {
+	windows := min(w.gap, float64(maxLearnedGap/eventtime.Step))
+	s.Clock += windows
+	s.Windows += windows
+
+	c := cmp.Or(w.services[s], &serviceCounts{})
+	if c.entries > 0 || len(s.Traffic.Hours) > 0 {
+		s.Traffic.add(w.End, windows, max(0, c.entries))
+	}
+
+	for _, r := range s.Replicas {
+		r.Rhythm.learn(s.Clock, countOf(c.replicas, r.Name) > 0)
+	}
+
+	s.learnLogs(c.logs)
+}
+
+func (s *service) age(now int64, factor float64) {
+	s.Windows *= factor
+	s.LogWindows *= factor
+	scale(s.Logs, factor)
+
+	s.Replicas = slices.DeleteFunc(s.Replicas, func(r *replica) bool { return now-r.Last > time.Hour.Milliseconds() })
+	for _, r := range s.Replicas {
+		r.Rhythm.age(factor)
+	}
+}
+
+// testServices runs the tests that need no request: those of absence and of logs.
+func (w *window) testServices(watched []Subject) {
+	isWatched := map[Subject]bool{}
+	for _, s := range watched {
+		isWatched[s] = true
+	}
+
+	report := func(o *Observation) {
+		if o != nil && (o.IsBad || isWatched[o.Subject]) {
+			w.observe(o)
+		}
+	}
+
+	d := w.demands()
+
+	for _, s := range w.profile.Services {
+		c := cmp.Or(w.services[s], &serviceCounts{})
+
+		report(w.testLogs(s, c))
+		report(w.testTraffic(s, c))
+
+		for _, r := range s.Replicas {
+			report(w.testReplica(s, r, c))
+		}
+
+		for _, op := range s.operations {
+			if op.isExpected(w.End) {
+				for _, o := range w.testSilence(op, d) {
+					report(o)
+				}
+			}
+		}
+	}
+}
+
+func nameOf(id string) string { return entity.ServiceName(id) }
+
+func statementOfCalls(request, call Operation, perRequest, usual float64) string {
+	target := "to " + nameOf(call.Peer.ID)
+	if call.Peer.ID == "" {
+		target = cmp.Or(call.Name, "to "+call.Peer.Address)
+	}
+
+	return fmt.Sprintf("Requests to %s (%s) make %.2g calls %s each, instead of %.2g.", nameOf(request.Service), request.Name, perRequest, target, usual)
+}

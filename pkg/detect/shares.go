@@ -1,0 +1,241 @@
+package detect
+
+// testShares tests whether the share of the requests of an operation that have a harm has grown.
+func (w *window) testShares(watched []Subject) {
+	for _, c := range w.operations {
+		c.followStreak()
+
+		for i := range c.harms {
+			if h := &c.harms[i]; h.count > 0 {
+				w.testShare(c, h.Harm)
+				w.testChronic(c, h.Harm)
+			}
+		}
+	}
+
+	for _, s := range watched {
+		c := w.find(w.profile.byKey[s.Operation])
+		if c == nil || floorOf(s.Harm) == 0 {
+			continue
+		}
+
+		if s.Variant == Chronic {
+			s.Variant = ""
+
+			if h := c.harm(s.Harm); h == nil || h.count <= 0 {
+				w.testChronic(c, s.Harm)
+			}
+		} else if h := c.harm(s.Harm); h == nil || h.count <= 0 {
+			w.testShare(c, s.Harm)
+		}
+	}
+}
+
+// floorOf returns the lowest share of a harm that counts as normal, or 0 for a harm that is no share of requests.
+func floorOf(h Harm) float64 {
+	switch h.Kind {
+	case Failed, Degraded:
+		return failureFloor
+	case Rejected, FailingWork, Unanswered:
+		return rejectionFloor
+	case Unfinished:
+		return stallFloor
+	case LostContext, LostTelemetry:
+		return absenceFloor
+	case Slow:
+	default:
+		return 0
+	}
+
+	switch h.Variant {
+	case Delayed:
+		return delayFloor
+	case Stalled:
+		return stallFloor
+	}
+
+	return slowFloor
+}
+
+// tally returns the counts of the window for one harm.
+func (c *counts) tally(h Harm) Tally {
+	t := c.timed
+	t.Requests = max(0, c.requests)
+	t.UsualRequests = c.op.recentRate() * c.sinceLast
+
+	if own := c.harm(h); own != nil {
+		t.Harmed = max(0, own.count)
+		t.AddedSeconds = max(0, own.addedSeconds)
+	}
+
+	t.Requests = max(t.Requests, t.Harmed)
+
+	known := c.op.known()
+	t.Expected = t.Requests * ratio(known.Harmed[h], known.Requests)
+
+	return t
+}
+
+func (c *counts) observation(h Harm) *Observation {
+	o := &Observation{Subject: Subject{c.op.Key, h}, Tally: c.tally(h)}
+
+	if own := c.harm(h); own != nil {
+		o.Examples = own.examples
+		o.Time = own.time
+	}
+
+	return o
+}
+
+func (w *window) testShare(c *counts, h Harm) {
+	o := c.observation(h)
+
+	// A request that another fault has ended says nothing about this harm.
+	if o.Harmed == 0 && c.op.Key.Class == Entry && c.failed >= c.requests || o.Requests == 0 {
+		return
+	}
+
+	// A new operation is as good as its wider level.
+	usual := c.op.known().harmShare(h)
+
+	// The runs of a job that seldom runs are independent, and a few good ones show that it works.
+	if c.isInStreak && h.Kind == Failed {
+		usual = ratio(c.op.Harmed[h], c.op.Requests)
+		o.Windows = c.sinceLast
+	}
+
+	o.bernoulli(normalShare(usual, floorOf(h)))
+
+	switch h.Kind {
+	case Degraded, LostContext, LostTelemetry:
+		o.PageAfter = Never
+	default:
+	}
+
+	w.observe(o)
+}
+
+// followStreak keeps the consecutive failures of a job out of its profile. The next run may be hours away, so the tests
+// could otherwise not object in time.
+func (c *counts) followStreak() {
+	op := c.op
+
+	hasSucceeded := op.Key.Class == Entry && op.Key.Name != "" && op.Total.Count >= 2
+	if !hasSucceeded || !op.isBackground() || c.requests <= 0 {
+		return
+	}
+
+	const maxStreak = 20 // an alert has fired by then, unless such streaks are usual
+
+	op.Streak++
+	if c.failed < c.requests {
+		op.Streak = 0
+	}
+
+	c.isInStreak = 0 < op.Streak && op.Streak <= maxStreak
+}
+
+// testChronic compares a route that has always failed with one that works.
+func (w *window) testChronic(c *counts, h Harm) {
+	op := c.op
+
+	isRoute := op.Key.Class == Entry && op.Key.Name != "" && op.Key.Detail == "" && !op.isBackground()
+	if !isRoute || h.Kind != Failed || op.Requests < minSamples {
+		return
+	}
+
+	o := c.observation(h)
+	o.Variant = Chronic
+	o.Expected = 0
+	o.For = chronicTime
+	o.PageAfter = Never
+
+	switch {
+	case op.Harmed[h] >= maxShare*op.Requests:
+		o.bernoulli(usualShare)
+	case o.Harmed > 0:
+		return
+	default:
+		o.refute()
+	}
+
+	w.observe(o)
+}
+
+// testCallCounts tests whether the requests of an operation make far more or far fewer of their usual calls.
+func (w *window) testCallCounts(watched []Subject) {
+	isWatched := map[Subject]bool{}
+	for _, s := range watched {
+		isWatched[s] = s.Kind == MoreCalls || s.Kind == SkippedCall
+	}
+
+	for _, c := range w.operations {
+		op := c.op
+
+		// A request that fails makes fewer calls, or repeats them.
+		if len(op.Calls) == 0 || op.Requests < minCallRequests || c.requests <= 0 || c.failed > 0 {
+			continue
+		}
+
+		for _, call := range op.usualCalls() {
+			for _, kind := range []Kind{MoreCalls, SkippedCall} {
+				if o := c.testCallCount(call, kind); o.IsBad || isWatched[o.Subject] {
+					w.observe(&o)
+				}
+			}
+		}
+	}
+}
+
+// minCallRequests is the number of healthy requests that show which calls an operation makes.
+const minCallRequests = 30
+
+// usualCalls returns the calls that the requests of an operation make at least every second time.
+func (op *operation) usualCalls() (calls []Operation) {
+	for _, call := range op.service.operations {
+		if call.wider == nil && call.Key.Class == Call && op.Calls[call.Key] >= usualShare*op.Requests {
+			calls = append(calls, call.Key)
+		}
+	}
+
+	return calls
+}
+
+func (c *counts) testCallCount(call Operation, kind Kind) Observation {
+	op := c.op
+	perRequest := op.Calls[call] / op.Requests
+	count, expected := max(0, countOf(c.calls, call)), perRequest*c.requests
+
+	o := Observation{For: noticeTime, PageAfter: Never}
+	o.Subject = Subject{op.Key, Harm{Kind: kind, Owner: op.Key.Service, Variant: call.Peer.ID + call.Name}}
+	o.Requests = c.requests
+
+	// The calls of one request are not independent.
+	if kind == MoreCalls {
+		o.poisson(count, tolerance*expected, callFactor*expected, max(1, perRequest)*burstiness)
+	} else {
+		o.poisson(count, expected/tolerance, expected/callFactor/callFactor, max(1, perRequest))
+	}
+
+	if kind == SkippedCall && c.hasOtherCall() {
+		o.refute()
+	}
+
+	if o.IsBad {
+		o.Harmed = c.requests
+		o.Statement = statementOfCalls(op.Key, call, count/c.requests, perRequest)
+	}
+
+	return o
+}
+
+// hasOtherCall reports whether the requests make a call that they seldom made, which may replace another one.
+func (c *counts) hasOtherCall() bool {
+	for _, call := range c.calls {
+		if call.count >= usualShare*c.requests && c.op.Calls[call.key] < usualShare*c.op.Requests/tolerance {
+			return true
+		}
+	}
+
+	return false
+}

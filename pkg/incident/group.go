@@ -1,0 +1,193 @@
+// Package incident groups alerts into incidents.
+//
+// An incident is a set of alerts. An alert joins one when it fires, for a reason that the user can read, and never moves
+// afterward, except that a notice which begins to page is placed again. The functions of the package are pure.
+package incident
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/entity"
+)
+
+const (
+	// SpreadTime is the time in which harm spreads to pools, queues and callers.
+	SpreadTime = 2 * time.Minute
+	// togetherTime is the distance up to which two harms begin together.
+	togetherTime = 30 * time.Second
+)
+
+// Group holds the alerts of one incident, in the order in which they have joined.
+type Group []*alert.Alert
+
+// Deciding returns the alerts that page or, if there are none, all alerts. They decide the time and the state of the incident.
+func (g Group) Deciding() Group {
+	paging := slices.DeleteFunc(slices.Clone(g), func(a *alert.Alert) bool { return !a.Pages() })
+	if len(paging) == 0 {
+		return g
+	}
+
+	return paging
+}
+
+// IsOpen reports whether a deciding alert fires.
+func (g Group) IsOpen() bool { return slices.ContainsFunc(g.Deciding(), (*alert.Alert).IsFiring) }
+
+// Pages reports whether any alert is more than a notice.
+func (g Group) Pages() bool { return slices.ContainsFunc(g, (*alert.Alert).Pages) }
+
+// Range returns the time of the first and of the latest harm of the deciding alerts. g must not be empty.
+func (g Group) Range() (start, last int64) {
+	deciding := g.Deciding()
+	start = deciding[0].Start
+
+	for _, a := range deciding {
+		start = min(start, a.Start)
+		last = max(last, a.Last)
+	}
+
+	return start, last
+}
+
+// Lead returns the alert that says most about the fault: the first of the deciding alerts that has an owner, or else the first.
+func (g Group) Lead() *alert.Alert {
+	deciding := g.Deciding()
+
+	if i := slices.IndexFunc(deciding, func(a *alert.Alert) bool { return !a.IsSymptom() }); i >= 0 {
+		return deciding[i]
+	}
+
+	return deciding[0]
+}
+
+// Find returns the index of the group to which an alert belongs and the reason, or -1 if it opens an incident. The groups
+// must not be empty, and must not have the alert. Among equal links, it prefers a group that pages, and then the first.
+func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason string) {
+	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameNeighborhood} {
+		index = -1
+
+		for i, g := range groups {
+			isBetter := index < 0 || g.Pages() && !groups[index].Pages()
+			if !isBetter || !g.admits(a) {
+				continue
+			}
+
+			if found := link(g, a, graph); found != "" {
+				index = i
+				reason = found
+			}
+		}
+
+		if index >= 0 {
+			return index, reason
+		}
+	}
+
+	return -1, ""
+}
+
+// admits reports whether an alert may join at all. Chronic harm has no start, so it is never a part of a fault.
+func (g Group) admits(a *alert.Alert) bool {
+	if isChronic(a) != isChronic(g[0]) {
+		return false
+	}
+
+	_, last := g.Range()
+
+	return g.IsOpen() || a.Start <= last+alert.Aftermath.Milliseconds() && !a.Pages()
+}
+
+func isChronic(a *alert.Alert) bool { return a.Variant == detect.Chronic }
+
+// sameHarm links the same harm of the same owner, for as long as the incident lasts.
+func sameHarm(g Group, a *alert.Alert, _ alert.Graph) string {
+	for _, other := range g {
+		if other.OwnerID == a.OwnerID && ClassOf(other) == ClassOf(a) && (other.IsFiring() || a.Start <= other.Resolved) {
+			return fmt.Sprintf("%s has the same kind of harm.", nameOf(a.OwnerID))
+		}
+	}
+
+	return ""
+}
+
+// sameParties links harm that spreads between an owner and those who wait for it.
+func sameParties(g Group, a *alert.Alert, _ alert.Graph) string {
+	if !g.isSpreadingAt(a) {
+		return ""
+	}
+
+	for _, other := range g.Deciding() {
+		switch {
+		case other.OwnerID == a.OwnerID:
+			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+		case slices.Contains(other.Parties(), a.OwnerID):
+			return fmt.Sprintf("%s waits for %s.", nameOf(a.OwnerID), nameOf(other.OwnerID))
+		case slices.Contains(a.Parties(), other.OwnerID):
+			return fmt.Sprintf("%s waits for %s.", nameOf(other.OwnerID), nameOf(a.OwnerID))
+		}
+	}
+
+	return ""
+}
+
+// sameNeighborhood links harm that charges nobody with the harm near it.
+func sameNeighborhood(g Group, a *alert.Alert, graph alert.Graph) string {
+	if !g.isSpreadingAt(a) || !a.IsSymptom() && a.Pages() && !g.Lead().IsSymptom() && g.Pages() {
+		return ""
+	}
+
+	near := graph.Around(a.Parties()...)
+
+	for _, other := range g.Deciding() {
+		for id := range graph.Around(other.Parties()...) {
+			if near[id] {
+				return fmt.Sprintf("Calls connect %s with %s, and their harm began together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
+			}
+		}
+
+		for _, pair := range [][2]*alert.Alert{{a, other}, {other, a}} {
+			if id := pair[0].OwnerID; id != "" && graph.IsUnplaced(id) && mayShareScope(id, pair[1].OwnerID) {
+				return fmt.Sprintf("The users of %s are unknown, and its harm began together with the harm of %s.", nameOf(id), nameOf(pair[1].OwnerID))
+			}
+		}
+	}
+
+	return ""
+}
+
+// isSpreadingAt reports whether an alert begins with the harm of the group, or replaces that when it ends.
+func (g Group) isSpreadingAt(a *alert.Alert) bool {
+	start, last := g.Range()
+	aftermath := alert.Aftermath.Milliseconds()
+
+	beginsWith := start-SpreadTime.Milliseconds() <= a.Start && a.Start <= min(start+SpreadTime.Milliseconds(), last+aftermath)
+	replaces := last-aftermath <= a.Start && a.Start <= last+aftermath && a.Last > last
+
+	return beginsWith || replaces
+}
+
+// ClassOf puts together the kinds of harm that an operator would call the same.
+func ClassOf(a *alert.Alert) detect.Kind {
+	switch {
+	case a.Kind == detect.Slow, a.Kind == detect.Unfinished:
+		return detect.Slow
+	case a.IsSymptom():
+		return a.Kind
+	}
+
+	return detect.Failed
+}
+
+// mayShareScope reports whether nothing shows that two entities are in different namespaces or environments.
+func mayShareScope(a, b string) bool {
+	x, y := entity.ParseService(a), entity.ParseService(b)
+	mayEqual := func(a, b string) bool { return a == b || a == "" || b == "" }
+
+	return mayEqual(x.Namespace, y.Namespace) && mayEqual(x.Environment, y.Environment)
+}
+
+func nameOf(id string) string { return entity.ServiceName(id) }

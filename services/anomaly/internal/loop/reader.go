@@ -1,0 +1,137 @@
+package loop
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/summary"
+)
+
+// reader converts the stored telemetry of one tenant to windows. It is not safe for concurrent use.
+type reader struct {
+	store   *metricstore.Store
+	decoder summary.Decoder
+	// read has the latest flush that has been read of each recent source.
+	read map[source]uint64
+}
+
+// readOutOfOrder adds the unread rows of some sources to the next window.
+func (r *reader) readOutOfOrder(ctx context.Context, sources map[source]arrival) error {
+	if len(sources) == 0 {
+		return nil
+	}
+
+	return r.scan(ctx, windowsOf(sources), func(s source, b summary.Block) (bool, error) {
+		first, isListed := sources[s]
+		return isListed && b.Sequence >= first.sequence, nil
+	})
+}
+
+// readWindows calls judge for each window of a range that has telemetry, in order.
+func (r *reader) readWindows(ctx context.Context, period summary.Range, judge func(*detect.Window) error) error {
+	windows, err := r.readSenders(ctx, period)
+	if err != nil {
+		return err
+	}
+
+	current := period.Start + stepMillis
+
+	// finish judges the windows before a time.
+	finish := func(until int64) error {
+		for ; current < until; current += stepMillis {
+			w := windows[current]
+			if w == nil {
+				w = &detect.Window{End: current}
+			}
+
+			if w.Samples = r.decoder.Take(); len(w.Samples)+len(w.Senders) == 0 {
+				continue
+			}
+			if err := judge(w); err != nil {
+				return err
+			}
+
+			delete(windows, current)
+		}
+
+		return nil
+	}
+
+	err = r.scan(ctx, summary.Ranges{period}, func(s source, _ summary.Block) (bool, error) { return true, finish(s.window) })
+	if err != nil {
+		return err
+	}
+
+	maps.DeleteFunc(r.read, func(s source, _ uint64) bool { return s.window < period.End-eventtime.MaxLateness.Milliseconds() })
+
+	return finish(period.End + stepMillis)
+}
+
+// scan decodes the blocks in some ranges that it has not read, and for which accept is true.
+func (r *reader) scan(ctx context.Context, ranges summary.Ranges, accept func(source, summary.Block) (bool, error)) error {
+	// One flush may have several blocks for a source, so the marks change only after the scan.
+	marks := map[source]uint64{}
+
+	defer func() {
+		if r.read == nil {
+			r.read = map[source]uint64{}
+		}
+
+		maps.Copy(r.read, marks)
+	}()
+
+	return r.store.ScanSummaries(ctx, ranges, func(writer uint64, b summary.Block) error {
+		s := source{b.Window, writer}
+
+		if b.Window != 0 {
+			if isAccepted, err := accept(s, b); err != nil || !isAccepted || b.Sequence <= r.read[s] {
+				return err
+			}
+
+			marks[s] = b.Sequence
+		}
+
+		r.decoder.Add(writer, b)
+
+		return nil
+	})
+}
+
+// readSenders returns the windows of a range in which any resource has sent a signal, by their end.
+func (r *reader) readSenders(ctx context.Context, period summary.Range) (map[int64]*detect.Window, error) {
+	all, err := r.store.ReadIncrements(ctx, metricstore.IncrementQuery{
+		Matchers: [][]*labels.Matcher{{labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, entity.ItemsSeries)}},
+		Start:    time.UnixMilli(period.Start), End: time.UnixMilli(period.End), Step: eventtime.Step,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read senders: %w", err)
+	}
+
+	windows := map[int64]*detect.Window{}
+
+	for _, series := range all {
+		var s identity.Sender
+
+		s.Resource, s.Signal = entity.FromLabels(series.GetLabels())
+
+		for _, increment := range series.GetIncrements() {
+			end := increment.GetTime()
+			if windows[end] == nil {
+				windows[end] = &detect.Window{End: end}
+			}
+
+			windows[end].Senders = append(windows[end].Senders, s)
+		}
+	}
+
+	return windows, nil
+}

@@ -1,0 +1,291 @@
+package loop
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+const (
+	// readLength is the most event time that one call judges, so that a backfill does not delay other tenants.
+	readLength = 10 * time.Minute
+	// checkpointInterval is the wall-clock time after which a loop is stored although no alert has changed. A crash repeats
+	// that much work.
+	checkpointInterval = time.Minute
+)
+
+var errClosed = errors.New("the anomaly service is stopping")
+
+// state is the checkpoint of a tenant.
+type state struct {
+	Loop alert.Loop
+	// Judged is the end of the latest window that has been read. It may have been empty.
+	Judged   int64
+	Liveness liveness
+	// IsInOutage is true if the latest window was an outage.
+	IsInOutage bool
+	// Outbox has the updates that the reader has not acknowledged.
+	Outbox []update
+}
+
+// update has the fields of evidencev1.ReadAlertsResponse_Update.
+type update struct {
+	Time   int64
+	Data   []byte
+	IsLive bool
+	Delay  int64
+}
+
+// tenantLoop is the loop of one tenant.
+type tenantLoop struct {
+	*Server
+	name     string
+	arrivals arrivals
+	// status lets ListLoops answer while the loop works. It is nil until the loop has been read.
+	status atomic.Pointer[loopStatus]
+
+	mu sync.Mutex // guards the following fields, and is held while windows are judged
+	// state is nil until it has been loaded, and after an error.
+	state  *state
+	reader reader
+	// saved is the wall-clock time of the checkpoint. mustSave is true if an alert has changed since.
+	saved              time.Time
+	mustSave, isClosed bool
+}
+
+// loopStatus is the part of a state that decides whether its loop has work.
+type loopStatus struct {
+	judged int64
+	// mayReportOutage is true for a live stream that is not known to have stopped.
+	mayReportOutage, isLive, hasOutbox bool
+}
+
+func (l *tenantLoop) position(p progress) *evidencev1.LoopPosition {
+	out := &evidencev1.LoopPosition{Tenant: l.name, Stored: p.end(), Due: true}
+
+	s := l.status.Load()
+	if s == nil {
+		return out
+	}
+
+	next := l.nextPeriod(p, s.judged)
+
+	out.Judged = s.judged
+	out.Due = s.hasOutbox || next.Duration() > 0 || s.mayReportOutage && l.isOutage(p, s.judged)
+
+	if s.isLive {
+		out.Delay = p.backlog.Milliseconds()
+
+		if next.Duration() > 0 {
+			out.Delay += p.watermark - next.Start - stepMillis
+		}
+	}
+
+	return out
+}
+
+// nextPeriod returns the windows to read after a time. It may be empty.
+func (l *tenantLoop) nextPeriod(p progress, judged int64) summary.Range {
+	next := p.next(judged, readLength)
+
+	// Rows that are out of order need a window even if no other telemetry arrives.
+	if next.Duration() <= 0 && p.watermark > judged && len(l.arrivals.settled(p.now)) > 0 {
+		return summary.Range{Start: p.watermark - stepMillis, End: p.watermark}
+	}
+
+	return next
+}
+
+// isOutage reports whether no telemetry has arrived for long, although Triflow could have received it.
+func (l *tenantLoop) isOutage(p progress, judged int64) bool {
+	silence := min(p.watermark-judged, p.now-p.written, p.now-l.started.UnixMilli())
+	return !p.isFinal && silence >= detect.OutageTime.Milliseconds() && l.nextPeriod(p, judged).Duration() <= 0
+}
+
+// read judges the next windows unless the reader has updates to apply, and returns those.
+func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest, p progress) (out []*evidencev1.ReadAlertsResponse_Update, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if err := l.load(in.GetAfter()); err != nil {
+		return nil, err
+	}
+
+	s := l.state
+	s.Loop.Links = linksOf(in)
+
+	isApplied := func(u update) bool { return u.Time <= in.GetAfter() }
+
+	if s.Outbox = slices.DeleteFunc(s.Outbox, isApplied); len(s.Outbox) == 0 {
+		// A canceled call must not leave a window half read.
+		if err := l.advance(context.WithoutCancel(ctx), p); err != nil {
+			l.state = nil
+			return nil, err
+		}
+
+		s.Outbox = slices.DeleteFunc(s.Outbox, isApplied)
+	}
+
+	if l.mustSave || l.deps.Now().Sub(l.saved) >= checkpointInterval {
+		if err := l.save(); err != nil {
+			return nil, err
+		}
+	}
+
+	l.status.Store(&loopStatus{
+		judged: s.Judged, hasOutbox: len(s.Outbox) > 0, isLive: s.Liveness.IsFollowing, mayReportOutage: s.Liveness.IsFollowing && !s.IsInOutage,
+	})
+
+	for _, u := range s.Outbox {
+		out = append(out, &evidencev1.ReadAlertsResponse_Update{Time: u.Time, Data: u.Data, Live: u.IsLive, Delay: u.Delay})
+	}
+
+	return out, nil
+}
+
+func linksOf(in *evidencev1.ReadAlertsRequest) (links []identity.Link) {
+	for _, l := range in.GetLinks() {
+		links = append(links, identity.Link{Kind: identity.LinkKind(l.GetKind()), From: l.GetFrom(), To: l.GetTo(), Evidence: "It was declared."})
+	}
+
+	return links
+}
+
+// advance judges the next windows, if any are complete.
+func (l *tenantLoop) advance(ctx context.Context, p progress) error {
+	s := l.state
+
+	if s.Liveness.IsFollowing && !s.IsInOutage && l.isOutage(p, s.Judged) {
+		s.Judged += stepMillis
+		l.arrivals.advance(s.Judged)
+
+		return l.judge(ctx, &detect.Window{End: s.Judged, IsOutage: true}, p)
+	}
+
+	period := l.nextPeriod(p, s.Judged)
+	if period.Duration() <= 0 {
+		return nil
+	}
+
+	outOfOrder := l.arrivals.settled(p.now)
+	l.arrivals.remove(outOfOrder)
+	l.arrivals.advance(period.End)
+
+	if err := l.reader.readOutOfOrder(ctx, outOfOrder); err != nil {
+		return err
+	}
+
+	s.Judged = period.End
+
+	return l.reader.readWindows(ctx, period, func(w *detect.Window) error { return l.judge(ctx, w, p) })
+}
+
+// judge steps the loop, and adds its update to the outbox.
+func (l *tenantLoop) judge(ctx context.Context, w *detect.Window, p progress) error {
+	s := l.state
+	s.IsInOutage = w.IsOutage
+	l.judged.Add(ctx, 1)
+
+	// The incidents that are open become live when the loop reaches the present.
+	wasLive := s.Liveness.IsFollowing
+	isLive := s.Liveness.isLive(p, w.End)
+	l.mustSave = l.mustSave || isLive != wasLive
+
+	u := s.Loop.Step(w)
+	if u == nil {
+		return nil
+	}
+
+	data, err := u.Encode()
+	if err != nil {
+		return err
+	}
+
+	next := update{Time: u.Time, Data: data, IsLive: isLive}
+	if isLive && !w.IsOutage {
+		next.Delay = p.watermark - w.End + p.backlog.Milliseconds()
+	}
+
+	s.Outbox = append(s.Outbox, next)
+	l.mustSave = l.mustSave || u.HasChanged
+
+	return nil
+}
+
+// load reads the checkpoint, unless that has been done. Without one, the loop begins after a time.
+func (l *tenantLoop) load(after int64) error {
+	if l.isClosed {
+		return errClosed
+	}
+	if l.state != nil {
+		return nil
+	}
+
+	stored, err := l.deps.Checkpoints.LoopCheckpoint(l.name)
+	if err != nil {
+		return fmt.Errorf("read the checkpoint of detection: %w", err)
+	}
+
+	s := &state{Judged: alignUp(after)}
+
+	if len(stored) > 0 {
+		var decoded state
+		if err := gob.NewDecoder(s2.NewReader(bytes.NewReader(stored))).Decode(&decoded); err != nil {
+			l.deps.Log.Error("failed to restore the profiles; learning them again", "tenant", l.name, "error", err)
+		} else {
+			s = &decoded
+		}
+	}
+
+	l.state = s
+	l.reader = reader{store: l.deps.Store}
+	l.saved = l.deps.Now()
+	l.arrivals.advance(s.Judged)
+
+	return nil
+}
+
+func (l *tenantLoop) save() error {
+	var b bytes.Buffer
+
+	compressor := s2.NewWriter(&b, s2.WriterConcurrency(1), s2.WriterBlockSize(64<<10))
+
+	err := errors.Join(gob.NewEncoder(compressor).Encode(l.state), compressor.Close())
+	if err == nil {
+		err = l.deps.Checkpoints.SaveLoopCheckpoint(l.name, b.Bytes())
+	}
+	if err != nil {
+		return fmt.Errorf("store the checkpoint of detection: %w", err)
+	}
+
+	l.saved = l.deps.Now()
+	l.mustSave = false
+
+	return nil
+}
+
+func (l *tenantLoop) close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.isClosed = true
+	if l.state == nil {
+		return nil
+	}
+
+	return l.save()
+}
