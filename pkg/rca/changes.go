@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/change"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 const (

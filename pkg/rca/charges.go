@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
 )
 

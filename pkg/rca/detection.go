@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/triflow/triflow/pkg/cause/change"
 	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"

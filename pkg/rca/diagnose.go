@@ -16,13 +16,13 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // Model holds the parameters of the analysis. The zero value is the default model.

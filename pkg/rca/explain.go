@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/change"
+	"github.com/triflow/triflow/pkg/cause/cohort"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/alert"
-	"github.com/triflow/triflow/pkg/rca/change"
-	"github.com/triflow/triflow/pkg/rca/cohort"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // Part is the harm of a run that belongs to an incident.

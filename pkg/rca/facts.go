@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // Query selects a period and a scope of package diff.

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/change"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // minUnalertedPoints is the evidence from which a period without an alert has a cause.

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/meter"
 )

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/gauge"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/change"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/rca/baseline"
-	"github.com/triflow/triflow/pkg/rca/change"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/state"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // hour builds a snapshot of one hour. Its times are in minutes.

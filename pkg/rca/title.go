@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/cause"
-	"github.com/triflow/triflow/pkg/rca/fact"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // headlines states each symptom that can be a harm. It stays true if the cause is wrong.

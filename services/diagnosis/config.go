@@ -5,9 +5,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/opinion/chat"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"

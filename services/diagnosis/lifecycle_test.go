@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/rca/cause"
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"

@@ -11,9 +11,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/incidentreport"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // Separator separates the parts of a line.

@@ -13,10 +13,10 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/meter"
 )
 

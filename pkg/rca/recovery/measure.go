@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/gauge"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/meter"

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/rca/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/gauge"
 	"github.com/triflow/triflow/pkg/rca/harm"
 )

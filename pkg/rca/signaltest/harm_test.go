@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
 )
 

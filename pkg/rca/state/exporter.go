@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // minHeartbeatGap is the time after which a missing heartbeat is a state. The states of pg_up and

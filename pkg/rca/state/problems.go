@@ -3,9 +3,9 @@ package state
 import (
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // The states of pods, which the watcher, Kubernetes events and metrics all show.

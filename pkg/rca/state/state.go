@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
 
 // MaxPause is the longest time between two signs of one state. Kubernetes restarts a container and

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/ottlexpr"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
 
 // maxSteps limits one evaluation. A comparison costs about 1.

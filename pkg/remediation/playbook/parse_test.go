@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )

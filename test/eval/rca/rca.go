@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"

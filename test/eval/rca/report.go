@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/rca/cause"
+	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 

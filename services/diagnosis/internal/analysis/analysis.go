@@ -11,14 +11,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/result"
 	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/grade"

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )

@@ -13,9 +13,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"

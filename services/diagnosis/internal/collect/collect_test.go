@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"

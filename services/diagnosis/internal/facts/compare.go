@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/security/redact"
 )
 

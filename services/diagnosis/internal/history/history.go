@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca/result"
+	"github.com/triflow/triflow/pkg/cause/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )

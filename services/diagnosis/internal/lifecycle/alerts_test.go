@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 func TestConcurrentFaultsWithACommonSymptomAreTwoIncidents(t *testing.T) {

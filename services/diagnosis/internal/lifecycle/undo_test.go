@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"

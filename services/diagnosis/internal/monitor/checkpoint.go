@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // progress is the state that survives a restart. Its maps are keyed by tenant.

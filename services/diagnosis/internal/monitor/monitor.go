@@ -22,11 +22,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/internal/instrument"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/facts/steady"
@@ -14,7 +15,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/summary"

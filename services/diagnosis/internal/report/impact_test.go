@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
-	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/rca/recovery"
-	"github.com/triflow/triflow/pkg/rca/result"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 const (

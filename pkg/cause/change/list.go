@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 // maxOtherEdits limits the edits that one change lists besides its first.

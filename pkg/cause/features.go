@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/fact"
+	"github.com/triflow/triflow/pkg/cause/fact"
 )
 
 // feature is one kind of evidence for a cause.

@@ -11,8 +11,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/triflow/triflow/internal/strictyaml"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 // requiredProbability is the default probability of a required symptom.

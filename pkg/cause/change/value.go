@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 )
 
 const (

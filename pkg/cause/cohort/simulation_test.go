@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca/cohort"
+	"github.com/triflow/triflow/pkg/cause/cohort"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/rca/fact"
+	"github.com/triflow/triflow/pkg/cause/fact"
 )
 
 func TestDefaultIsValidAndComplete(t *testing.T) {

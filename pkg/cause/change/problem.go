@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
 
 // description is the way in which an incident presents a problem.

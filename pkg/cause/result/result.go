@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/cause"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 )
 
 const (

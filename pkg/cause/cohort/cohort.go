@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/fact"
 	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
-	"github.com/triflow/triflow/pkg/rca/result"
 )
 
 const (
