@@ -245,6 +245,8 @@ func (g *graphBuilder) postEntry(entry int32, version stage) {
 		origin.outcome = causedDegradation
 	case share.Outcome == charge.OK && marks&spanclass.Excluded == 0:
 		origin = g.internalErrorOf(entry)
+	default:
+		origin.span = entry
 	}
 
 	if origin.owner != nil {
