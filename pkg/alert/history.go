@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/triflow/triflow/pkg/detect"
 )
 
@@ -26,6 +28,8 @@ type episode struct {
 	// Size is the highest test.size.
 	Size    float64
 	Returns int
+	// Error is a hash of the most frequent error of the first alert that has ended.
+	Error uint64
 }
 
 // history is in the order in which its episodes have ended.
@@ -42,6 +46,15 @@ func (t *test) size() float64 {
 	}
 
 	return t.Total.Share()
+}
+
+func (t *test) errorHash() uint64 {
+	errors := t.Errors()
+	if len(errors) == 0 {
+		return 0
+	}
+
+	return xxhash.Sum64String(errors[0].Status + errors[0].Template)
 }
 
 // add records a test that has ended.
@@ -61,7 +74,9 @@ func (h *history) add(t *test) {
 		*h = (*h)[1:]
 	}
 
-	*h = append(*h, episode{Service: t.Service, Owner: t.Owner, Kind: t.Kind, Start: t.Start, Last: t.Last, Size: t.size(), Returns: t.Returns})
+	*h = append(*h, episode{
+		Service: t.Service, Owner: t.Owner, Kind: t.Kind, Start: t.Start, Last: t.Last, Size: t.size(), Returns: t.Returns, Error: t.errorHash(),
+	})
 }
 
 // isDaily reports whether earlier days had harm like that of a test at the same time in UTC, as a scheduled job has.
@@ -88,7 +103,7 @@ func (h *history) isDaily(t *test) bool {
 // noteReturn sets the pause and the returns of a test that fires soon after the same harm has ended.
 func (h *history) noteReturn(t *test) {
 	for _, e := range slices.Backward(*h) {
-		if pause := since(e.Last, t.Start); e.concerns(t) && 0 < pause && pause <= returnTime {
+		if pause := since(e.Last, t.Start); e.concerns(t) && e.Error == t.errorHash() && 0 < pause && pause <= returnTime {
 			t.Pause = pause
 			t.Returns = e.Returns + 1
 

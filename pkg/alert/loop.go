@@ -73,6 +73,8 @@ func (l *Loop) Step(w *detect.Window) *Update {
 		l.apply(&observations[i], u)
 	}
 
+	l.markLongHarm()
+
 	// An outage of all telemetry says nothing about the other alerts.
 	for _, t := range l.Tests {
 		if !w.IsOutage || t.Seen == w.End {
@@ -122,6 +124,25 @@ func (l *Loop) apply(o *detect.Observation, u *Update) {
 	}
 
 	t.observe(o, l.Time)
+}
+
+// markLongHarm sets test.IsLong. The alert of a rare route may have only a part of a long fault.
+func (l *Loop) markLongHarm() {
+	isLong := map[string]bool{}
+
+	for _, t := range l.Tests {
+		if t.isFiring() && t.Last == l.Time && since(t.Burst, t.Last) > burstTime && t.Pages() {
+			for _, id := range t.Parties() {
+				isLong[id] = true
+			}
+		}
+	}
+
+	for _, t := range l.Tests {
+		if isRecent := since(t.Last, l.Time) <= burstTime; isRecent && t.isFiring() && (isLong[t.OwnerID] || isLong[t.ServiceID]) {
+			t.IsLong = true
+		}
+	}
 }
 
 // advance makes the transition of a test, if one is due.

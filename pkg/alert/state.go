@@ -68,6 +68,8 @@ type test struct {
 	// Pause is the time since the previous alert of the same harm, and Returns the number of such returns in a row.
 	Pause   time.Duration
 	Returns int
+	// IsLong is true if its latest harm, or other harm of the same service and owner at that time, was more than a burst.
+	IsLong bool
 	// IsDaily is true if the test would fire, but earlier days had the same harm at this time.
 	IsDaily bool
 	// Suspects lists the senders that are not learned while the alert fires, sorted.
@@ -92,6 +94,10 @@ func (t *test) isFiring() bool { return t.Fired != 0 }
 
 // observe adds the observation of the window that ends at a time.
 func (t *test) observe(o *detect.Observation, now int64) {
+	if o.IsIndirect && !t.isFiring() {
+		return
+	}
+
 	t.Seen = now
 
 	if o.State != nil {
@@ -130,6 +136,7 @@ func (t *test) strength() float64 { return slices.Max(t.Evidence[:]) }
 // startBurst notes harm after a long pause. In a pending test, the earlier harm was by chance, unless requests are rare.
 func (t *test) startBurst(now int64) {
 	t.Burst = now - eventtime.Step.Milliseconds()
+	t.IsLong = false
 
 	if isRare := t.Healthy.Requests < t.Total.Harmed*quietPauses; !t.isFiring() && !isRare {
 		t.Start = t.Burst
@@ -194,16 +201,18 @@ func (t *test) quietTime() time.Duration {
 	meanPause := t.Duration().Seconds() / t.BadWindows
 
 	quiet := max(minQuietTime, min(seconds(quietShare*burst.Seconds()), maxQuietTime))
-	if burst <= burstTime || t.Burst == t.Start {
+	if !t.IsLong || t.Burst == t.Start {
 		quiet = max(quiet, seconds(quietPauses*meanPause))
 	}
 
-	isBurst := burst <= burstTime
-	if isBurst && t.Pages() {
-		quiet = max(quiet, burstQuietTime)
+	if !t.Pages() || t.IsSymptom() {
+		return quiet
 	}
 
-	if isBurst && t.Returns > 0 || t.Returns > 1 {
+	if !t.IsLong {
+		quiet = max(quiet, burstQuietTime)
+	}
+	if !t.IsLong && t.Returns > 0 || t.Returns > 1 {
 		quiet = max(quiet, holdPauses*t.Pause)
 	}
 

@@ -3,6 +3,7 @@ package detect
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/stats/exphist"
 	"github.com/triflow/triflow/pkg/summary"
@@ -140,7 +141,8 @@ func (w *window) add(op *operation, s *summary.Sample) {
 		c := w.countsOf(op)
 		c.requests += s.Count
 
-		if s.Flags&summary.Background != 0 {
+		// A call without any request above it may continue the trace of a message or of a database record.
+		if s.Flags&summary.Background != 0 || op.Key.Class == Call && s.Request == "" {
 			c.background += s.Count
 		}
 		if s.Outcome >= summary.Rejected {
@@ -200,7 +202,7 @@ func (w *window) countEntry(s *summary.Sample) {
 
 	switch s.Outcome {
 	case summary.Failed:
-		w.addHarm(op, Harm{Kind: Failed, Owner: owner}, s, s.Count, 0)
+		w.addHarm(op, Harm{Kind: Failed, Owner: owner}, s, s.Count, s.Seconds)
 		return
 	case summary.Rejected:
 		if op.isServed() {
@@ -220,12 +222,15 @@ func (w *window) countEntry(s *summary.Sample) {
 
 // isServed reports whether an entry has healthy requests. That is false for the paths that a scanner tries.
 func (op *operation) isServed() bool {
-	if op.Total.Count > 0 {
+	// A route with a template stands for all of its paths.
+	if op.Total.Count > 0 || op.Key.Detail != "" && hasRoute(op.Key.Name) && op.wider.Total.Count > 0 {
 		return true
 	}
 
-	// Only a route with a template stands for its paths.
-	return op.Key.Detail != "" && hasRoute(op.Key.Name) && op.wider.Total.Count > 0
+	// A request that is rejected before it is routed has another name.
+	return op.Key.Detail != "" && slices.ContainsFunc(op.service.operations, func(other *operation) bool {
+		return other.Key.Class == Entry && other.Key.Detail == op.Key.Detail && other.Total.Count > 0
+	})
 }
 
 func hasRoute(name string) bool {

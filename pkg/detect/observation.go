@@ -100,7 +100,7 @@ type Tally struct {
 	Timed, Seconds, UsualSeconds float64
 	// LogFactor is the sum of the natural logarithms of the factors by which they are slower than usual.
 	LogFactor float64
-	// AddedSeconds is the time that the harmed requests have taken beyond the usual time.
+	// AddedSeconds is the time that the harmed requests have taken beyond the usual time. For failures, it is all of their time.
 	AddedSeconds float64
 }
 
@@ -147,6 +147,8 @@ type Observation struct {
 	Evidence [Alternatives]float64
 	// IsBad reports whether the window is worse than the profile allows.
 	IsBad bool
+	// IsIndirect is true if the operation has no requests, while other requests of its service succeed.
+	IsIndirect bool
 	// Windows is the number of windows that the observation stands for, such as 12 for a metric with one point a minute.
 	// 0 means 1.
 	Windows float64

@@ -14,8 +14,17 @@ func (w *window) testShares(watched []Subject) {
 	}
 
 	for _, s := range watched {
+		if floorOf(s.Harm) == 0 {
+			continue
+		}
+
 		c := w.find(w.profile.byKey[s.Operation])
-		if c == nil || floorOf(s.Harm) == 0 {
+		if c == nil {
+			// Some operations exist only during a fault, such as a request that fails before it is routed.
+			if w.hasOnlySuccesses(s.Service) {
+				w.observe(&Observation{Subject: s, IsIndirect: true})
+			}
+
 			continue
 		}
 
@@ -29,6 +38,20 @@ func (w *window) testShares(watched []Subject) {
 			w.testShare(c, s.Harm)
 		}
 	}
+}
+
+// hasOnlySuccesses reports whether a service has handled requests or jobs, of which none has failed.
+func (w *window) hasOnlySuccesses(service string) bool {
+	var requests, failed float64
+
+	for _, class := range []Class{Request, Job} {
+		if c := w.find(w.profile.byKey[Operation{Class: class, Service: service}]); c != nil {
+			requests += c.requests
+			failed += c.failed
+		}
+	}
+
+	return requests > 0 && failed <= 0
 }
 
 // floorOf returns the lowest share of a harm that counts as normal, or 0 for a harm that is no share of requests.

@@ -6,6 +6,7 @@ package incident
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -67,7 +68,7 @@ func (g Group) Lead() *alert.Alert {
 // Find returns the index of the group to which an alert belongs and the reason, or -1 if it opens an incident. The groups
 // must not be empty, and must not have the alert. Among equal links, it prefers a group that pages, and then the first.
 func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason string) {
-	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameNeighborhood} {
+	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameError, dependency, sameNeighborhood} {
 		index = -1
 
 		for i, g := range groups {
@@ -103,10 +104,15 @@ func (g Group) admits(a *alert.Alert) bool {
 
 func isChronic(a *alert.Alert) bool { return a.Variant == detect.Chronic }
 
-// sameHarm links the same harm of the same owner, for as long as the incident lasts.
+// sameHarm links the same harm of the same owner, for as long as the incident lasts. After a pause, it needs the same error.
 func sameHarm(g Group, a *alert.Alert, _ alert.Graph) string {
 	for _, other := range g {
-		if other.OwnerID == a.OwnerID && ClassOf(other) == ClassOf(a) && (other.IsFiring() || a.Start <= other.Resolved) {
+		if other.OwnerID != a.OwnerID || ClassOf(other) != ClassOf(a) {
+			continue
+		}
+
+		continues := a.Start <= other.Last+togetherTime.Milliseconds()
+		if continues || other.IsFiring() && errorOf(a) == errorOf(other) {
 			return fmt.Sprintf("%s has the same kind of harm.", nameOf(a.OwnerID))
 		}
 	}
@@ -124,14 +130,72 @@ func sameParties(g Group, a *alert.Alert, _ alert.Graph) string {
 		switch {
 		case other.OwnerID == a.OwnerID:
 			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
-		case slices.Contains(other.Parties(), a.OwnerID):
+		case slices.Contains(other.Parties(), a.OwnerID) && mayExplain(other, a):
 			return fmt.Sprintf("%s waits for %s.", nameOf(a.OwnerID), nameOf(other.OwnerID))
-		case slices.Contains(a.Parties(), other.OwnerID):
+		case slices.Contains(a.Parties(), other.OwnerID) && mayExplain(a, other):
 			return fmt.Sprintf("%s waits for %s.", nameOf(other.OwnerID), nameOf(a.OwnerID))
 		}
 	}
 
 	return ""
+}
+
+// mayExplain reports whether the harm of a dependency can cause other harm in its user. A slowdown explains no failure that
+// occurs at once.
+func mayExplain(dependency, user *alert.Alert) bool {
+	const minWaitSeconds = 0.5
+
+	failsAtOnce := user.Kind == detect.Failed && user.Total.AddedSeconds < minWaitSeconds*user.Total.Harmed
+
+	return ClassOf(dependency) != detect.Slow || !failsAtOnce
+}
+
+// sameError links the owners that begin to report one error together. Its source may have no spans.
+func sameError(g Group, a *alert.Alert, _ alert.Graph) string {
+	// minLength excludes the messages that say only that something has failed.
+	const minLength = 40
+
+	message := errorOf(a)
+
+	for _, other := range g.Deciding() {
+		if len(message) >= minLength && errorOf(other) == message && beginTogether(a, other) && mayShareScope(a.OwnerID, other.OwnerID) {
+			return fmt.Sprintf("%s and %s began to report the same error together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
+		}
+	}
+
+	return ""
+}
+
+// dependency links the harm in the own code of a service with harm that began together with it in something that it uses.
+// It may wait for that without a span.
+func dependency(g Group, a *alert.Alert, graph alert.Graph) string {
+	for _, other := range g.Deciding() {
+		for _, pair := range [][2]*alert.Alert{{a, other}, {other, a}} {
+			user, used := pair[0], pair[1]
+
+			if beginTogether(a, other) && slices.Contains(graph[user.OwnerID].Uses, used.OwnerID) && mayExplain(used, user) {
+				return fmt.Sprintf("%s depends on %s, and their harm began together.", nameOf(user.OwnerID), nameOf(used.OwnerID))
+			}
+		}
+	}
+
+	return ""
+}
+
+func beginTogether(a, b *alert.Alert) bool {
+	return (time.Duration(a.Start-b.Start) * time.Millisecond).Abs() <= togetherTime
+}
+
+// errorOf returns the start of the most frequent error of an alert, or "". An error has its arguments at its end.
+func errorOf(a *alert.Alert) string {
+	const length = 60
+
+	errors := a.Errors()
+	if len(errors) == 0 {
+		return ""
+	}
+
+	return errors[0].Template[:min(length, len(errors[0].Template))]
 }
 
 // sameNeighborhood links harm that charges nobody with the harm near it.
@@ -141,6 +205,11 @@ func sameNeighborhood(g Group, a *alert.Alert, graph alert.Graph) string {
 	}
 
 	near := graph.Around(a.Parties()...)
+
+	// Work stops when any step before it has failed, which may be several queues or tables away.
+	if a.Kind == detect.StoppedWork || g.Lead().Kind == detect.StoppedWork {
+		near = graph.Around(slices.Collect(maps.Keys(graph.Around(slices.Collect(maps.Keys(near))...)))...)
+	}
 
 	for _, other := range g.Deciding() {
 		for id := range graph.Around(other.Parties()...) {

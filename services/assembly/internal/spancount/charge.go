@@ -38,6 +38,11 @@ func (g *graphBuilder) postCharge(entry int32, v verdict, delay uint64) {
 		return
 	}
 
+	// Some libraries record the status code under a name that the ledger does not know.
+	if v.outcome == succeeded && g.nodes[entry].Purpose != spanclass.Probe && g.outcomeInSummary(entry) == summary.Rejected {
+		v = verdict{subject: subject{owner: &l.entry.op.service, part: partSelf}, span: entry, outcome: causedRejection}
+	}
+
 	charged := &g.spans[g.spanWithError(entry, v)]
 	flags := g.chargeFlags(entry, v)
 
