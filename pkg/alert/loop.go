@@ -131,7 +131,7 @@ func (l *Loop) markLongHarm() {
 	isLong := map[string]bool{}
 
 	for _, t := range l.Tests {
-		if t.isFiring() && t.Last == l.Time && since(t.Burst, t.Last) > burstTime && t.Pages() {
+		if t.isFiring() && since(t.Last, l.Time) <= Aftermath && since(t.Burst, t.Last) > burstTime && t.Pages() {
 			for _, id := range t.Parties() {
 				isLong[id] = true
 			}

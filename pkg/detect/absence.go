@@ -139,7 +139,10 @@ func (op *operation) isDemanded(d *demand, p *Profile) bool {
 		return d.lastMessage > op.Last
 	}
 
-	return op.service.LastRequest == 0 || op.service.LastRequest > op.Last
+	requests := p.byKey[Operation{Class: Request, Service: op.Key.Service}]
+	mayFollowRequests := requests != nil && requests.Rhythm.Present >= usualShare*op.Rhythm.Present
+
+	return !mayFollowRequests || requests.Last > op.Last
 }
 
 // servesCallees reports whether a service that only the silent service of an operation calls still has requests.

@@ -137,12 +137,14 @@ func (w *window) count() {
 
 // add counts the requests of a sample at all levels of an operation.
 func (w *window) add(op *operation, s *summary.Sample) {
+	// A call that runs without its request may only have inherited the trace of a message, of a record or of a thread.
+	isBackground := s.Flags&summary.Background != 0 || op.Key.Class == Call && w.requestOf(s) == nil
+
 	for ; op != nil; op = op.wider {
 		c := w.countsOf(op)
 		c.requests += s.Count
 
-		// A call without any request above it may continue the trace of a message or of a database record.
-		if s.Flags&summary.Background != 0 || op.Key.Class == Call && s.Request == "" {
+		if isBackground {
 			c.background += s.Count
 		}
 		if s.Outcome >= summary.Rejected {
@@ -420,7 +422,7 @@ func (w *window) countCall(s *summary.Sample, charged map[Operation]bool) {
 		c.callees = addCount(c.callees, s.Callee.Service, s.Count)
 	}
 
-	if request := w.find(w.profile.byKey[Operation{Class: classOf(s), Service: s.Service, Name: s.Request}]); request != nil && s.Request != "" {
+	if request := w.requestOf(s); request != nil {
 		request.calls = addCount(request.calls, widest.Key, s.Count)
 	}
 
@@ -433,6 +435,15 @@ func (w *window) countCall(s *summary.Sample, charged map[Operation]bool) {
 	if s.Role == summary.Call && s.Outcome == summary.OK && s.Callee.Service == "" {
 		w.countUnanswered(widest, s)
 	}
+}
+
+// requestOf returns the counts of the requests to which the spans of a sample belong, or nil if none has ended in the window.
+func (w *window) requestOf(s *summary.Sample) *counts {
+	if s.Request == "" {
+		return nil
+	}
+
+	return w.find(w.profile.byKey[Operation{Class: classOf(s), Service: s.Service, Name: s.Request}])
 }
 
 // countUnanswered counts successful calls without the span of their usual callee. That has either lost the context of the
