@@ -161,6 +161,18 @@ func (t *Table) Callee(k *summary.Key) *Entity {
 	return t.callees[t.callOf(k)].resolve()
 }
 
+// Resolve returns r with the service, the instance and the host of the entity that it describes. That entity may be absent from t.
+func (t *Table) Resolve(r entity.Resource) entity.Resource {
+	r = t.index.Resolve(r)
+
+	if e := t.byID[r.Service].resolve(); e != nil {
+		r.Service = e.Service
+		r.Dependency = e.Kind
+	}
+
+	return r
+}
+
 // ReplicaAt returns the only replica that has answered the calls to an address, or "".
 func (t *Table) ReplicaAt(address string) string { return t.replicas[address] }
 

@@ -1,11 +1,10 @@
 package rca
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -30,15 +29,15 @@ func (c *collector) addCharges(f *fault) {
 
 	bySite := map[site]*fact.Fact{}
 
-	c.onPath = map[string]bool{}
+	c.OnPath = map[string]bool{}
 
 	// The shares are sorted by severity, so the worst operation describes each site.
 	for _, share := range f.shares {
-		c.onPath[share.Entry.Entity] = true
+		c.OnPath[share.Entry.Entity] = true
 
 		for _, charge := range share.Entry.Charges {
-			c.onPath[charge.Owner] = true
-			c.onPath[c.resolve(charge.Owner, charge.Client)] = true
+			c.OnPath[charge.Owner] = true
+			c.OnPath[c.resolve(charge.Owner, charge.Client)] = true
 		}
 
 		for _, next := range c.factsOf(share) {
@@ -132,12 +131,12 @@ func (c *collector) failureFact(share share, charge *evidence.Charge) *fact.Fact
 	}
 
 	// A caller reports only that the work of a service has failed, and not why.
-	matches := isOf(charge.Owner)
+	matches := explain.IsOf(charge.Owner)
 	if charge.Part == evidence.PartSelf {
 		matches = func(span *evidence.Span) bool { return span.Entity == charge.Owner && span.Peer == "" }
 	}
 
-	if t, span := exampleOf(tracesOf(c.snapshot, share.Entry), share.Window.Fault, matches); span != nil {
+	if t, span := explain.ExampleOf(tracesOf(c.Scene, share.Entry), share.Window.Fault, matches); span != nil {
 		f.Quote = span.Error
 		f.TraceID = t.ID
 	}
@@ -257,11 +256,6 @@ func placeOf(charge *evidence.Charge) string {
 	return "the calls from " + client + " to " + owner
 }
 
-// isOf returns a function that selects the spans of the own work of an entity, and of the calls to it.
-func isOf(id string) func(*evidence.Span) bool {
-	return func(span *evidence.Span) bool { return span.Peer == id || span.Entity == id && span.Peer == "" }
-}
-
 // tracesOf returns the sampled traces of an entry, or all traces if no span has its name.
 func tracesOf(s *evidence.Snapshot, e *evidence.Entry) (traces []*evidence.Trace) {
 	for i := range s.Traces {
@@ -276,70 +270,8 @@ func tracesOf(s *evidence.Snapshot, e *evidence.Entry) (traces []*evidence.Trace
 	}
 
 	if len(traces) == 0 {
-		return allTraces(s)
+		return explain.AllTraces(s)
 	}
 
 	return traces
-}
-
-func allTraces(s *evidence.Snapshot) []*evidence.Trace {
-	traces := make([]*evidence.Trace, len(s.Traces))
-	for i := range s.Traces {
-		traces[i] = &s.Traces[i]
-	}
-
-	return traces
-}
-
-// exampleOf returns a sampled span in r with the most frequent error among the spans that match, or nil. Within a trace,
-// it prefers the error that says most. traces is sorted by start.
-func exampleOf(traces []*evidence.Trace, r evidence.Range, matches func(*evidence.Span) bool) (*evidence.Trace, *evidence.Span) {
-	type example struct {
-		trace *evidence.Trace
-		span  *evidence.Span
-	}
-
-	var examples []example
-
-	counts, specificity := map[string]int{}, map[string]int{}
-
-	for _, t := range traces {
-		if t.Start > r.End {
-			break
-		}
-
-		var best *evidence.Span
-
-		for j := range t.Spans {
-			span := &t.Spans[j]
-			if span.Error == "" || !matches(span) || !r.Contains(t.Start.Add(span.Offset+span.Duration)) {
-				continue
-			}
-
-			if _, isGraded := specificity[span.Error]; !isGraded {
-				specificity[span.Error] = fact.Specificity(span.Error)
-			}
-			if best == nil || specificity[span.Error] >= specificity[best.Error] {
-				best = span
-			}
-		}
-
-		if best != nil {
-			counts[best.Error]++
-			examples = append(examples, example{t, best})
-		}
-	}
-
-	if len(examples) == 0 {
-		return nil, nil
-	}
-
-	found := slices.MaxFunc(examples, func(a, b example) int {
-		return cmp.Or(
-			cmp.Compare(oneIf(a.span.Failed), oneIf(b.span.Failed)), cmp.Compare(counts[a.span.Error], counts[b.span.Error]),
-			cmp.Compare(oneIf(!a.trace.Dropped), oneIf(!b.trace.Dropped)),
-		)
-	})
-
-	return found.trace, found.span
 }

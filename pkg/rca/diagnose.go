@@ -37,8 +37,8 @@ type Model struct {
 
 func (m Model) knowledge() *knowledge.Base { return cmp.Or(m.Knowledge, knowledge.Default()) }
 
-func (m Model) rank(in cause.Input) []cause.Candidate {
-	return cause.Rank(in, cause.Model{Knowledge: m.Knowledge, Examples: m.Examples, Outcomes: m.Outcomes})
+func (m Model) ranking() cause.Model {
+	return cause.Model{Knowledge: m.Knowledge, Examples: m.Examples, Outcomes: m.Outcomes}
 }
 
 type (

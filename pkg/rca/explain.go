@@ -7,9 +7,11 @@ import (
 	"github.com/triflow/triflow/pkg/cause/change"
 	"github.com/triflow/triflow/pkg/cause/cohort"
 	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/alert"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/rca/incident"
 )
 
@@ -68,7 +70,7 @@ func (d *Detection) Explain(parts []Part) *Finding {
 	f.Diagnosis = d.diagnose(f, parts, charged)
 
 	if f.lead.fault != nil && len(f.Diagnosis.Causes) > 0 {
-		f.Diagnosis = cohort.Explain(d.snapshot, charged.harms()[0], charged.owners(), f.Diagnosis)
+		f.Diagnosis = cohort.Explain(d.snapshot, cohortHarm(charged.harms()[0]), charged.owners(), f.Diagnosis)
 
 		for _, id := range f.Diagnosis.Causes[0].Path {
 			f.Impact.Add(entity.Identified(id))
@@ -216,5 +218,14 @@ func (f *Finding) add(other incident.Incident) {
 			f.Impact.Series = other.Impact.Series
 			f.Impact.Worst = other.Impact.Worst
 		}
+	}
+}
+
+func cohortHarm(h harm.Harm) cohort.Harm {
+	kinds := map[harm.Kind]detect.Kind{harm.Failed: detect.Failed, harm.Degraded: detect.Degraded, harm.Rejected: detect.Rejected, harm.Slow: detect.Slow}
+
+	return cohort.Harm{
+		Entry: cohort.Entry{Entity: h.Entry.Entity, Operation: h.Entry.Operation}, Kind: kinds[h.Kind], Window: h.Window,
+		Requests: h.Requests, Harmed: h.Harmed, AddedSeconds: h.AddedSeconds,
 	}
 }

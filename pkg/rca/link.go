@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/cause/change"
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
@@ -233,7 +234,7 @@ func (d *Detection) sharedPlace(a, b *Finding) string {
 	}
 
 	if len(x.Instances) == 1 && len(y.Instances) == 1 {
-		if node := hostOf(d.snapshot, x.Entity, x.Instances[0]); node != "" && node == hostOf(d.snapshot, y.Entity, y.Instances[0]) {
+		if node := explain.HostOf(d.snapshot, x.Entity, x.Instances[0]); node != "" && node == explain.HostOf(d.snapshot, y.Entity, y.Instances[0]) {
 			return "the faulty replicas of both run on " + node
 		}
 	}

@@ -1,21 +1,16 @@
 package rca
 
 import (
-	"cmp"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/cause/change"
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/fact"
-	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/incident"
 )
-
-// minUnalertedPoints is the evidence from which a period without an alert has a cause.
-const minUnalertedPoints = 1.5
 
 // diagnose ranks the facts of an incident, which f describes. charged has the charges of its parts, or is nil.
 func (d *Detection) diagnose(f *Finding, parts []Part, charged *fault) Diagnosis {
@@ -40,7 +35,7 @@ func (d *Detection) diagnose(f *Finding, parts []Part, charged *fault) Diagnosis
 	// Chronic failures have no healthy time to compare with.
 	var comparison *Comparison
 	if !f.Chronic {
-		q := Query{Period: factPeriod(period), Services: f.Impact.Entities}
+		q := Query{Period: explain.FactPeriod(period), Services: f.Impact.Entities}
 
 		if f.lead.fault != nil && slices.ContainsFunc(others, func(r *Run) bool { return r.Window.Fault.Overlaps(q.Period) }) {
 			q.Routes = routesOf(f)
@@ -60,31 +55,29 @@ func (d *Detection) diagnose(f *Finding, parts []Part, charged *fault) Diagnosis
 	}
 
 	if f.lead.signal != nil {
-		c.measured = d.measuredEntities()
+		c.Measured = d.measuredEntities()
 	}
 
 	d.addAlerts(c, f, parts)
 	d.addStateFacts(c, f, w.Fault)
 	c.addCompared()
 
-	changes := c.addChanges(whole, w.Fault.End, precision)
+	c.AddChanges(whole, w.Fault.End, precision)
 
-	candidates := d.model.rank(c.Input)
-	if len(candidates) == 0 || f.Chronic && charged == nil {
-		return Diagnosis{Window: w, Verdict: result.Inconclusive, Changes: reportChanges(changes, nil)}
+	if f.Chronic && charged == nil {
+		return c.WithoutCause(w)
 	}
 
-	t := teller{collector: c, base: d.model.knowledge(), window: w, harmed: f.Episodes[0].Entity, impact: f.Impact.Summary}
+	story := explain.Story{Window: w, Harmed: f.Episodes[0].Entity, Impact: f.Impact.Summary}
 	if worst := f.Impact.Worst; worst != nil {
-		t.harmed = worst.Entry.Entity
+		story.Harmed = worst.Entry.Entity
 	}
 
-	diagnosis := t.tell(candidates, changes)
-	diagnosis.Facts = c.Input
+	diagnosis := c.Diagnose(story, d.model.ranking())
 
 	// These detectors state their harm themselves.
-	if first := &diagnosis.Causes[0]; f.Title != "" {
-		first.Title = f.Title
+	if len(diagnosis.Causes) > 0 && f.Title != "" {
+		diagnosis.Causes[0].Title = f.Title
 	}
 
 	return diagnosis
@@ -95,39 +88,7 @@ func (d *Detection) diagnoseWindow(w evidence.Window, services []string) Diagnos
 	c := newCollector(d.snapshot, d.compare(Query{Period: w.Fault, Services: services}))
 	c.addCompared()
 
-	// Without spans, only its request metrics show that an entity is harmed. Saturation is harm even if no request shows it yet.
-	for _, f := range c.Facts {
-		isOfRequests := f.Symptom == fact.Latency || f.Symptom == fact.Errors
-
-		if f.Source == fact.Metrics && (isOfRequests && !c.Entities[f.Entity].IsTraced || f.IsSaturated) {
-			f.Source = fact.Detector
-			f.Harm = f.Strength
-		}
-	}
-
-	changes := c.addChanges(w.Fault, w.Fault.End, w.Fault.Duration())
-	candidates := d.model.rank(c.Input)
-
-	var affected incident.Impact
-
-	for _, f := range c.Facts {
-		if f.Harm > 0 && f.IsClear() {
-			affected.Add(f.Entity, cmp.Or(f.Caller, f.Entity))
-		}
-	}
-
-	if len(affected.Entities) == 0 || len(candidates) == 0 || candidates[0].Points < minUnalertedPoints {
-		return change.Explain(d.snapshot, Diagnosis{Window: w, Verdict: result.Inconclusive, Changes: reportChanges(changes, nil)})
-	}
-
-	t := teller{collector: c, base: d.model.knowledge(), window: w}
-
-	diagnosis := t.tell(candidates, changes)
-	for i := range diagnosis.Causes {
-		diagnosis.Causes[i].Affected = affected.Entities
-	}
-
-	return change.Explain(d.snapshot, diagnosis).Unconfirmed()
+	return c.DiagnoseWithoutAlerts(w, d.model.ranking())
 }
 
 // measuredEntities returns the entities that have series of the latency or the errors of their requests.
@@ -207,7 +168,7 @@ func (d *Detection) addAlerts(c *collector, f *Finding, parts []Part) {
 		isNear := s.Range.Overlaps(f.Window.Fault) && slices.Contains(f.Impact.Entities, s.Entity)
 
 		// A callee with request metrics has alerts of its own.
-		isHarm := isOwn[s] || isNear && s.isEvidence && s.Peer != "" && !c.measured[s.Peer]
+		isHarm := isOwn[s] || isNear && s.isEvidence && s.Peer != "" && !c.Measured[s.Peer]
 
 		switch {
 		case s.isLost:

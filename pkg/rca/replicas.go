@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -20,7 +21,7 @@ const (
 
 // addInstances says in the fact of a signal which replicas and versions have its harm. Package diff does that for spans.
 func (c *collector) addInstances(f *fact.Fact, s *signal) {
-	rises := s.risesByInstance(c.snapshot)
+	rises := s.risesByInstance(c.Scene)
 	if len(rises) < 2 {
 		return
 	}
@@ -29,7 +30,7 @@ func (c *collector) addInstances(f *fact.Fact, s *signal) {
 
 	var harmed, healthyVersions []string
 
-	for _, i := range instancesOf(c.snapshot, s.Entity) {
+	for _, i := range explain.InstancesOf(c.Scene, s.Entity) {
 		switch rise, isMeasured := rises[i.ID]; {
 		case !isMeasured:
 		case rise > maxHealthyShare*worst:
@@ -55,7 +56,7 @@ func (c *collector) addInstances(f *fact.Fact, s *signal) {
 func (s *signal) risesByInstance(snapshot *evidence.Snapshot) map[string]float64 {
 	rises := map[string]float64{}
 
-	for _, i := range instancesOf(snapshot, s.Entity) {
+	for _, i := range explain.InstancesOf(snapshot, s.Entity) {
 		period := s.Range
 		if i.Seen.Start.Sub(period.Start) > -baseline.WarmUp && s.harms[0].Kind != harm.Failed {
 			period.Start = max(period.Start, i.Seen.Start.Add(baseline.WarmUp))

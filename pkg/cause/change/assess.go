@@ -9,7 +9,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -60,7 +59,7 @@ func (x assessment) compare(y assessment) int {
 // assessEdits assesses each field of the recent edits that can reach the cause, in the order of the edits. An edit that
 // affects several entities is assessed for each.
 func (a *analysis) assessEdits(reach map[string]bool) (all []assessment) {
-	end := max(a.diagnosis.Window.Fault.End, a.onset.Add(baseline.Propagation))
+	end := max(a.diagnosis.Window.Fault.End, a.onset.Add(evidence.Propagation))
 
 	for i := range a.snapshot.Edits {
 		e := &a.snapshot.Edits[i]
@@ -94,7 +93,7 @@ func (a *analysis) assess(e *evidence.Edit) (all []assessment) {
 		next := assessment{edit: e, field: f, relation: r, fit: a.fitOf(e, f, r)}
 
 		switch {
-		case e.At().Sub(a.onset) > 2*baseline.Resolution:
+		case e.At().Sub(a.onset) > 2*evidence.Resolution:
 			next.reason = fmt.Sprintf("The fault began %s before this change.", e.At().Sub(a.onset).Round(time.Second))
 		case a.isOverwritten(e, f):
 			next.reason = "A later change replaced this one before the fault began."
@@ -293,7 +292,7 @@ func (a *analysis) mostSupported(all []assessment) (suspects []assessment) {
 
 // precedesFault reports whether e was made before the end of the window in which the harm began.
 func (a *analysis) precedesFault(e *evidence.Edit) bool {
-	return e.At().Sub(a.onset) <= baseline.Resolution
+	return e.At().Sub(a.onset) <= evidence.Resolution
 }
 
 // origins replaces each suspect that a controller has written by the fields of the edit to which it reacted. It keeps the

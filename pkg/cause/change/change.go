@@ -15,7 +15,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -28,7 +27,6 @@ const maxProblemLead = 15 * time.Minute
 // analysis holds the state of one call to Explain.
 type analysis struct {
 	snapshot  *evidence.Snapshot
-	senders   *baseline.Senders
 	diagnosis result.Diagnosis
 	cause     result.Cause
 	// problem is the one that explains the fault of the cause, or nil.
@@ -55,9 +53,6 @@ func Explain(s *evidence.Snapshot, d result.Diagnosis) result.Diagnosis {
 
 	a := &analysis{
 		snapshot: s, diagnosis: d, cause: d.Causes[0], errors: errorsOf(d.Causes[0]), onset: d.Window.Fault.Start, samples: map[string]*sample{},
-	}
-	if len(s.Edits) > 0 {
-		a.senders = baseline.NewSenders(s)
 	}
 
 	if len(s.Edits)+len(s.Problems) > 0 {
@@ -120,7 +115,7 @@ func (a *analysis) findProblem() (best *evidence.Problem) {
 		}
 
 		// Pods that do not start are normal for some time, and harm no requests while others run.
-		isPending := !p.Established && !stopsTraffic(p.Reason) && distance(p) > baseline.WarmUp
+		isPending := !p.Established && !stopsTraffic(p.Reason) && distance(p) > evidence.WarmUp
 		if isPending {
 			continue
 		}

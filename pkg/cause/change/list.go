@@ -7,7 +7,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -150,7 +149,7 @@ func withoutRepeats(changes []result.Change) (distinct []result.Change) {
 			isSame := earlier.Entity == c.Entity && earlier.Kind == c.Kind && earlier.Reason == c.Reason
 			hasSameVersions := earlier.Version == c.Version && earlier.Previous == c.Previous
 			isRepeatable := c.Kind == evidence.Deploy && c.Instance != "" && earlier.Instance != "" || c.Kind == evidence.Event
-			return isSame && hasSameVersions && isRepeatable && earlier.Implicated == c.Implicated && c.Time.Sub(earlier.Time) <= baseline.MaxRollout
+			return isSame && hasSameVersions && isRepeatable && earlier.Implicated == c.Implicated && c.Time.Sub(earlier.Time) <= evidence.MaxRollout
 		}
 
 		if !slices.ContainsFunc(distinct, isRepeat) {

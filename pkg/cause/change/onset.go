@@ -6,7 +6,6 @@ import (
 
 	"gonum.org/v1/gonum/stat"
 
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -23,7 +22,7 @@ func (a *analysis) fromLaterOnset() (*analysis, support) {
 		onset, required = a.firstFailure(), direct
 	}
 
-	if onset.Sub(a.onset) <= baseline.Resolution {
+	if onset.Sub(a.onset) <= evidence.Resolution {
 		return nil, cleared
 	}
 
@@ -50,7 +49,10 @@ func (a *analysis) firstFailure() evidence.Time {
 // stepOfDelay returns the time from which the calls of the cause took several times as long as earlier in the fault, or
 // else the onset. Only a slowdown that was minor until then counts, because users react to a gross one with edits.
 func (a *analysis) stepOfDelay() evidence.Time {
-	const minFactor = 2
+	const (
+		minFactor   = 2
+		grossFactor = 4
+	)
 
 	fault := a.diagnosis.Window.Fault
 	entry := a.slowestEntry()
@@ -62,7 +64,7 @@ func (a *analysis) stepOfDelay() evidence.Time {
 	step := a.changePoint(entry)
 
 	// The window before the step may have both levels.
-	earlier := evidence.Range{Start: fault.Start, End: step.Add(-baseline.Resolution)}
+	earlier := evidence.Range{Start: fault.Start, End: step.Add(-evidence.Resolution)}
 	if earlier.Duration() <= 0 {
 		return a.onset
 	}
@@ -70,7 +72,7 @@ func (a *analysis) stepOfDelay() evidence.Time {
 	usual := a.meanSeconds(entry, a.diagnosis.Window.Baseline[len(a.diagnosis.Window.Baseline)-1])
 	before, after := a.meanSeconds(entry, earlier), a.meanSeconds(entry, evidence.Range{Start: step, End: fault.End})
 
-	if before >= baseline.GrossFactor*usual || after < minFactor*before {
+	if before >= grossFactor*usual || after < minFactor*before {
 		return a.onset
 	}
 	return step
@@ -88,7 +90,7 @@ func (a *analysis) changePoint(e *evidence.Entry) evidence.Time {
 	)
 
 	for _, end := range fault.Select(e.Times) {
-		if seconds := a.meanSeconds(e, evidence.Range{Start: end.Add(-baseline.Resolution), End: end}); seconds > 0 {
+		if seconds := a.meanSeconds(e, evidence.Range{Start: end.Add(-evidence.Resolution), End: end}); seconds > 0 {
 			ends = append(ends, end)
 			levels = append(levels, math.Log(seconds))
 		}

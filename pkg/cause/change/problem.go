@@ -9,7 +9,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -164,7 +163,7 @@ func (a *analysis) fieldOfProblem(e *evidence.Edit) (kube.FieldChange, bool) {
 	// Another new object explains only the problems that it has had from the start.
 	isPolicy := p.Reason == kube.RejectedPod && slices.Contains(p.Related, e.Object)
 	if e.Operation == kube.Created && !isPolicy && e.Object.Kind != "LimitRange" {
-		return fieldsOf(e.Edit)[0], e.Object == p.Object && p.Range.Start.Sub(e.At()) <= baseline.Propagation
+		return fieldsOf(e.Edit)[0], e.Object == p.Object && p.Range.Start.Sub(e.At()) <= evidence.Propagation
 	}
 
 	var concerned []kube.FieldChange

@@ -10,7 +10,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -44,7 +43,7 @@ func isSameChange(x, y *evidence.Edit) bool {
 	// The waves of one commit wait for each other. Several releases can have one chart version.
 	hasCommit := x.Source.Kind == kube.KindApplication || x.Source.Kind == kube.KindKustomization
 	if hasCommit && x.Source.Revision != "" && y.Source.Revision != "" {
-		return x.Source.Revision == y.Source.Revision && x.UndoneRevert.IsZero() == y.UndoneRevert.IsZero() && gap <= baseline.MaxRollout
+		return x.Source.Revision == y.Source.Revision && x.UndoneRevert.IsZero() == y.UndoneRevert.IsZero() && gap <= evidence.MaxRollout
 	}
 	return gap <= releaseTime
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -31,14 +30,14 @@ func rolloutOf(s *evidence.Snapshot, c evidence.Change) (rollout *evidence.Edit)
 
 	for i := range s.Edits {
 		e := &s.Edits[i]
-		limit := baseline.MaxRollout
+		limit := evidence.MaxRollout
 		if !e.ChangesTemplate() {
-			limit = baseline.WarmUp
+			limit = evidence.WarmUp
 		}
 
 		// The time of a start is that of the beginning of its first window.
 		age := c.Time.Sub(e.At())
-		if e.Entity == c.Entity && isWorkload(e.Object) && -baseline.Resolution <= age && age <= limit {
+		if e.Entity == c.Entity && isWorkload(e.Object) && -evidence.Resolution <= age && age <= limit {
 			rollout = e
 		}
 	}
@@ -48,7 +47,7 @@ func rolloutOf(s *evidence.Snapshot, c evidence.Change) (rollout *evidence.Edit)
 // firstStart returns the first start of an instance that has the values of e, or nil.
 func firstStart(s *evidence.Snapshot, e *evidence.Edit) *evidence.Change {
 	for i, c := range s.Changes {
-		if c.Entity == e.Entity && isStart(c) && c.Time.Sub(max(e.At(), e.Started)) >= -baseline.Resolution {
+		if c.Entity == e.Entity && isStart(c) && c.Time.Sub(max(e.At(), e.Started)) >= -evidence.Resolution {
 			return &s.Changes[i]
 		}
 	}
@@ -119,7 +118,7 @@ func isNewInstance(s *evidence.Snapshot, c evidence.Change) bool {
 	for _, e := range s.Entities {
 		for _, i := range e.Instances {
 			if e.ID == c.Entity && i.ID == c.Instance {
-				return i.Seen.Start.Sub(c.Time).Abs() <= baseline.Propagation
+				return i.Seen.Start.Sub(c.Time).Abs() <= evidence.Propagation
 			}
 		}
 	}
@@ -130,7 +129,7 @@ func isNewInstance(s *evidence.Snapshot, c evidence.Change) bool {
 // has not taken effect.
 func (a *analysis) firstEffects(e *evidence.Edit) (r evidence.Range, ok bool) {
 	// The onset of a harm is the start of a window, and that of a problem is rounded to seconds.
-	r.Start = e.At().Add(-2 * baseline.Resolution)
+	r.Start = e.At().Add(-2 * evidence.Resolution)
 
 	start := firstStart(a.snapshot, e)
 	isMounted := e.Object.Kind == "ConfigMap" && !e.AtStart
@@ -144,18 +143,18 @@ func (a *analysis) firstEffects(e *evidence.Edit) (r evidence.Range, ok bool) {
 	case isMounted && (start == nil || a.onset.Sub(e.At()) <= volumeDelay):
 		r.End = e.At().Add(volumeDelay)
 	case !isMounted && !needsStart(e):
-		r.End = e.At().Add(baseline.WarmUp)
-	case start != nil && (mayNeedStart || start.Time.Sub(e.At()) <= baseline.MaxRollout):
+		r.End = e.At().Add(evidence.WarmUp)
+	case start != nil && (mayNeedStart || start.Time.Sub(e.At()) <= evidence.MaxRollout):
 		r.Start = max(r.Start, earliestStart(e, start))
-		r.End = a.firstWork(start).Add(baseline.Propagation)
+		r.End = a.firstWork(start).Add(evidence.Propagation)
 	case e.AtStart:
 		// Containers that exit at once send no telemetry.
 		r.End = a.snapshot.Range.End
 		return r, a.problem != nil && slices.Contains(a.problem.Related, e.Object)
 	case a.problem != nil && a.problem.Entity == e.Entity:
-		r.End = e.At().Add(baseline.MaxRollout)
+		r.End = e.At().Add(evidence.MaxRollout)
 	default:
-		r.End = e.At().Add(baseline.WarmUp)
+		r.End = e.At().Add(evidence.WarmUp)
 	}
 	return r, true
 }
@@ -163,18 +162,26 @@ func (a *analysis) firstEffects(e *evidence.Edit) (r evidence.Range, ok bool) {
 // earliestStart returns a time before the start of the first container that has the values of e. A rollout
 // may also stop the old containers at once.
 func earliestStart(e *evidence.Edit, start *evidence.Change) evidence.Time {
-	if e.ChangesTemplate() && start.Time.Sub(e.At()) <= baseline.MaxRollout {
+	if e.ChangesTemplate() && start.Time.Sub(e.At()) <= evidence.MaxRollout {
 		return 0
 	}
-	return start.Time.Add(-baseline.Propagation)
+	return start.Time.Add(-evidence.Propagation)
 }
 
 // firstWork returns the time from which a new instance handled requests. Open connections may keep them on the
 // old instance for some time after its start.
 func (a *analysis) firstWork(start *evidence.Change) evidence.Time {
 	waiting := evidence.Range{Start: start.Time, End: start.Time.Add(connectionAge)}
-	if spans := waiting.Select(a.senders.Windows(baseline.Sender{Entity: start.Entity, Instance: start.Instance}, evidence.Spans)); len(spans) > 0 {
-		return spans[0]
+	first := waiting.End
+
+	for i := range a.snapshot.Series {
+		s := &a.snapshot.Series[i]
+		isOfInstance := s.Entity == start.Entity && (start.Instance == "" || s.Instance == start.Instance)
+
+		if windows := waiting.Select(s.Times); isOfInstance && s.Signal == evidence.Items && s.Source == evidence.Spans && len(windows) > 0 {
+			first = min(first, windows[0])
+		}
 	}
-	return waiting.End
+
+	return first
 }

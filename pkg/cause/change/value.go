@@ -12,7 +12,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -58,7 +57,7 @@ func (a *analysis) sampleOf(id string) *sample {
 				out.failed = append(out.failed, s)
 			case t.Start >= a.onset:
 				out.succeeded = append(out.succeeded, s)
-			case !hasError && a.onset.Sub(t.Start) > baseline.Resolution:
+			case !hasError && a.onset.Sub(t.Start) > evidence.Resolution:
 				out.earlier = append(out.earlier, s)
 			}
 		}

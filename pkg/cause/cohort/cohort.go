@@ -14,9 +14,10 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 )
 
 const (
@@ -26,17 +27,41 @@ const (
 	earlierSteps = 3
 )
 
+// Entry is an operation at which requests enter the system.
+type Entry struct {
+	// Entity is an ID, and Operation a span name.
+	Entity, Operation string
+}
+
+// Name returns the service and the operation of e for display.
+func (e Entry) Name() string {
+	if e.Operation == "" {
+		return entity.ServiceName(e.Entity)
+	}
+
+	return entity.ServiceName(e.Entity) + " (" + e.Operation + ")"
+}
+
+// Harm is one kind of harm to the requests of an entry.
+type Harm struct {
+	Entry  Entry
+	Kind   detect.Kind
+	Window evidence.Window
+	// Harmed is a part of Requests. AddedSeconds is the time that they have taken beyond the usual time.
+	Requests, Harmed, AddedSeconds float64
+}
+
 // outcomes has the kinds of harm that a trace shows, each with the predicate of a harmed request.
-var outcomes = map[harm.Kind]string{
-	harm.Failed:   "failed",
-	harm.Degraded: "had a failed call or step",
-	harm.Rejected: "were rejected",
-	harm.Slow:     "were slow",
+var outcomes = map[detect.Kind]string{
+	detect.Failed:   "failed",
+	detect.Degraded: "had a failed call or step",
+	detect.Rejected: "were rejected",
+	detect.Slow:     "were slow",
 }
 
 // Explain returns d with the cohort and the flag change of its first cause, given its worst harm and the owners that are
 // charged for it. Without a cohort, it gives the reason. It does not modify its arguments.
-func Explain(s *evidence.Snapshot, worst harm.Harm, owners []string, d result.Diagnosis) result.Diagnosis {
+func Explain(s *evidence.Snapshot, worst Harm, owners []string, d result.Diagnosis) result.Diagnosis {
 	if len(d.Causes) == 0 || outcomes[worst.Kind] == "" {
 		return d
 	}
@@ -58,7 +83,7 @@ func Explain(s *evidence.Snapshot, worst harm.Harm, owners []string, d result.Di
 	return d
 }
 
-func tellCohort(c *result.Cause, p *partition, h harm.Harm) {
+func tellCohort(c *result.Cause, p *partition, h Harm) {
 	c.Cohort = &result.Cohort{
 		Entity: p.entity, Key: p.key, Value: p.label(), Values: p.values(), Statement: p.describe(h),
 		Harmed: p.cohort.harmed, Requests: p.cohort.requests, OtherHarmed: p.rest.harmed, OtherRequests: p.rest.requests,
@@ -118,11 +143,11 @@ func (p *partition) condition() string {
 }
 
 // describe states the counts of p in one sentence.
-func (p *partition) describe(h harm.Harm) string {
+func (p *partition) describe(h Harm) string {
 	statement := fmt.Sprintf("%.0f of %.0f requests to %s with %s %s, compared with %.0f of %.0f other requests",
 		p.cohort.harmed, p.cohort.requests, h.Entry.Name(), p.condition(), outcomes[h.Kind], p.rest.harmed, p.rest.requests)
 
-	// The ledger also counts requests whose traces are not stored yet.
+	// The summaries also count requests whose traces are not stored yet.
 	switch all := p.cohort.plus(p.rest); {
 	case all.requests > float64(all.sampled):
 		return fmt.Sprintf("%s (estimated from a sample of %d).", statement, all.sampled)

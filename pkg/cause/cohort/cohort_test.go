@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 )
 
 // trial returns one of a mix of failures and delays. In a third of them, only every fifth unharmed request is stored.
 func trial(n int) scenario {
-	sc := scenario{seed: uint64(n), kind: []harm.Kind{harm.Failed, harm.Slow}[n%2]}
+	sc := scenario{seed: uint64(n), kind: []detect.Kind{detect.Failed, detect.Slow}[n%2]}
 	if n%3 == 0 {
 		sc.requests = 1000
 		sc.successWeight = 5
@@ -83,7 +83,7 @@ func TestCohortExplainsRelatedAttributes(t *testing.T) {
 			c.setResource("cloud.availability_zone", node/2)
 			c.setResource("host.id", node)
 			c.setResource("k8s.node.name", node)
-			c.harmIf(isFaulty(node), harm.Failed)
+			c.harmIf(isFaulty(node), detect.Failed)
 		}}.diagnose()
 
 		assert.Equal(t, want, cohortOf(d))
@@ -96,12 +96,12 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 			customer := c.IntN(6)
 			c.set("customer.id", customer)
 			c.set("tier", customer/3)
-			c.harmIf(customer < 2, harm.Failed)
+			c.harmIf(customer < 2, detect.Failed)
 		},
 		"coupon=XMAS": func(c *call) {
 			if c.chance(0.2) {
 				c.set("coupon", "XMAS")
-				c.harmIf(true, harm.Failed)
+				c.harmIf(true, detect.Failed)
 			}
 		},
 		"workspace=retrying": func(c *call) {
@@ -111,7 +111,7 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 			}
 
 			c.set("workspace", workspace)
-			c.harmIf(workspace == "retrying", harm.Failed)
+			c.harmIf(workspace == "retrying", detect.Failed)
 		},
 	} {
 		assert.Equal(t, want, cohortOf(scenario{fill: fill}.diagnose()))
@@ -119,22 +119,22 @@ func TestCohortsOfSeveralOrOptionalValuesAreFound(t *testing.T) {
 }
 
 func TestMissingControlsAreReported(t *testing.T) {
-	d := scenario{successWeight: 1e9, fill: func(c *call) { c.harmIf(c.chance(0.2), harm.Failed) }}.diagnose()
+	d := scenario{successWeight: 1e9, fill: func(c *call) { c.harmIf(c.chance(0.2), detect.Failed) }}.diagnose()
 	assert.Regexp(t, `^Too few traces .* 0 of other requests`, d.Causes[0].NoCohortReason)
 }
 
 func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 	for name, sc := range map[string]scenario{
 		"set by the failure": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), harm.Failed)
+			c.harmIf(c.chance(0.3), detect.Failed)
 			c.set("committed", c.failsIn == "")
 		}},
 		"more frequent because of the failure": {requests: 1000, fill: func(c *call) {
-			c.harmIf(c.chance(0.4), harm.Failed)
+			c.harmIf(c.chance(0.4), detect.Failed)
 			c.set("cache.hit", c.failsIn == "" && c.chance(0.5))
 		}},
 		"placeholder for a failed lookup": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), harm.Failed)
+			c.harmIf(c.chance(0.3), detect.Failed)
 
 			if c.failsIn != "" {
 				c.set("customer.id", "unknown")
@@ -143,7 +143,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 			}
 		}},
 		"recorded by the error handler": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), harm.Failed)
+			c.harmIf(c.chance(0.3), detect.Failed)
 
 			if c.failsIn != "" {
 				c.set("client.version", "2")
@@ -151,14 +151,14 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		}},
 		"masked in harmed requests": {fill: func(c *call) {
 			isMasked := c.chance(0.25)
-			c.harmIf(isMasked, harm.Failed)
+			c.harmIf(isMasked, detect.Failed)
 
 			if !isMasked {
 				c.set("user.name", "ann")
 			}
 		}},
 		"only in harmed requests": {fill: func(c *call) {
-			c.harmIf(c.chance(0.3), harm.Failed)
+			c.harmIf(c.chance(0.3), detect.Failed)
 
 			if c.failsIn != "" {
 				c.setResource("k8s.pod.name", fmt.Sprint("error-page-", c.chance(0.9)))
@@ -167,18 +167,18 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"pod that is replaced when the fault ends": {fill: func(c *call) {
 			isReplaced := c.time > end.Add(-100*time.Second)
 			c.setResource("k8s.pod.name", isReplaced)
-			c.harmIf(!isReplaced, harm.Failed)
+			c.harmIf(!isReplaced, detect.Failed)
 		}},
 		"customer that always fails": {fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", customer)
-			c.harmIf(c.chance(0.03), harm.Failed)
+			c.harmIf(c.chance(0.03), detect.Failed)
 
 			if customer == 0 {
 				c.failsIn = "orders"
 			}
 		}},
-		"slowest customer while all slow down": {kind: harm.Slow, fill: func(c *call) {
+		"slowest customer while all slow down": {kind: detect.Slow, fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", customer)
 
@@ -192,7 +192,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"cohort of another owner": {fill: func(c *call) {
 			customer := c.IntN(3)
 			c.set("customer.id", customer)
-			c.harmIf(c.chance(0.05), harm.Failed)
+			c.harmIf(c.chance(0.05), detect.Failed)
 
 			if customer == 0 && c.inFault() {
 				c.failsIn = "web"
@@ -201,7 +201,7 @@ func TestMisleadingAttributesAreNoCohort(t *testing.T) {
 		"hashed value": {fill: func(c *call) {
 			customer := c.IntN(5)
 			c.set("customer.id", strings.Repeat(fmt.Sprint("a", customer), 32))
-			c.harmIf(customer == 0, harm.Failed)
+			c.harmIf(customer == 0, detect.Failed)
 		}},
 	} {
 		assert.Empty(t, cohortOf(sc.diagnose()), name)
@@ -212,7 +212,7 @@ func TestCountsAreWeighted(t *testing.T) {
 	sc := scenario{requests: 4000, successWeight: 10, fill: func(c *call) {
 		customer := c.IntN(4)
 		c.set("customer.id", customer)
-		c.harmIf(customer == 0 && c.chance(0.3), harm.Failed)
+		c.harmIf(customer == 0 && c.chance(0.3), detect.Failed)
 	}}
 
 	cause := sc.diagnose().Causes[0]
@@ -250,9 +250,9 @@ func TestFlagVariantThatBeganWithTheHarmIsImplicated(t *testing.T) {
 				c.set(evidence.FlagPrefix+"tax", isOn)
 
 				if want.isUnrelated {
-					c.harmIf(c.chance(0.5), harm.Failed)
+					c.harmIf(c.chance(0.5), detect.Failed)
 				} else {
-					c.harmIf(isOn, harm.Failed)
+					c.harmIf(isOn, detect.Failed)
 				}
 			}}.diagnose()
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
-	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/trace/contrast"
 )
@@ -350,7 +350,7 @@ func (s *sample) isConfined(before, during *partition) bool {
 	if !isNew || cohortExcess < minCoverage*(cohortExcess+otherExcess) {
 		return false
 	}
-	if s.harm.Kind != harm.Slow {
+	if s.harm.Kind != detect.Slow {
 		return true
 	}
 

@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -55,7 +54,7 @@ func (s *sample) findFlag(cohort *partition) (found *flagChange) {
 		if !hasHarm || p.cohort.rate() < minRiskRatio*p.controls.rate() || isSensitive(a.value) {
 			continue
 		}
-		if !s.isNewVariant(p) || !s.occursBy(a, onset.Add(baseline.Propagation)) {
+		if !s.isNewVariant(p) || !s.occursBy(a, onset.Add(evidence.Propagation)) {
 			continue
 		}
 
@@ -117,7 +116,7 @@ func (s *sample) newVariants() (variants []attribute) {
 // earlyBaseline returns the requests that are too early to be affected by a change that caused the harm.
 func (s *sample) earlyBaseline() []request {
 	for i := range s.before {
-		if s.harm.Window.Fault.Start.Sub(s.before[i].end) <= baseline.Propagation {
+		if s.harm.Window.Fault.Start.Sub(s.before[i].end) <= evidence.Propagation {
 			return s.before[:i]
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
@@ -110,12 +110,12 @@ func (r *request) values() map[dimension]string {
 
 // sample holds the requests of a harm and of its baseline, each sorted by end.
 type sample struct {
-	harm           harm.Harm
+	harm           Harm
 	before, during []request
 }
 
 // newSample returns the sampled requests of the entry of h. Only failures and delays in owners count as harm.
-func newSample(s *evidence.Snapshot, h harm.Harm, owners []string) *sample {
+func newSample(s *evidence.Snapshot, h Harm, owners []string) *sample {
 	out := &sample{harm: h}
 	for i := range s.Traces {
 		if s.Traces[i].Start <= s.AttributesSince {
@@ -148,7 +148,7 @@ func newSample(s *evidence.Snapshot, h harm.Harm, owners []string) *sample {
 }
 
 // requestsOf returns the requests of an entry in t.
-func requestsOf(t *evidence.Trace, entry *evidence.Entry, owners []string) (requests []request) {
+func requestsOf(t *evidence.Trace, entry Entry, owners []string) (requests []request) {
 	hasErrorBelow := make([]bool, len(t.Spans))
 	for i := range t.Spans {
 		if s := &t.Spans[i]; s.Parent >= 0 && s.Failed {
@@ -186,22 +186,22 @@ func isRejected(s *evidence.Span) bool { return !s.Failed && s.Error != "" }
 
 // isComparable reports whether r either has the given kind of harm or succeeded. A request that ended for
 // another reason does not show whether the fault would have harmed it.
-func isComparable(r *request, kind harm.Kind) bool {
+func isComparable(r *request, kind detect.Kind) bool {
 	switch entry := r.spans[0]; {
 	case entry.Failed:
-		return kind == harm.Failed && r.hasOwnerError
+		return kind == detect.Failed && r.hasOwnerError
 	case isRejected(entry):
-		return kind == harm.Rejected && r.hasOwnerError
+		return kind == detect.Rejected && r.hasOwnerError
 	}
 	return true
 }
 
 // isHarmed reports whether a comparable request has the given kind of harm. It is slow above limit.
-func isHarmed(r *request, kind harm.Kind, limit time.Duration) bool {
+func isHarmed(r *request, kind detect.Kind, limit time.Duration) bool {
 	switch kind {
-	case harm.Slow:
+	case detect.Slow:
 		return r.charged > limit
-	case harm.Degraded:
+	case detect.Degraded:
 		return r.hasOwnerError
 	default:
 		return r.spans[0].Failed || isRejected(r.spans[0])

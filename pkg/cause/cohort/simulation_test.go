@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/cause/cohort"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
 )
 
 const (
@@ -44,10 +44,10 @@ func (c *call) setResource(key string, value any) {
 }
 
 // harmIf fails or delays the call if it is in the fault and isHarmed is true.
-func (c *call) harmIf(isHarmed bool, kind harm.Kind) {
+func (c *call) harmIf(isHarmed bool, kind detect.Kind) {
 	switch {
 	case !isHarmed || !c.inFault():
-	case kind == harm.Slow:
+	case kind == detect.Slow:
 		c.duration += 10 * usualTime
 	default:
 		c.failsIn = "orders"
@@ -73,7 +73,7 @@ func (c *call) addIrrelevant() {
 // scenario describes the requests of a simulation.
 type scenario struct {
 	seed uint64
-	kind harm.Kind
+	kind detect.Kind
 	// requests is the number in the baseline, and also in the fault. The default is 400.
 	requests int
 	// successWeight is the inverse of the probability that an unharmed request is stored. The default is 1.
@@ -83,10 +83,10 @@ type scenario struct {
 
 // diagnose simulates a scenario and explains its fault.
 func (sc scenario) diagnose() result.Diagnosis {
-	entry := &evidence.Entry{Entity: "web", Operation: "GET /"}
+	entry := cohort.Entry{Entity: "web", Operation: "GET /"}
 	requests := cmp.Or(sc.requests, 400)
-	h := harm.Harm{
-		Entry: entry, Kind: cmp.Or(sc.kind, harm.Failed), Requests: float64(requests),
+	h := cohort.Harm{
+		Entry: entry, Kind: cmp.Or(sc.kind, detect.Failed), Requests: float64(requests),
 		Window: evidence.Window{Fault: evidence.Range{Start: onset, End: end}, Baseline: []evidence.Range{{End: onset}}},
 	}
 

@@ -18,7 +18,7 @@ type Source struct {
 
 // FindSource returns the caller that sends most of the requests that an entry has gained in the fault of w, or nil. Only
 // an attribute that identifies a caller counts, and only if most earlier requests had another value.
-func FindSource(s *evidence.Snapshot, entry *evidence.Entry, w evidence.Window) *Source {
+func FindSource(s *evidence.Snapshot, entry Entry, w evidence.Window) *Source {
 	var before, during []request
 
 	for i := range s.Traces {

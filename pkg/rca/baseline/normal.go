@@ -22,13 +22,13 @@ const (
 	// MinHistory is the first time of a series, which is no baseline: connections and caches are still cold.
 	MinHistory = 30 * time.Second
 	// WarmUp is the time in which a new process compiles its code and fills its caches.
-	WarmUp = time.Minute
+	WarmUp = evidence.WarmUp
 	// MaxRollout is how long a rollout may take. It is the default progress deadline of Kubernetes.
-	MaxRollout = 10 * time.Minute
+	MaxRollout = evidence.MaxRollout
 	// Propagation is the time within which the effects of a fault or a change usually begin.
-	Propagation = 20 * time.Second
+	Propagation = evidence.Propagation
 	// MaxSpread is the time in which a fault fills the queues and pools around it.
-	MaxSpread = 3 * time.Minute
+	MaxSpread = evidence.MaxSpread
 	// Recurrence is the longest pause after which the same harm continues its incident.
 	Recurrence = 3 * time.Minute
 )

@@ -11,13 +11,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const (
 	// Resolution is the shortest interval that a track distinguishes.
-	Resolution = eventtime.Step
+	Resolution = evidence.Resolution
 	// MinDuration is the shortest run. A pause of up to 10 s, as caused by a garbage collection or a
 	// busy scheduler, affects at most three windows.
 	MinDuration = 4 * Resolution
@@ -25,7 +24,7 @@ const (
 	Staleness = 5 * time.Minute
 	// Smoothing is the longest time for which a momentary spike raises a gauge that is sampled more
 	// often than it is averaged: the customary window of one minute, and one scrape interval.
-	Smoothing = 75 * time.Second
+	Smoothing = evidence.Smoothing
 	// MinPoints and MaxPoints limit the number of points from which a scan estimates the baseline.
 	MinPoints = 4
 	MaxPoints = 360

@@ -2,9 +2,11 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/incident"
@@ -30,7 +32,7 @@ func New(deps Deps) *Explainer { return &Explainer{deps: deps} }
 
 // Request describes one incident at one time.
 type Request struct {
-	// Group has the alerts of the incident. Others has those of the other incidents that are open or have ended recently.
+	// Group has the alerts of the incident. Others has the alerts of the other incidents that are open or have ended recently.
 	Group  incident.Group
 	Others []incident.Group
 	// Time is the end of the latest judged window in Unix milliseconds. Later telemetry is hidden.
@@ -48,10 +50,32 @@ type Result struct {
 	Scene *evidence.Snapshot
 }
 
-// Explain finds the cause of an incident of the context's tenant.
-func (*Explainer) Explain(_ context.Context, req Request) (*Result, error) {
-	lead := req.Group.Lead()
-	first := result.Cause{Entity: lead.OwnerID, Kind: knowledge.Unknown, Mechanism: knowledge.Unknown, Title: lead.OwnerID + " is harmed"}
+// Explain finds the cause of an incident of the context's tenant. It fails if the summaries cannot be read, and adds a warning
+// to the scene if other telemetry cannot.
+func (e *Explainer) Explain(ctx context.Context, req Request) (*Result, error) {
+	i := &explain.Incident{Group: req.Group, Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact}
 
-	return &Result{Diagnosis: result.Diagnosis{Verdict: result.Inconclusive, Causes: []result.Cause{first}}, Scene: &evidence.Snapshot{}}, nil
+	compared, s, err := e.read(ctx, selection{
+		query: i.Query(), fault: i.Fault(), until: i.Until(), owners: i.Affected(), needsTraces: i.WorstEntry() != nil,
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	return &Result{Diagnosis: explain.Explain(i, compared, s, e.withKnowledge(req.Model)), Scene: s}, nil
+}
+
+// ExplainRange ranks the facts of a range for which no alert has fired. services has names or IDs, and may be empty.
+func (e *Explainer) ExplainRange(ctx context.Context, r evidence.Range, services []string, m cause.Model) (*Result, error) {
+	compared, s, err := e.read(ctx, selection{query: explain.Query{Period: r, Services: services}, fault: r, until: r.End, needsTraces: true})
+	if err != nil {
+		return nil, err
+	}
+
+	return &Result{Diagnosis: explain.Range(compared, s, e.withKnowledge(m)), Scene: s}, nil
+}
+
+func (e *Explainer) withKnowledge(m cause.Model) cause.Model {
+	m.Knowledge = cmp.Or(m.Knowledge, e.deps.Knowledge)
+	return m
 }

@@ -1,217 +1,107 @@
 package facts
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/triflow/triflow/pkg/cause"
-	"github.com/triflow/triflow/pkg/cause/fact"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/identity"
-	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/security/redact"
+	"github.com/triflow/triflow/pkg/summary"
 )
-
-// maxRanked limits the facts of a comparison that are ranked. The most important ones come first.
-const maxRanked = 200
 
 // Compare returns the facts for a ranking, with credentials masked. It widens a scope that matches nothing. until, if
 // set, is the end of the telemetry to use.
-func (r *Reader) Compare(ctx context.Context, q rca.Query, until time.Time) (out *rca.Comparison, err error) {
-	req := Request{
-		Start: q.Period.Start.UTC(), End: q.Period.End.UTC(), Scope: diff.Scope{Services: q.Services, Routes: q.Routes},
-		mayWiden: true, isForRanking: true, until: until,
-	}
-
+func (r *Reader) Compare(ctx context.Context, q explain.Query, until time.Time) (out *explain.Comparison, err error) {
 	err = r.run(ctx, func(ctx context.Context, in *reading) error {
-		facts, table, err := in.compare(ctx, req)
-		if err == nil {
-			out = in.toComparison(q, facts, table)
-		}
-
+		out, _, err = in.compareForRanking(ctx, q, until)
 		return err
 	})
 
 	return out, err
 }
 
-func (in *reading) toComparison(q rca.Query, facts []*diff.Fact, table *identity.Table) *rca.Comparison {
-	out := &rca.Comparison{Query: q, Aliases: in.storeAliases(table)}
-	out.Entities = map[string]cause.Entity{}
-
-	for _, e := range table.Entities() {
-		described := cause.Entity{Kind: evidence.EntityKind(e.Kind), IsTraced: e.IsTraced, IsUnnamed: e.IsUnnamed()}
-
-		for _, used := range slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare) {
-			described.Dependencies = append(described.Dependencies, used.ID())
-		}
-
-		for _, alias := range slices.Sorted(maps.Keys(e.Aliases)) {
-			out.Aliases = append(out.Aliases, rca.Alias{ID: e.ID(), Alias: alias})
-		}
-
-		out.Entities[e.ID()] = described
+func (in *reading) compareForRanking(ctx context.Context, q explain.Query, until time.Time) (*explain.Comparison, *identity.Table, error) {
+	facts, table, err := in.compare(ctx, Request{
+		Start: q.Period.Start.UTC(), End: q.Period.End.UTC(), Scope: diff.Scope{Services: q.Services, Routes: q.Routes},
+		mayWiden: true, isForRanking: true, until: until,
+	})
+	if err != nil {
+		return nil, nil, err
 	}
 
-	// Without a baseline, usual errors would count as harm.
-	if len(in.Baseline) == 0 {
-		return out
-	}
+	return explain.NewComparison(q, &in.Input, facts, table), table, nil
+}
 
-	instances := in.instancesByReplica()
+// Evidence holds the input of an explanation, apart from its alerts, traces and Kubernetes reports.
+type Evidence struct {
+	Comparison *explain.Comparison
+	Table      *identity.Table
+	// Senders covers the time that the caller has asked for.
+	Senders []diff.Sender
+	// Rows has the summaries of the period and of its baseline.
+	Rows     []*summary.Row
+	Warnings []string
+}
 
-	for n, f := range facts {
-		for i := range f.Symptoms {
-			if n < maxRanked || f.Kind == diff.KindUnchanged {
-				out.Facts = append(out.Facts, toRanked(f, &f.Symptoms[i], instances))
+// Evidence is like Compare, but hides the telemetry after the end of around, and also reads the senders in that range. If the period has
+// no summaries, the comparison has no facts.
+func (r *Reader) Evidence(ctx context.Context, q explain.Query, around evidence.Range) (out *Evidence, err error) {
+	err = r.run(ctx, func(ctx context.Context, in *reading) error {
+		compared, table, err := in.compareForRanking(ctx, q, around.End.UTC())
+		isEmpty := status.Code(err) == codes.NotFound
+
+		if err != nil && !isEmpty {
+			return err
+		}
+
+		in.Senders, err = in.sendersAround(ctx, q.Period, around)
+		in.warnOf("Replicas", err)
+
+		if isEmpty {
+			if table, err = in.identify(); err != nil {
+				return err
 			}
+
+			compared = explain.NewComparison(q, &in.Input, nil, table)
+		}
+
+		out = &Evidence{Comparison: compared, Table: table, Senders: in.Senders, Rows: slices.Concat(in.Rows, in.BaselineRows), Warnings: in.warnings}
+
+		return nil
+	})
+
+	return out, err
+}
+
+// sendersAround returns the senders in a range. Their windows are exact near a period, however long the range is.
+func (in *reading) sendersAround(ctx context.Context, period, around evidence.Range) ([]diff.Sender, error) {
+	near := align(summary.Range{Start: int64(around.Start), End: int64(min(around.End, period.Start.Add(2*evidence.MaxRollout)))})
+
+	senders, err := in.sendersIn(ctx, near)
+	if err != nil || near.End >= int64(around.End) {
+		return senders, err
+	}
+
+	later, err := in.sendersIn(ctx, align(summary.Range{Start: near.End, End: int64(around.End)}))
+
+	positions := map[identity.Sender]int{}
+	for n, s := range senders {
+		positions[s.Sender] = n
+	}
+
+	for _, s := range later {
+		if n, isKnown := positions[s.Sender]; isKnown {
+			senders[n].Windows = append(senders[n].Windows, s.Windows...)
+		} else {
+			senders = append(senders, s)
 		}
 	}
 
-	return out
-}
-
-// storeAliases returns the entity that each service means by the peers of its calls.
-func (in *reading) storeAliases(table *identity.Table) (aliases []rca.Alias) {
-	isListed := map[rca.Alias]bool{}
-
-	for _, r := range slices.Concat(in.Rows, in.BaselineRows) {
-		if r.Peer.ID == "" || r.Peer.Address != "" || r.Callee.Service != "" {
-			continue
-		}
-
-		callee := table.Callee(&r.Key)
-		if callee == nil || callee.ID() == r.Peer.ID {
-			continue
-		}
-
-		if a := (rca.Alias{ID: callee.ID(), Alias: r.Peer.ID, Caller: r.Service}); !isListed[a] {
-			isListed[a] = true
-			aliases = append(aliases, a)
-		}
-	}
-
-	return aliases
-}
-
-// instancesByReplica returns the latest instance ID of each replica. Plans and changes refer to instances.
-func (in *reading) instancesByReplica() map[string]string {
-	instances, latest := map[string]string{}, map[string]int64{}
-
-	for _, s := range in.Senders {
-		if replica := s.Replica(); len(s.Windows) > 0 && s.Instance != "" && slices.Max(s.Windows) > latest[replica] {
-			instances[replica] = s.Instance
-			latest[replica] = slices.Max(s.Windows)
-		}
-	}
-
-	return instances
-}
-
-func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.Fact {
-	out := &fact.Fact{
-		Source: fact.Spans, Symptom: fact.Symptom(s.Name), Entity: s.Entity.ID(), Caller: idOf(s.Caller), Key: s.Key(),
-		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset), FailedSeconds: s.FailedSeconds,
-		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(quoteOf(s)),
-		Confined: idOf(s.Confined), Version: s.Version, Versions: s.Versions,
-	}
-
-	if s.Step != nil {
-		out.Step = new(*s.Step)
-		out.Step.Name = redact.Telemetry(s.Step.Name)
-	}
-	if s.Replica != "" {
-		out.Replica = cmp.Or(instances[s.Replica], s.Replica)
-	}
-	if len(f.Source.Traces) > 0 {
-		out.TraceID = f.Source.Traces[0].String()
-	}
-
-	for _, e := range s.Mentions {
-		out.Mentions = append(out.Mentions, e.ID())
-	}
-
-	switch f.Kind {
-	case diff.KindLog:
-		out.Source = fact.Logs
-	case diff.KindReplica:
-		out.Source = fact.Metrics
-	case diff.KindMetric:
-		out.Source = fact.Metrics
-		out.Series = toSeries(out.Entity, s.Metric)
-		out.Symptom = metricSymptom(s)
-		out.IsGuessed = s.Metric.Meaning.Guessed()
-		out.IsSaturated = s.IsSaturated
-	}
-
-	return out
-}
-
-// quoteOf prefers the related message of a symptom, unless that lacks the reason that its own message gives.
-func quoteOf(s *diff.Symptom) string {
-	givesReason := fact.Specificity(s.Quote) == fact.ReasonText && strings.Contains(s.Quote, " ")
-	if s.Related == "" || givesReason && !strings.Contains(s.Related, s.Quote) {
-		return s.Quote
-	}
-
-	return s.Related
-}
-
-// idOf returns "" for nil.
-func idOf(e *identity.Entity) string {
-	if e == nil {
-		return ""
-	}
-
-	return e.ID()
-}
-
-// metricSymptoms has the symptom of each class of metrics with a meaning for a fault type.
-var metricSymptoms = map[string]fact.Symptom{
-	string(semantics.Latency): fact.Latency, string(semantics.Errors): fact.Errors, string(semantics.Availability): fact.Errors,
-	string(semantics.Traffic): fact.TrafficUp, string(semantics.CPU): fact.CPU, string(semantics.Memory): fact.Memory,
-	string(semantics.Disk): fact.Disk, string(semantics.Network): fact.Network, string(semantics.Pool): fact.PoolWait,
-	string(semantics.Lag): fact.Lag, diff.HeldLocks: diff.HeldLocks, diff.InProgress: diff.InProgress,
-}
-
-func metricSymptom(s *diff.Symptom) fact.Symptom {
-	// An entity that does not answer its exporter is as silent as one that stops sending.
-	if state := fact.Symptom(s.Name); s.IsState && (state == fact.Unreachable || state == fact.FailedScrapes) {
-		return fact.Silence
-	}
-
-	isOfCallee := s.Metric.Meaning.Client && s.Name != string(semantics.Pool)
-	repeatsSpans := s.Entity.IsTraced && s.Name == string(semantics.Traffic)
-
-	if isOfCallee || repeatsSpans {
-		return fact.Metric
-	}
-	if s.IsState {
-		return fact.Symptom(s.Name)
-	}
-
-	return cmp.Or(metricSymptoms[s.Name], fact.Metric)
-}
-
-func toSeries(id string, m *diff.Metric) *evidence.Series {
-	s := &evidence.Series{
-		Entity: id, Source: evidence.Metrics, Name: m.Name, Unit: m.Unit, Meaning: m.Meaning, Rate: m.IsRate, Values: m.Values,
-		Attributes: map[string]string{},
-	}
-
-	for key, value := range m.Attributes {
-		s.Attributes[key] = redact.Attribute(key, value)
-	}
-
-	for _, t := range m.Times {
-		s.Times = append(s.Times, evidence.Time(t))
-	}
-
-	return s
+	return senders, err
 }

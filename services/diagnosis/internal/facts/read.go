@@ -247,15 +247,17 @@ func (in *reading) whole() summary.Range {
 	return summary.Range{Start: in.Baseline[0].Start, End: in.Period.End}
 }
 
-func (in *reading) readSenders(ctx context.Context) error {
-	r := in.whole()
+func (in *reading) readSenders(ctx context.Context) (err error) {
+	in.Senders, err = in.sendersIn(ctx, in.whole())
+	return err
+}
+
+func (in *reading) sendersIn(ctx context.Context, r summary.Range) (senders []diff.Sender, err error) {
 	step := eventtime.Step + (r.Duration() / maxSenderWindows).Truncate(eventtime.Step)
 
 	out, err := in.Increments.ReadIncrements(ctx, &anomalyv1.ReadIncrementsRequest{
 		Selectors: []string{entity.ItemsSeries}, StartTime: timestamp(r.Start), EndTime: timestamp(r.End), Step: durationpb.New(step),
 	})
-
-	in.Senders = nil
 
 	for _, series := range out.GetSeries() {
 		var s diff.Sender
@@ -265,10 +267,10 @@ func (in *reading) readSenders(ctx context.Context) error {
 			s.Windows = append(s.Windows, min(increment.GetTime(), r.End))
 		}
 
-		in.Senders = append(in.Senders, s)
+		senders = append(senders, s)
 	}
 
-	return err
+	return senders, err
 }
 
 func (in *reading) readMetrics(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
 // attr returns the first known value among the keys, in OpenTelemetry or Prometheus spelling.
@@ -164,7 +165,7 @@ func (d *directory) attribute(s *Series) bool {
 			return false
 		}
 
-		s.Peer = d.add(peer, entityKind(d.nodes[peer]))
+		s.Peer = d.add(peer, scene.KindOf(d.nodes[peer]))
 	}
 
 	if s.Signal == evidence.Items && s.Source == evidence.Logs && !s.resource.IsUnnamed() {

@@ -11,6 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
 // maxOperations limits the operations of a service that have series. The others are still part of
@@ -29,7 +30,7 @@ type Input struct {
 	Traces    []Trace
 	Templates []*logsv1.LogTemplate
 	Events    []*evidencev1.KubernetesEvent
-	Watched   Watched
+	Watched   scene.Watched
 	// Aliases is knowledge.Base.Aliases.
 	Aliases  map[string]string
 	Warnings []string
@@ -89,11 +90,8 @@ func Build(in *Input) *evidence.Snapshot {
 	out.Revisions = revisions.ranges()
 	out.Entries = buildEntries(revisions.ledgerAsOf(in.Ledger, in.AsOf), entities)
 
-	// A problem can make its workload an entity, whose edits and events then count.
-	watched := newLocator(in, entities)
-	out.Problems = watched.problems(in)
-	out.Changes = changes(in, entities)
-	out.Edits = watched.edits(in)
+	described := &scene.Input{Range: in.Range, Complete: in.Complete, Senders: senders(in.Series), Events: in.Events, Watched: in.Watched}
+	scene.AddChanges(out, described, entities.forScene())
 
 	out.Entities, out.Templates = entities.list(in.Series), templates.used
 	for i := range out.Templates {

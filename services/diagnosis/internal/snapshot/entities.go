@@ -2,14 +2,11 @@ package snapshot
 
 import (
 	"cmp"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rules"
+	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
 // directory holds the entities of a snapshot.
@@ -17,7 +14,7 @@ type directory struct {
 	index   *entity.Index
 	aliases map[string]string
 	// kinds has the entities of the snapshot, and nodes the Dependency of those in spans, by ID.
-	kinds map[string]evidence.EntityKind
+	kinds scene.Kinds
 	nodes map[string]string
 	// responders has the service that answered the calls to an address.
 	responders entity.Unique[target, string]
@@ -29,7 +26,7 @@ type directory struct {
 
 func newDirectory(in *Input) *directory {
 	d := &directory{
-		aliases: in.Aliases, kinds: map[string]evidence.EntityKind{}, nodes: map[string]string{},
+		aliases: in.Aliases, kinds: scene.Kinds{}, nodes: map[string]string{},
 		responders: entity.Unique[target, string]{}, ids: map[[2]string]string{}, ledgerCallees: map[target]string{},
 	}
 
@@ -105,25 +102,9 @@ func (d *directory) hostAlias(name string) string {
 	return cmp.Or(d.aliases[name], name)
 }
 
-// add registers an entity and returns its ID. An external endpoint that sends telemetry is a service.
-func (d *directory) add(id string, kind evidence.EntityKind) string {
-	if known := d.kinds[id]; known == "" || known == evidence.External {
-		d.kinds[id] = kind
-	}
-	return id
-}
-
 // addResource registers the service or dependency of a resolved resource and returns its ID.
 func (d *directory) addResource(r entity.Resource) string {
-	return d.add(r.Service.ID(), entityKind(r.Dependency))
-}
-
-// entityKind returns the kind of an entity with the given dependency kind, which is empty for a service.
-func entityKind(dependency string) evidence.EntityKind {
-	if dependency == "" {
-		return evidence.Service
-	}
-	return evidence.EntityKind(dependency)
+	return d.add(r.Service.ID(), scene.KindOf(r.Dependency))
 }
 
 func (d *directory) addHost(name string) string {
@@ -164,106 +145,58 @@ func (d *directory) callee(t target) string {
 	return ""
 }
 
-// list returns the entities with their instances. An instance has its latest version and host.
-func (d *directory) list(series []Series) (out []evidence.Entity) {
-	instances := map[string]map[string]evidence.Instance{}
-	namespaces, clusters := entity.Unique[string, string]{}, entity.Unique[string, string]{}
-	workloadKinds := entity.Unique[string, string]{}
-	for i := range series {
-		s := &series[i]
-		clusters.Add(s.Entity, s.cluster)
-		if s.Source == evidence.Spans {
-			workloadKinds.Add(s.Entity, s.workloadKind())
-		}
-		if d.kinds[s.Entity] == evidence.Service { // other entities have the namespace of their exporter
-			namespaces.Add(s.Entity, s.resource.Namespace)
-		}
+func (d *directory) add(id string, kind evidence.EntityKind) string { return d.kinds.Add(id, kind) }
 
-		showsInstance := s.Signal == evidence.Items || s.Signal == ""
-		if s.Instance == "" || !showsInstance {
-			continue
-		}
-		if instances[s.Entity] == nil {
-			instances[s.Entity] = map[string]evidence.Instance{}
-		}
+// forScene returns a view of d that shares its entities.
+func (d *directory) forScene() *scene.Directory {
+	host := func(name string) string { return entity.Service{Name: d.hostAlias(name)}.ID() }
+	return &scene.Directory{Kinds: d.kinds, Resolve: d.resolve, Host: host}
+}
 
-		instance := evidence.Instance{ID: s.Instance, Version: s.resource.Version, Host: s.resource.Host, Cluster: s.cluster, Seen: s.extent()}
-		if known, ok := instances[s.Entity][s.Instance]; ok {
-			instance = mergeInstances(known, instance)
-		}
+func (s *Series) sender() scene.Sender {
+	out := scene.Sender{Entity: s.Entity, Resource: s.resource, Source: s.Source, Times: s.Times}
+	out.Instance = s.Instance
+	out.Cluster = s.cluster
 
-		instances[s.Entity][s.Instance] = instance
-	}
-
-	criticalities := latestCriticalities(series)
-
-	for _, id := range slices.Sorted(maps.Keys(d.kinds)) {
-		sorted := slices.SortedFunc(maps.Values(instances[id]), func(a, b evidence.Instance) int { return cmp.Compare(a.ID, b.ID) })
-		out = append(out, evidence.Entity{
-			ID: id, Kind: d.kinds[id], Instances: sorted, Namespace: namespaces[id], Cluster: clusters[id], WorkloadKind: workloadKinds[id],
-			Criticality: criticalities[id],
-		})
-	}
 	return out
 }
 
-// latestCriticalities returns the service.criticality that each entity has sent last. Of simultaneous values, it
-// returns the most important one.
-func latestCriticalities(series []Series) map[string]string {
-	values := map[string]string{}
-	times := map[string]evidence.Time{}
+// senders returns the senders of the series that count items.
+func senders(series []Series) (out []scene.Sender) {
+	for i := range series {
+		if series[i].Signal == evidence.Items {
+			out = append(out, series[i].sender())
+		}
+	}
+
+	return out
+}
+
+// list returns the entities with their instances, which metrics show too.
+func (d *directory) list(series []Series) []evidence.Entity {
+	all := senders(series)
 
 	for i := range series {
-		s := &series[i]
+		if s := series[i].sender(); series[i].Signal != evidence.Items {
+			s.Criticality = "" // the resource of a metric may be an exporter
 
-		// The resource of a metric may be that of an exporter.
-		if s.Signal != evidence.Items || s.resource.Criticality == "" || len(s.Times) == 0 {
-			continue
-		}
+			if series[i].Signal != "" {
+				s.Instance = ""
+			}
 
-		value := strings.ToLower(s.resource.Criticality)
-		end := s.extent().End
-
-		if cmp.Or(cmp.Compare(end, times[s.Entity]), rules.CompareImportance(value, values[s.Entity])) > 0 {
-			values[s.Entity] = value
-			times[s.Entity] = end
+			all = append(all, s)
 		}
 	}
-	return values
+
+	return scene.Entities(all, d.kinds)
 }
 
-// workloadKind returns the kind of the controller that the resource or the name of its pod shows, or "".
-func (s *Series) workloadKind() string {
-	kind := s.resource.Workload.Kind
-	if kind == "" && entity.TemplateHash(s.resource.Pod) != "" {
-		return "Deployment"
-	}
-	return kind
-}
+func setTemplateVersions(all []Series) {
+	versions := scene.TemplateVersions(senders(all))
 
-// mergeInstances combines two observations of an instance. The version and host of the one that was
-// seen last take precedence, or those of a in a tie.
-func mergeInstances(a, b evidence.Instance) evidence.Instance {
-	newer, older := a, b
-	if b.Seen.End > a.Seen.End {
-		newer, older = b, a
+	for i := range all {
+		if version, ok := versions[scene.Instance{Entity: all[i].Entity, ID: all[i].Instance}]; ok {
+			all[i].resource.Version = version
+		}
 	}
-
-	if newer.Version == "" {
-		newer.Version = older.Version
-	}
-	if newer.Host == "" {
-		newer.Host = older.Host
-	}
-	if newer.Cluster == "" {
-		newer.Cluster = older.Cluster
-	}
-
-	newer.Seen.Start = min(newer.Seen.Start, older.Seen.Start)
-	return newer
-}
-
-// extent returns the range from the start of the first window of s to its last point.
-func (s *Series) extent() evidence.Range {
-	return evidence.Range{Start: s.Times[0].Add(-eventtime.Step), End: s.Times[len(s.Times)-1]}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
 var spanKinds = map[string]uint8{
@@ -219,7 +220,7 @@ func (d *directory) owner(labels map[string]string) (id string, kind evidence.En
 	if dependency != "" {
 		id = cmp.Or(d.ledgerCallee(target{client, owner}), id)
 	}
-	return id, cmp.Or(d.kinds[id], entityKind(dependency))
+	return id, cmp.Or(d.kinds[id], scene.KindOf(dependency))
 }
 
 func (d *directory) ledgerCallee(t target) string {

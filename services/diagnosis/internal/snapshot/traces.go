@@ -2,13 +2,11 @@ package snapshot
 
 import (
 	"cmp"
-	"encoding/hex"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/trace/spanclass"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
 // Trace is an immutable trace whose unanswered calls are not resolved yet.
@@ -37,67 +35,6 @@ func (t *Trace) SizeBytes() int {
 		size += attributeBytes * len(t.Spans[i].Attributes)
 	}
 	return size
-}
-
-// interner deduplicates strings.
-type interner map[string]string
-
-func (in interner) intern(s string) string {
-	if known, ok := in[s]; ok {
-		return known
-	}
-
-	in[s] = s
-	return s
-}
-
-// NewTraces converts stored traces.
-func NewTraces(stored []*evidencev1.Trace) (out []Trace) {
-	texts := interner{}
-
-	for _, t := range stored {
-		out = append(out, newTrace(t, texts))
-	}
-
-	return out
-}
-
-func newTrace(in *evidencev1.Trace, texts interner) Trace {
-	t := Trace{Trace: evidence.Trace{ID: hex.EncodeToString(in.GetId()), Start: evidence.Time(in.GetStart()), Weight: in.GetWeight(), Dropped: in.GetDropped()}}
-	t.Spans = slices.Grow(t.Spans, len(in.GetSpans()))
-	for _, s := range in.GetSpans() {
-		peer := s.GetCallee()
-		if peer == "" {
-			peer = s.GetAddress()
-		}
-
-		span := evidence.Span{
-			Parent: int(s.GetParent()), Entity: texts.intern(s.GetEntity()), Instance: texts.intern(s.GetInstance()),
-			Name: texts.intern(s.GetName()), Kind: int(s.GetKind()), Peer: texts.intern(peer),
-			Offset: time.Duration(s.GetOffset()), Duration: time.Duration(s.GetDuration()), Critical: time.Duration(s.GetCritical()),
-			Connect: s.GetConnect(), Failed: s.GetFailed(), Error: texts.intern(s.GetError()), Marks: spanclass.Marks(s.GetMarks()),
-			Query: texts.intern(s.GetQuery()), Orphan: s.GetOrphan(), Denied: s.GetDenied(), Attributes: newAttributes(s.GetAttributes(), texts),
-			Frame: texts.intern(s.GetFrame()), URL: texts.intern(s.GetUrl()),
-		}
-		if s.GetUnidentified() {
-			t.unidentified = append(t.unidentified, len(t.Spans))
-		}
-
-		t.Spans = append(t.Spans, span)
-		if s.GetCallee() != "" && s.GetAddress() != "" {
-			t.responses = append(t.responses, response{target{span.Entity, texts.intern(s.GetAddress())}, span.Peer})
-		}
-	}
-
-	return t
-}
-
-func newAttributes(in []*evidencev1.Attribute, texts interner) []evidence.Attribute {
-	out := slices.Grow([]evidence.Attribute(nil), len(in))
-	for _, a := range in {
-		out = append(out, evidence.Attribute{Key: texts.intern(a.GetKey()), Value: texts.intern(a.GetValue()), Resource: a.GetResource()})
-	}
-	return out
 }
 
 // buildTraces also returns the edges to unidentified dependencies, which it adds to entities.
@@ -162,4 +99,24 @@ func (d *directory) resolveSpans(spans []evidence.Span) []evidence.Span {
 		}
 	}
 	return spans
+}
+
+// NewTraces converts stored traces.
+func NewTraces(stored []*evidencev1.Trace) (out []Trace) {
+	for n, converted := range scene.Traces(stored) {
+		t := Trace{Trace: converted}
+
+		for i, s := range stored[n].GetSpans() {
+			if s.GetUnidentified() {
+				t.unidentified = append(t.unidentified, i)
+			}
+			if s.GetCallee() != "" && s.GetAddress() != "" {
+				t.responses = append(t.responses, response{target{t.Spans[i].Entity, s.GetAddress()}, t.Spans[i].Peer})
+			}
+		}
+
+		out = append(out, t)
+	}
+
+	return out
 }

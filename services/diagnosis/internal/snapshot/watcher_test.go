@@ -11,6 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
 func deployment(namespace, name string, services ...string) kube.Target {
@@ -35,7 +36,7 @@ func TestEditsBelongToTheServicesOfTheirTargets(t *testing.T) {
 		edit := reportOf(t, kube.Edit{Time: time.Unix(3, 0), Object: test.target.Object, Operation: kube.Deleted, Targets: []kube.Target{test.target}})
 
 		var entities []string
-		for _, e := range build(t, Input{Series: shop(), Watched: Watched{Edits: []*evidencev1.KubernetesReport{edit, edit}}}).Edits {
+		for _, e := range build(t, Input{Series: shop(), Watched: scene.Watched{Edits: []*evidencev1.KubernetesReport{edit, edit}}}).Edits {
 			if !e.Workload.Unobserved {
 				entities = append(entities, e.Entity)
 			}
@@ -66,7 +67,7 @@ func TestReportsOfAProblemFormPeriods(t *testing.T) {
 		},
 	} {
 		var periods []evidence.Range
-		for _, p := range build(t, Input{Series: shop(), Watched: Watched{Problems: test.reports}}).Problems {
+		for _, p := range build(t, Input{Series: shop(), Watched: scene.Watched{Problems: test.reports}}).Problems {
 			periods = append(periods, p.Range)
 			assert.Equal(t, cartID, p.Entity, name)
 			assert.False(t, p.Ongoing, name)
@@ -84,7 +85,7 @@ func TestEstablishedProblemOutlastsItsReports(t *testing.T) {
 			Time: last, Since: last, Reason: kube.CrashLoop, Object: target.Object, Message: "It exits.", Targets: []kube.Target{target}, Established: true,
 		})
 
-		problems := build(t, Input{Series: shop(), Watched: Watched{Problems: []*evidencev1.KubernetesReport{report}}}).Problems
+		problems := build(t, Input{Series: shop(), Watched: scene.Watched{Problems: []*evidencev1.KubernetesReport{report}}}).Problems
 		assert.Equal(t, want, problems[0].Ongoing, age)
 	}
 }

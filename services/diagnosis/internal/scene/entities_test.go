@@ -1,4 +1,4 @@
-package snapshot
+package scene
 
 import (
 	"testing"
@@ -18,7 +18,7 @@ func TestWorkloadKind(t *testing.T) {
 		{resource: entity.Resource{Pod: "backup-29452000-k2x8p"}},
 		{resource: entity.Resource{Pod: "migrate-k2x8p"}},
 	} {
-		s := Series{resource: test.resource}
+		s := Sender{Resource: test.resource}
 		assert.Equal(t, test.want, s.workloadKind(), test.resource)
 	}
 }

@@ -1,4 +1,4 @@
-package snapshot
+package scene
 
 import (
 	"cmp"
@@ -26,15 +26,15 @@ type Watched struct {
 
 // locator finds the entities of the targets of reports.
 type locator struct {
-	*directory
+	*Directory
 	// clusters has the cluster of the entities whose telemetry names one.
 	clusters entity.Unique[string, string]
 }
 
-func newLocator(in *Input, entities *directory) locator {
-	l := locator{directory: entities, clusters: entity.Unique[string, string]{}}
-	for i := range in.Series {
-		l.clusters.Add(in.Series[i].Entity, in.Series[i].cluster)
+func newLocator(in *Input, entities *Directory) locator {
+	l := locator{Directory: entities, clusters: entity.Unique[string, string]{}}
+	for i := range in.Senders {
+		l.clusters.Add(in.Senders[i].Entity, in.Senders[i].Cluster)
 	}
 	return l
 }
@@ -49,24 +49,24 @@ func (l locator) find(t kube.Target, cluster string, isFaulty bool) string {
 
 	switch {
 	case id == "" && !isFaulty && t.Kind != "Node":
-		return l.resolve(workloadResource(t.Name, "", t.Namespace, entity.Service{})).Service.ID()
+		return l.Resolve(workloadResource(t.Name, "", t.Namespace)).Service.ID()
 	case id != "" || !isFaulty:
 		return id
 	case t.Kind == "Node":
 		return l.addHost(t.Name)
 	}
-	return l.addResource(l.resolve(workloadResource(t.Name, "", t.Namespace, entity.Service{})))
+	return l.addResource(l.Resolve(workloadResource(t.Name, "", t.Namespace)))
 }
 
 // workload describes a target whose entity has an ID.
 func (l locator) workload(t kube.Target, cluster, id string) evidence.Workload {
 	w := evidence.Workload{
 		Target:  kube.Target{Object: t.Object, Services: t.Services, Addresses: t.Addresses, Joined: t.Joined},
-		Cluster: cluster, Unobserved: l.kinds[id] == "",
+		Cluster: cluster, Unobserved: l.Kinds[id] == "",
 	}
 
 	for _, dependency := range t.Dependencies {
-		if id := l.find(dependency, cluster, false); l.kinds[id] != "" {
+		if id := l.find(dependency, cluster, false); l.Kinds[id] != "" {
 			w.Dependencies = append(w.Dependencies, id)
 		}
 	}
@@ -76,7 +76,7 @@ func (l locator) workload(t kube.Target, cluster, id string) evidence.Workload {
 // known returns the entity that has the name of a target, or that callers address by one of its Services.
 func (l locator) known(t kube.Target) string {
 	if t.Kind == "Node" {
-		if id := (entity.Service{Name: l.hostAlias(t.Name)}).ID(); l.kinds[id] == evidence.Host {
+		if id := l.Host(t.Name); l.Kinds[id] == evidence.Host {
 			return id
 		}
 		return ""
@@ -84,13 +84,13 @@ func (l locator) known(t kube.Target) string {
 
 	names := append([]string{t.Name}, t.Services...)
 	for _, name := range names {
-		if id := l.resolve(workloadResource(name, "", t.Namespace, entity.Service{})).Service.ID(); l.kinds[id] != "" {
+		if id := l.Resolve(workloadResource(name, "", t.Namespace)).Service.ID(); l.Kinds[id] != "" {
 			return id
 		}
 	}
 
 	var addresses []string
-	for id, kind := range l.kinds {
+	for id, kind := range l.Kinds {
 		if kind != evidence.External && kind != evidence.Database {
 			continue
 		}

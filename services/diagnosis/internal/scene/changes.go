@@ -1,8 +1,9 @@
-package snapshot
+package scene
 
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,8 +28,8 @@ const (
 
 type processKey struct{ entity, instance, version, containerID string }
 
-func (s *Series) processKey() processKey {
-	return processKey{s.Entity, s.Instance, s.resource.Version, s.resource.ContainerID}
+func (s *Sender) processKey() processKey {
+	return processKey{s.Entity, s.Instance, s.Version, s.ContainerID}
 }
 
 // activity has the sorted ends of the windows in which a source has data of a process. It is not empty.
@@ -50,39 +51,8 @@ type process struct {
 	replaced         bool
 }
 
-// setTemplateVersions uses the pod template hash as the version of services that report none and have
-// pods of several templates.
-func setTemplateVersions(all []Series) {
-	versioned, differs := map[string]bool{}, map[string]bool{}
-	first, hashes := map[string]string{}, map[[2]string]string{}
-	for i := range all {
-		s := &all[i]
-		versioned[s.Entity] = versioned[s.Entity] || s.resource.Version != ""
-		k := [2]string{s.Entity, s.Instance}
-		if s.Signal != evidence.Items || s.Instance == "" || hashes[k] != "" {
-			continue
-		}
-
-		pod := cmp.Or(s.resource.Pod, s.Instance)
-		hash := entity.TemplateHash(pod)
-		hashes[k] = hash
-		if first[s.Entity] == "" {
-			first[s.Entity] = hash
-		}
-		if hash != "" && hash != first[s.Entity] {
-			differs[s.Entity] = true
-		}
-	}
-
-	for i := range all {
-		if s := &all[i]; differs[s.Entity] && !versioned[s.Entity] {
-			s.resource.Version = hashes[[2]string{s.Entity, s.Instance}]
-		}
-	}
-}
-
 // changes returns the changes that resources and Kubernetes events show, sorted by time.
-func changes(in *Input, entities *directory) []evidence.Change {
+func changes(in *Input, entities *Directory) []evidence.Change {
 	out := eventChanges(in, entities)
 	for _, group := range processes(in) {
 		out = append(out, processChanges(group)...)
@@ -105,16 +75,12 @@ func compareChanges(a, b evidence.Change) int {
 func processes(in *Input) map[string][]*process {
 	windows := map[evidence.Source][]evidence.Time{}
 	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
-		windows[source] = slices.DeleteFunc(in.ActiveWindows(source), func(t evidence.Time) bool { return t > in.Complete })
+		windows[source] = slices.DeleteFunc(in.activeWindows(source), func(t evidence.Time) bool { return t > in.Complete })
 	}
 
 	byKey, byEntity := map[processKey]*process{}, map[string][]*process{}
-	for i := range in.Series {
-		s := &in.Series[i]
-		if s.Signal != evidence.Items {
-			continue
-		}
-
+	for i := range in.Senders {
+		s := &in.Senders[i]
 		key := s.processKey()
 		seen := s.extent()
 		p := byKey[key]
@@ -127,7 +93,7 @@ func processes(in *Input) map[string][]*process {
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
 		p.items = append(p.items, activity{s.Source, s.Times})
 		if p.commit == "" {
-			p.commit = s.resource.Commit
+			p.commit = s.Commit
 		}
 	}
 
@@ -356,4 +322,33 @@ func deploy(at evidence.Time, p *process, previous string) evidence.Change {
 		Time: at, Kind: evidence.Deploy, Entity: p.entity, Instance: p.instance, Version: p.version, Previous: previous,
 		Description: fmt.Sprintf("Version changed from %s to %s", previous, p.version), URL: p.commit,
 	}
+}
+
+// Instance identifies an instance of an entity.
+type Instance struct{ Entity, ID string }
+
+// TemplateVersions returns the pod template hash of each instance of the services that report no version and have pods of
+// several templates.
+func TemplateVersions(senders []Sender) map[Instance]string {
+	versioned, differs := map[string]bool{}, map[string]bool{}
+	first, hashes := map[string]string{}, map[Instance]string{}
+
+	for i := range senders {
+		s := &senders[i]
+		versioned[s.Entity] = versioned[s.Entity] || s.Version != ""
+
+		key := Instance{s.Entity, s.Instance}
+		if s.Instance == "" || hashes[key] != "" {
+			continue
+		}
+
+		hash := entity.TemplateHash(cmp.Or(s.Pod, s.Instance))
+		hashes[key] = hash
+		first[s.Entity] = cmp.Or(first[s.Entity], hash)
+		differs[s.Entity] = differs[s.Entity] || hash != "" && hash != first[s.Entity]
+	}
+
+	maps.DeleteFunc(hashes, func(key Instance, _ string) bool { return !differs[key.Entity] || versioned[key.Entity] })
+
+	return hashes
 }

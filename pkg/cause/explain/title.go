@@ -1,4 +1,4 @@
-package rca
+package explain
 
 import (
 	"cmp"
@@ -43,15 +43,7 @@ func (t *teller) title(harm *fact.Fact, c *cause.Candidate, errorText string) st
 		headline = cmp.Or(definition.Title, "{entity} has "+definition.Description)
 	}
 
-	switch {
-	case harm.Caller != "" && harm.Symptom == fact.TrafficDown:
-		headline = "Messages from {caller} to {entity} are missing"
-	case harm.Caller == "":
-		headline = strings.Replace(headline, " from {caller}", "", 1)
-	}
-
-	names := strings.NewReplacer("{entity}", entity.ServiceName(harm.Entity), "{caller}", entity.ServiceName(harm.Caller))
-	title := cmp.Or(names.Replace(headline), strings.TrimSuffix(harm.Text, "."))
+	title := cmp.Or(headlineOf(harm, headline), strings.TrimSuffix(harm.Text, "."))
 
 	if f := c.TriggerFact; f != nil && f.Symptom == fact.NewVersion && f.Version != "" {
 		title += " since version " + f.Version
@@ -70,4 +62,18 @@ func (t *teller) title(harm *fact.Fact, c *cause.Candidate, errorText string) st
 	}
 
 	return result.WithQuote(title, errorText)
+}
+
+// headlineOf puts the names of a harm into a headline.
+func headlineOf(harm *fact.Fact, headline string) string {
+	switch {
+	case harm.Caller != "" && harm.Symptom == fact.TrafficDown:
+		headline = "Messages from {caller} to {entity} are missing"
+	case harm.Caller == "":
+		headline = strings.Replace(headline, " from {caller}", "", 1)
+	}
+
+	names := strings.NewReplacer("{entity}", entity.ServiceName(harm.Entity), "{caller}", entity.ServiceName(harm.Caller))
+
+	return names.Replace(headline)
 }

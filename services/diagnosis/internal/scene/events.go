@@ -1,4 +1,4 @@
-package snapshot
+package scene
 
 import (
 	"regexp"
@@ -20,9 +20,9 @@ var scaleReasons = []string{
 // scaleTarget matches the workload in a message of KEDA: "Deactivated apps/v1.Deployment shop/cart from 1 to 0".
 var scaleTarget = regexp.MustCompile(`/([^/ ]+) from \d+ to \d+`)
 
-// eventChanges converts the Kubernetes events that concern entities of the snapshot. A warning makes
+// eventChanges converts the Kubernetes events that concern entities of the scene. A warning makes
 // its workload an entity.
-func eventChanges(in *Input, entities *directory) (out []evidence.Change) {
+func eventChanges(in *Input, entities *Directory) (out []evidence.Change) {
 	for _, e := range in.Events {
 		change := evidence.Change{Time: evidence.Time(e.GetTime()), Kind: eventKind(e), Reason: e.GetReason(), Description: e.GetMessage(), Count: e.GetCount()}
 		if change.Kind == "" || change.Time > in.Range.End {
@@ -36,7 +36,7 @@ func eventChanges(in *Input, entities *directory) (out []evidence.Change) {
 	// Filter last, because a later warning may make the object of an earlier event an entity.
 	known := out[:0]
 	for _, c := range out {
-		if entities.kinds[c.Entity] != "" {
+		if entities.Kinds[c.Entity] != "" {
 			known = append(known, c)
 		}
 	}
@@ -58,7 +58,7 @@ func eventKind(e *evidencev1.KubernetesEvent) evidence.ChangeKind {
 }
 
 // objectOf returns the entity and instance of an event's object.
-func (d *directory) objectOf(e *evidencev1.KubernetesEvent) (id, instance string) {
+func (d *Directory) objectOf(e *evidencev1.KubernetesEvent) (id, instance string) {
 	name, pod := e.GetName(), ""
 	switch e.GetKind() {
 	case "Node":
@@ -75,7 +75,7 @@ func (d *directory) objectOf(e *evidencev1.KubernetesEvent) (id, instance string
 		}
 	}
 
-	r := d.resolve(workloadResource(name, pod, e.GetNamespace(), entity.Service{}))
+	r := d.Resolve(workloadResource(name, pod, e.GetNamespace()))
 	isWorkload := slices.Contains([]string{"Pod", "ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob"}, e.GetKind())
 	if e.GetWarning() && isWorkload {
 		d.addResource(r)

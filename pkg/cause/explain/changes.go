@@ -1,4 +1,4 @@
-package rca
+package explain
 
 import (
 	"cmp"
@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -20,11 +19,9 @@ const (
 	// offPathStrength replaces timingStrength if the harmed requests do not reach the changed entity. It is too low for a trigger.
 	offPathStrength = 0.4
 	// minHealthyTime is the time without harm that clears a version.
-	minHealthyTime = baseline.Smoothing
+	minHealthyTime = evidence.Smoothing
 	// maxChangeDelay is the time that a change may need to cause harm.
 	maxChangeDelay = time.Minute
-	// maxRollout is the time after which a version is assumed to have replaced another whose instances are unknown.
-	maxRollout = 10 * time.Minute
 )
 
 // assessedChange is a change near a fault. fact is nil unless the change may have caused the harm.
@@ -33,11 +30,11 @@ type assessedChange struct {
 	fact *fact.Fact
 }
 
-// addChanges assesses the changes near a fault, and adds a fact for each that coincides with its start. An ongoing fault must
-// extend to the end of the snapshot, whereas lastHarm is the time of its latest harm. precision is the uncertainty of its start.
+// AddChanges assesses the changes near a fault, and adds a fact for each that coincides with its start. An ongoing fault must
+// extend to the end of the scene, whereas lastHarm is the time of its latest harm. precision is the uncertainty of its start.
 // The other facts must have been added.
-func (c *collector) addChanges(fault evidence.Range, lastHarm evidence.Time, precision time.Duration) (all []assessedChange) {
-	for _, next := range c.snapshot.Changes {
+func (c *Case) AddChanges(fault evidence.Range, lastHarm evidence.Time, precision time.Duration) {
+	for _, next := range c.Scene.Changes {
 		if next.Time > fault.End {
 			continue
 		}
@@ -46,7 +43,7 @@ func (c *collector) addChanges(fault evidence.Range, lastHarm evidence.Time, pre
 		assessed := assessedChange{Change: result.Change{Change: next, Assessment: assessment}}
 
 		// An attempted fix also coincides with the harm.
-		first := faultyDeployBefore(all, next)
+		first := faultyDeployBefore(c.changes, next)
 		isFix := first != nil && strength < 1 && next.Time.Sub(fault.Start).Abs() >= first.Time.Sub(fault.Start).Abs()
 
 		switch {
@@ -68,11 +65,9 @@ func (c *collector) addChanges(fault evidence.Range, lastHarm evidence.Time, pre
 		}
 
 		if assessed.fact != nil || fault.Start.Sub(next.Time) < change.Lookback {
-			all = append(all, assessed)
+			c.changes = append(c.changes, assessed)
 		}
 	}
-
-	return all
 }
 
 func changeFact(c evidence.Change, assessment string, strength float64) *fact.Fact {
@@ -101,24 +96,24 @@ func faultyDeployBefore(earlier []assessedChange, next evidence.Change) *assesse
 
 // continuesOn reports whether there was harm after a deploy had replaced a faulty version. It is false if that deploy may
 // be a rollback.
-func (c *collector) continuesOn(next evidence.Change, first *assessedChange, lastHarm evidence.Time) bool {
+func (c *Case) continuesOn(next evidence.Change, first *assessedChange, lastHarm evidence.Time) bool {
 	if first.Previous == "" || next.Version == first.Previous {
 		return false
 	}
 
 	var replaced evidence.Time
 
-	for _, i := range instancesOf(c.snapshot, next.Entity) {
+	for _, i := range InstancesOf(c.Scene, next.Entity) {
 		if i.Version == first.fact.Version {
 			replaced = max(replaced, i.Seen.End, next.Time)
 		}
 	}
 
-	return lastHarm.Sub(cmp.Or(replaced, next.Time.Add(maxRollout))) > baseline.Propagation
+	return lastHarm.Sub(cmp.Or(replaced, next.Time.Add(evidence.MaxRollout))) > evidence.Propagation
 }
 
 // assess relates a change to the harm in a period. The strength is 0 unless the change may have caused the harm.
-func (c *collector) assess(next evidence.Change, fault evidence.Range, lastHarm evidence.Time, precision time.Duration) (assessment string, strength float64) {
+func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evidence.Time, precision time.Duration) (assessment string, strength float64) {
 	name := entity.ServiceName(next.Entity)
 	delay := fault.Start.Sub(next.Time).Round(time.Second)
 
@@ -138,7 +133,7 @@ func (c *collector) assess(next evidence.Change, fault evidence.Range, lastHarm 
 		return fmt.Sprintf("The harm began %s before this change.", -delay), 0
 	case delay > maxChangeDelay+precision:
 		return fmt.Sprintf("There was no harm for %s after this change.", delay), 0
-	case c.measured[next.Entity] && !isHarmed:
+	case c.Measured[next.Entity] && !isHarmed:
 		return "The metrics of the requests to " + name + " show no harm.", 0
 	case next.Kind == evidence.Deploy && c.hasRecoveredWith(next, lastHarm):
 		return fmt.Sprintf("The harm ended while version %s of %s continued to run.", next.Version, name), 0
@@ -151,8 +146,8 @@ func (c *collector) assess(next evidence.Change, fault evidence.Range, lastHarm 
 		subject = "the deploy of version " + cmp.Or(next.Version, "unknown") + " of " + name
 	}
 
-	timing := fmt.Sprintf("The harm began within %s of %s", max(delay.Abs(), baseline.Resolution), subject)
-	if len(c.onPath) > 0 && !c.onPath[next.Entity] {
+	timing := fmt.Sprintf("The harm began within %s of %s", max(delay.Abs(), evidence.Resolution), subject)
+	if len(c.OnPath) > 0 && !c.OnPath[next.Entity] {
 		return timing + ", but no span of the harmed operations leads there.", offPathStrength
 	}
 
@@ -169,7 +164,7 @@ const (
 )
 
 // compareVersions tells whether only the version of a deploy has the harm.
-func (c *collector) compareVersions(deploy evidence.Change, fault evidence.Range) versionOutcome {
+func (c *Case) compareVersions(deploy evidence.Change, fault evidence.Range) versionOutcome {
 	harms := slices.DeleteFunc(slices.Clone(c.Facts), func(f *fact.Fact) bool { return f.Harm == 0 || !f.IsClear() })
 
 	for _, f := range harms {
@@ -181,13 +176,13 @@ func (c *collector) compareVersions(deploy evidence.Change, fault evidence.Range
 		}
 	}
 
-	for _, i := range instancesOf(c.snapshot, deploy.Entity) {
+	for _, i := range InstancesOf(c.Scene, deploy.Entity) {
 		if i.Version != deploy.Version {
 			continue
 		}
 
 		// A replica that started later may not have had the time to fail.
-		ranThroughout := i.Seen.Start.Sub(fault.Start) <= baseline.Propagation && fault.End.Sub(i.Seen.End) <= baseline.Smoothing
+		ranThroughout := i.Seen.Start.Sub(fault.Start) <= evidence.Propagation && fault.End.Sub(i.Seen.End) <= evidence.Smoothing
 		isInOther := func(f *fact.Fact) bool { return f.Confined == deploy.Entity && f.Replica != "" && f.Replica != i.ID }
 
 		if ranThroughout && slices.ContainsFunc(harms, isInOther) {
@@ -200,15 +195,15 @@ func (c *collector) compareVersions(deploy evidence.Change, fault evidence.Range
 
 // hasRecoveredWith reports whether the version of a deploy served requests long after the end of the harm, without
 // a further change of its service.
-func (c *collector) hasRecoveredWith(deploy evidence.Change, end evidence.Time) bool {
-	for _, later := range c.snapshot.Changes {
+func (c *Case) hasRecoveredWith(deploy evidence.Change, end evidence.Time) bool {
+	for _, later := range c.Scene.Changes {
 		isOfRollout := later.Kind == evidence.Deploy && later.Version == deploy.Version
 		if later.Entity == deploy.Entity && later.Time > deploy.Time && !isOfRollout {
 			return false
 		}
 	}
 
-	return deploy.Version != "" && slices.ContainsFunc(instancesOf(c.snapshot, deploy.Entity), func(i evidence.Instance) bool {
+	return deploy.Version != "" && slices.ContainsFunc(InstancesOf(c.Scene, deploy.Entity), func(i evidence.Instance) bool {
 		return i.Version == deploy.Version && i.Seen.End.Sub(end) >= minHealthyTime
 	})
 }

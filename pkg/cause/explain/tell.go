@@ -1,4 +1,4 @@
-package rca
+package explain
 
 import (
 	"cmp"
@@ -24,22 +24,47 @@ const (
 	minListedProbability = 0.02
 	// confirmingLead is the lead, in points, that a confirmed cause needs besides its witnesses.
 	confirmingLead = 2
-	// minChargedShare is the part of the harm that must lead to a cause for the ledger to be its witness.
+	// minChargedShare is the part of the harm that must lead to a cause for the charges to be its witness.
 	minChargedShare = 0.6
 )
 
 // teller turns a ranking into a diagnosis.
 type teller struct {
-	*collector
-	base   *knowledge.Base
-	window evidence.Window
-	// harmed is the worst harmed entity, and impact states its harm. Both may be empty.
-	harmed, impact string
+	*Case
+	Story
+	base *knowledge.Base
 }
 
-// tell returns the diagnosis of some candidates, of which there is at least one.
-func (t *teller) tell(candidates []cause.Candidate, changes []assessedChange) Diagnosis {
-	d := Diagnosis{Window: t.window, Changes: reportChanges(changes, candidates[0].TriggerFact)}
+// Story is the part of a diagnosis that does not depend on its cause.
+type Story struct {
+	Window evidence.Window
+	// Harmed is the worst harmed entity, and Impact states its harm. Both may be empty.
+	Harmed, Impact string
+}
+
+// Diagnose ranks the facts of c. The result has no causes if no fact speaks for any entity.
+func (c *Case) Diagnose(story Story, m cause.Model) result.Diagnosis {
+	return c.tell(cause.Rank(c.Input, m), story, m)
+}
+
+// WithoutCause returns a diagnosis that only lists the changes of c.
+func (c *Case) WithoutCause(w evidence.Window) result.Diagnosis {
+	return result.Diagnosis{Window: w, Verdict: result.Inconclusive, Changes: reportChanges(c.changes, nil)}
+}
+
+func (c *Case) tell(candidates []cause.Candidate, story Story, m cause.Model) result.Diagnosis {
+	if len(candidates) == 0 {
+		return c.WithoutCause(story.Window)
+	}
+
+	t := teller{Case: c, Story: story, base: cmp.Or(m.Knowledge, knowledge.Default())}
+
+	return t.diagnosis(candidates)
+}
+
+// diagnosis returns the diagnosis of some candidates, of which there is at least one.
+func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
+	d := result.Diagnosis{Window: t.Window, Facts: t.Input, Changes: reportChanges(t.changes, candidates[0].TriggerFact)}
 	lead := cause.Lead(candidates)
 
 	for n, c := range candidates {
@@ -111,7 +136,7 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 		}
 	}
 
-	if _, span := exampleOf(allTraces(t.snapshot), t.window.Fault, isOf(c.Entity)); span != nil && out.ErrorText != "" {
+	if _, span := ExampleOf(AllTraces(t.Scene), t.Window.Fault, IsOf(c.Entity)); span != nil && out.ErrorText != "" {
 		out.Frame = span.Frame
 	}
 
@@ -157,7 +182,7 @@ func (t *teller) evidenceOf(c *cause.Candidate) (distinct []*fact.Fact) {
 func (t *teller) leadingHarm(c *cause.Candidate) *fact.Fact {
 	order := func(f *fact.Fact) []float64 {
 		isOwn := f.Entity == c.Entity || f.Caller == c.Entity
-		return []float64{float64(oneIf(f.Source != fact.Spans)), float64(oneIf(isOwn)), f.Harm}
+		return []float64{oneIf(f.Source != fact.Spans), oneIf(isOwn), f.Harm}
 	}
 
 	harms := slices.DeleteFunc(slices.Clone(t.Facts), func(f *fact.Fact) bool { return f.Harm == 0 })
@@ -226,13 +251,21 @@ func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
 
 // sourceOf returns the caller that sends the added requests of a fact, or nil.
 func (t *teller) sourceOf(added *fact.Fact) *result.Hotspot {
-	for i := range t.snapshot.Entries {
-		e := &t.snapshot.Entries[i]
-		if e.Entity != added.Entity || added.Step != nil && e.Operation != added.Step.Name {
+	var tried []string
+
+	for _, trace := range t.Scene.Traces {
+		at := slices.IndexFunc(trace.Spans, func(s evidence.Span) bool { return s.Parent < 0 && s.Entity == added.Entity })
+		if at < 0 || slices.Contains(tried, trace.Spans[at].Name) {
 			continue
 		}
 
-		if source := cohort.FindSource(t.snapshot, e, t.window); source != nil {
+		entry := cohort.Entry{Entity: added.Entity, Operation: trace.Spans[at].Name}
+		tried = append(tried, entry.Operation)
+
+		if added.Step != nil && entry.Operation != added.Step.Name {
+			continue
+		}
+		if source := cohort.FindSource(t.Scene, entry, t.Window); source != nil {
 			return &result.Hotspot{Kind: result.SourceHotspot, Name: source.Key + "=" + source.Value, Description: source.Statement}
 		}
 	}
@@ -252,19 +285,15 @@ func (t *teller) replicasOf(id string) (replicas []string) {
 	return replicas
 }
 
-func (t *teller) hasCharges() bool {
-	return slices.ContainsFunc(t.Facts, func(f *fact.Fact) bool { return f.Source == fact.Ledger })
-}
-
 // pathFrom returns a shortest chain of dependents from an entity to the worst harmed one. If there is none, it has just these two.
 func (t *teller) pathFrom(id string) []string {
-	if t.harmed == "" {
+	if t.Harmed == "" {
 		return []string{id}
 	}
 
-	userOf := map[string]string{t.harmed: ""}
+	userOf := map[string]string{t.Harmed: ""}
 
-	for queue := []string{t.harmed}; len(queue) > 0; queue = queue[1:] {
+	for queue := []string{t.Harmed}; len(queue) > 0; queue = queue[1:] {
 		for _, used := range t.Entities[queue[0]].Dependencies {
 			if _, isReached := userOf[used]; !isReached {
 				userOf[used] = queue[0]
@@ -286,8 +315,8 @@ func (t *teller) pathFrom(id string) []string {
 		path = append(path, next)
 	}
 
-	if !slices.Contains(path, t.harmed) {
-		path = append(path, t.harmed)
+	if !slices.Contains(path, t.Harmed) {
+		path = append(path, t.Harmed)
 	}
 
 	return path
@@ -366,7 +395,7 @@ func (t *teller) whyChain(c *cause.Candidate, harm *fact.Fact, facts []*fact.Fac
 		}
 	}
 
-	add("Who is harmed?", "The callers of "+entity.ServiceName(t.harmed)+".", &fact.Fact{Symptom: harm.Symptom, Entity: t.harmed, Text: t.impact})
+	add("Who is harmed?", "The callers of "+entity.ServiceName(t.Harmed)+".", &fact.Fact{Symptom: harm.Symptom, Entity: t.Harmed, Text: t.Impact})
 
 	if harm.Harm > 0 {
 		add("Where does the harm arise?", "In "+entity.ServiceName(harm.Entity)+".", harm)

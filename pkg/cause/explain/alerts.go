@@ -1,0 +1,432 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/cohort"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incident"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/security/redact"
+	"github.com/triflow/triflow/pkg/summary"
+)
+
+const (
+	// noticeFactor applies to the harm of an alert that pages nobody, if others do.
+	noticeFactor = 0.3
+	// noticeStrength is the strength of a bad state that pages nobody.
+	noticeStrength = 0.5
+	// stoppedStrength is the strength of the silence of a service whose requests have stopped. They may also hang.
+	stoppedStrength = 0.6
+	// maxStateLead is how long before a fault a bad state may begin and still explain it. Large systems always have some
+	// chronic states.
+	maxStateLead = 15 * time.Minute
+)
+
+// addAlerts adds one fact for each entity, caller and symptom of the alerts of an incident, and the bad states of other incidents.
+func (c *Case) addAlerts(i *Incident, compared *Comparison) {
+	type site struct {
+		symptom        fact.Symptom
+		entity, caller string
+	}
+
+	bySite := map[site]*fact.Fact{}
+
+	for _, a := range distinct(i.Group) {
+		for _, next := range c.factsOf(a, compared) {
+			if !a.Pages() && i.Group.Pages() {
+				next.Harm *= noticeFactor
+			}
+
+			at := site{next.Symptom, next.Entity, next.Caller}
+			if known := bySite[at]; known != nil {
+				known.Harm += next.Harm
+			} else {
+				bySite[at] = next
+				c.Facts = append(c.Facts, next)
+			}
+		}
+	}
+
+	// The harm of a fault is in its requests if any are harmed. States and logs then explain that harm.
+	if c.hasCharges() {
+		c.OnPath = map[string]bool{}
+
+		for _, f := range c.Facts {
+			if f.Source != fact.Ledger {
+				f.Harm = 0
+			}
+		}
+
+		for _, id := range resolveAll(compared, i.Affected()) {
+			c.addToPath(id)
+		}
+	}
+
+	c.addOtherStates(i, compared)
+}
+
+func (c *Case) addToPath(id string) {
+	if c.OnPath[id] {
+		return
+	}
+
+	c.OnPath[id] = true
+
+	for _, used := range c.Entities[id].Dependencies {
+		c.addToPath(used)
+	}
+}
+
+// distinct returns the alerts that count each harmed request once, largest first. The alerts of one harm at several levels of an
+// operation, and at several degrees of slowness, count the same requests.
+func distinct(group incident.Group) (kept []*alert.Alert) {
+	type level struct {
+		hasName, hasDetail bool
+		degree             string
+	}
+
+	levels := map[detect.Subject]map[level][]*alert.Alert{}
+
+	var subjects []detect.Subject
+
+	for _, a := range group {
+		subject, at := a.Subject, level{hasName: a.Name != "", hasDetail: a.Detail != ""}
+
+		if a.Class != detect.Entity {
+			subject.Name = ""
+			subject.Detail = ""
+		}
+		if a.Kind == detect.Slow {
+			at.degree = a.Variant
+			subject.Variant = ""
+		}
+
+		if levels[subject] == nil {
+			levels[subject] = map[level][]*alert.Alert{}
+			subjects = append(subjects, subject)
+		}
+
+		levels[subject][at] = append(levels[subject][at], a)
+	}
+
+	for _, subject := range subjects {
+		kept = append(kept, slices.MaxFunc(slices.Collect(maps.Values(levels[subject])), compareLevels)...)
+	}
+
+	slices.SortStableFunc(kept, func(a, b *alert.Alert) int { return cmp.Compare(harmOf(b), harmOf(a)) })
+
+	return kept
+}
+
+// compareLevels orders the alerts of two levels by whether they page, and then by their harm.
+func compareLevels(a, b []*alert.Alert) int {
+	size := func(alerts []*alert.Alert) []float64 {
+		var harm float64
+		for _, next := range alerts {
+			harm += harmOf(next)
+		}
+
+		return []float64{oneIf(incident.Group(alerts).Pages()), harm}
+	}
+
+	return cmp.Or(slices.Compare(size(a), size(b)), cmp.Compare(a[0].Name, b[0].Name), cmp.Compare(a[0].ID, b[0].ID))
+}
+
+// harmOf returns fact.Fact.Harm for an alert.
+func harmOf(a *alert.Alert) float64 {
+	// A second of delay harms as much as a failure, and a longer one little more.
+	if t := a.Total; a.Kind == detect.Slow && t.AddedSeconds > 0 && t.Harmed > 0 {
+		seconds := t.AddedSeconds / t.Harmed
+		return t.Excess() * min(seconds, math.Sqrt(seconds))
+	}
+
+	return max(1, a.Total.Excess())
+}
+
+// factsOf returns the facts of one alert.
+func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
+	if a.Kind == detect.LostTelemetry || a.OwnerID == "" {
+		return nil
+	}
+
+	f := &fact.Fact{
+		Source: fact.Detector, Entity: compared.Resolve(a.OwnerID, a.ClientID), Caller: compared.Resolve(a.ClientID, ""),
+		Harm: harmOf(a), Strength: 1, Text: a.Statement, Onset: evidence.Time(a.Start).Add(-a.Lag), Series: seriesOf(a),
+	}
+	if f.Caller == f.Entity {
+		f.Caller = ""
+	}
+
+	c.AddEntity(f.Entity, cause.Entity{Kind: evidence.Service})
+	c.AddDependency(f.Caller, f.Entity)
+	quote(f, a)
+
+	if a.Class == detect.Entry && len(a.Parts) > 0 {
+		c.AddDependency(compared.Resolve(a.ServiceID, ""), cmp.Or(f.Caller, f.Entity))
+		return c.chargesOf(a, f)
+	}
+
+	c.setSymptom(f, a)
+
+	if f.Text == "" {
+		f.Text = headlineOf(f, headlines[f.Symptom]) + "."
+	}
+
+	return []*fact.Fact{f}
+}
+
+// quote sets the most frequent error of an alert and an example trace.
+func quote(f *fact.Fact, a *alert.Alert) {
+	if all := a.Errors(); len(all) > 0 {
+		f.Quote = redact.Telemetry(cmp.Or(all[0].Text, all[0].Template, statusText(all[0].Status)))
+	}
+
+	for _, p := range a.Parts {
+		if !p.Trace.IsZero() {
+			f.TraceID = p.Trace.String()
+			return
+		}
+	}
+}
+
+// statusText returns a status code as a span without a message reports it.
+func statusText(status string) string {
+	if _, err := strconv.Atoi(status); err == nil && len(status) == len("500") {
+		return "HTTP " + status
+	}
+
+	return status
+}
+
+// symptoms has the symptom of each kind of alert that charges no entry. Any other kind is the symptom of a bad state.
+var symptoms = map[detect.Kind]fact.Symptom{
+	detect.Failed: fact.Errors, detect.Rejected: fact.Errors, detect.Degraded: fact.Errors, detect.Unanswered: fact.Unanswered,
+	detect.Slow: fact.Latency, detect.Unfinished: fact.Unfinished, detect.Missing: fact.TrafficDown, detect.Silence: fact.Silence,
+	detect.StoppedWork: fact.TrafficDown, detect.FailingWork: fact.CallErrors, detect.SilentReplica: fact.Silence,
+	detect.SkippedCall: fact.CodePath, detect.MoreCalls: fact.MoreCalls, detect.LostContext: fact.LostContext,
+	detect.NewErrorLog: fact.ErrorLogs,
+}
+
+// gaugeSymptoms has the kinds of alerts for a metric that has left its usual range.
+var gaugeSymptoms = []fact.Symptom{
+	fact.Latency, fact.Errors, fact.CallLatency, fact.CallErrors, fact.TrafficUp, fact.TrafficDown, fact.CPU, fact.Memory, fact.Disk,
+	fact.Lag, fact.PoolWait, fact.Network, fact.Metric,
+}
+
+func isState(a *alert.Alert) bool {
+	return symptoms[a.Kind] == "" && a.Kind != detect.LostTelemetry && !slices.Contains(gaugeSymptoms, fact.Symptom(a.Kind))
+}
+
+// setSymptom completes the fact of an alert that charges no entry.
+func (c *Case) setSymptom(f *fact.Fact, a *alert.Alert) {
+	f.Symptom = cmp.Or(symptoms[a.Kind], fact.Symptom(a.Kind))
+
+	switch {
+	case isState(a):
+		f.Source = fact.State
+		f.Harm = 1
+
+		if !a.Pages() {
+			f.Strength = noticeStrength
+		}
+	case a.Kind == detect.Unfinished && len(a.Parts) > 0:
+		f.Source = fact.Ledger
+		f.Text = fmt.Sprintf("%s to %s have begun, but not ended.", countOf(a, "requests"), entity.ServiceName(f.Entity))
+
+		if a.Class == detect.Message {
+			f.Symptom = fact.Lag
+			f.Text = fmt.Sprintf("%s are not handled by %s within %v.", countOf(a, "messages"), entity.ServiceName(f.Entity), summary.DeliveryTime)
+		}
+	case a.Kind == detect.Silence:
+		f.Strength = stoppedStrength
+	case a.Kind == detect.SilentReplica && c.HasOtherInstance(f.Entity, a.Name):
+		f.Confined = f.Entity
+		f.Replica = a.Name
+	case a.Kind == detect.StoppedWork && f.Caller != "":
+		// Calls that have stopped say nothing about their peer.
+		f.Entity = f.Caller
+		f.Caller = ""
+	case f.Symptom == fact.Latency && f.Caller != "":
+		f.Symptom = fact.CallLatency
+	case f.Symptom == fact.Errors && f.Caller != "", f.Symptom == fact.CallErrors:
+		f.Symptom = fact.CallErrors
+		f.FailureRatio = a.Total.Share()
+	}
+}
+
+func countOf(a *alert.Alert, noun string) string { return fmt.Sprintf("%.0f %s", a.Total.Harmed, noun) }
+
+// chargesOf divides the harm of an entry alert by the work that its parts charge. whole has the entities of the alert.
+func (c *Case) chargesOf(a *alert.Alert, whole *fact.Fact) (facts []*fact.Fact) {
+	var total float64
+	for _, p := range a.Parts {
+		total += p.Count
+	}
+
+	shares := map[fact.Symptom]float64{}
+	for _, p := range a.Parts {
+		shares[c.chargedSymptom(a, &p, whole)] += p.Count / max(total, math.SmallestNonzeroFloat64)
+	}
+
+	for _, symptom := range slices.Sorted(maps.Keys(shares)) {
+		f := *whole
+		f.Source = fact.Ledger
+		f.Symptom = symptom
+		f.Harm *= shares[symptom]
+		f.Text = chargeText(a, &f, shares[symptom])
+
+		switch {
+		case symptom == fact.PoolWait && f.Caller != "": // a pool belongs to its user
+			f.Entity = f.Caller
+			f.Caller = ""
+		case symptom == fact.SelfTime, symptom == fact.OwnErrors:
+			f.Caller = ""
+		case f.Caller != "" && a.Kind != detect.Slow:
+			f.FailureRatio = a.Total.Share()
+		}
+
+		facts = append(facts, &f)
+	}
+
+	return facts
+}
+
+// chargedSymptom returns the symptom of one part of an entry alert.
+func (c *Case) chargedSymptom(a *alert.Alert, p *alert.Part, f *fact.Fact) fact.Symptom {
+	isOwn := p.Role == summary.Request || f.Caller == ""
+
+	if a.Kind == detect.Slow {
+		switch {
+		case p.Role == summary.Send:
+			return fact.Lag
+		case p.Role == summary.Connect:
+			return fact.PoolWait
+		case isOwn:
+			return fact.SelfTime
+		case p.Callee.Service != "":
+			return fact.Transit
+		}
+
+		return fact.CallLatency
+	}
+
+	switch {
+	case p.Role == summary.Send:
+		return fact.Lag
+	case isOwn:
+		return fact.OwnErrors
+	case a.Kind == detect.Rejected:
+		return fact.FailedCalls
+	case p.Role != summary.Connect && !c.Entities[f.Entity].IsTraced:
+		return fact.CallErrors
+	case fact.IsServerError(f.Quote): // a service whose spans are missing may still answer
+		return fact.FailedCalls
+	}
+
+	return fact.Unanswered
+}
+
+func entryOf(a *alert.Alert) cohort.Entry {
+	return cohort.Entry{Entity: a.ServiceID, Operation: a.Name}
+}
+
+// chargeText states a share of the harm of an entry alert.
+func chargeText(a *alert.Alert, f *fact.Fact, share float64) string {
+	count, name := max(1, math.Round(share*a.Total.Harmed)), redact.Telemetry(entryOf(a).Name())
+
+	switch {
+	case a.Kind == detect.Slow:
+		added := time.Duration(a.Total.AddedSeconds / max(1, a.Total.Harmed) * float64(time.Second)).Round(time.Millisecond)
+		return fmt.Sprintf("In %.0f of the requests to %s, %v is added, mostly in %s.", count, name, added, placeOf(f))
+	case count == 1:
+		return fmt.Sprintf("1 harmed request to %s leads to %s.", name, placeOf(f))
+	}
+
+	return fmt.Sprintf("%.0f harmed requests to %s lead to %s.", count, name, placeOf(f))
+}
+
+// placeOf returns a noun phrase for the charged work.
+func placeOf(f *fact.Fact) string {
+	owner, client := entity.ServiceName(f.Entity), entity.ServiceName(f.Caller)
+
+	switch {
+	case f.Symptom == fact.Lag:
+		return "the messages that wait for " + owner
+	case f.Symptom == fact.SelfTime, f.Symptom == fact.OwnErrors, f.Caller == "":
+		return "the work of " + owner
+	case f.Symptom == fact.Transit:
+		return "the network or the queue between " + client + " and " + owner
+	case f.Symptom == fact.PoolWait:
+		return "the waits of " + client + " for a connection to " + owner
+	}
+
+	return "the calls from " + client + " to " + owner
+}
+
+// seriesOf returns the mean duration in each point of a slow alert, or else the harmed share. It returns nil without points.
+func seriesOf(a *alert.Alert) *evidence.Series {
+	s := &evidence.Series{Entity: a.ServiceID, Operation: a.Name, Source: evidence.Spans, Signal: evidence.Errors}
+	if a.Kind == detect.Slow {
+		s.Signal = evidence.Latency
+	}
+
+	for _, p := range a.Points {
+		value := p.Share()
+		if a.Kind == detect.Slow {
+			value = p.Seconds / max(1, p.Timed)
+		}
+
+		if p.Requests > 0 {
+			s.Times = append(s.Times, evidence.Time(p.Time))
+			s.Values = append(s.Values, value)
+		}
+	}
+
+	if len(s.Times) == 0 || a.Class == detect.Entity && symptoms[a.Kind] != fact.Latency && symptoms[a.Kind] != fact.Errors {
+		return nil
+	}
+
+	return s
+}
+
+// addOtherStates adds the bad states of other incidents that may explain the harm.
+func (c *Case) addOtherStates(i *Incident, compared *Comparison) {
+	if isState(i.Group.Lead()) {
+		return
+	}
+
+	fault, affected := i.whole(), resolveAll(compared, i.Affected())
+
+	for _, a := range slices.Concat(i.Others...) {
+		lead := fault.Start.Sub(evidence.Time(a.Start))
+		isCurrent := evidence.Time(a.Start) < fault.End && (a.IsFiring() || evidence.Time(a.Last) > fault.Start)
+
+		if !isState(a) || !isCurrent || lead > maxStateLead {
+			continue
+		}
+
+		// Only a known relation or the time connects a state with the harm.
+		owner := compared.Resolve(a.OwnerID, "")
+		uses := func(id string) bool { return id == owner || slices.Contains(c.Entities[id].Dependencies, owner) }
+
+		if lead > evidence.MaxSpread && !slices.ContainsFunc(affected, uses) {
+			continue
+		}
+
+		for _, f := range c.factsOf(a, compared) {
+			f.Harm = 0
+			c.Facts = append(c.Facts, f)
+		}
+	}
+}

@@ -1,0 +1,181 @@
+// Package explain finds the cause of a group of alerts, and describes it.
+//
+// It turns the alerts, the comparison of package diff and the changes into facts, has package cause rank these, and adds the
+// cohort and the Kubernetes object. All functions are deterministic, and do not modify their arguments.
+package explain
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+// Case collects the facts of one incident. It is not safe for concurrent use.
+type Case struct {
+	cause.Input
+	// Scene has the entities, changes and example traces.
+	Scene *evidence.Snapshot
+	// Measured is set if metrics show the harm. It has the entities whose requests have metrics.
+	Measured map[string]bool
+	// OnPath is set if spans show the harm. It has the entities that the harmed operations may reach.
+	OnPath map[string]bool
+
+	changes []assessedChange
+}
+
+// NewCase returns a Case without entities and facts.
+func NewCase(scene *evidence.Snapshot) *Case {
+	return &Case{Scene: scene, Input: cause.Input{Entities: map[string]cause.Entity{}}}
+}
+
+// AddCompared adds copies of the facts of package diff. The facts of the alerts must have been added.
+func (c *Case) AddCompared(compared []*fact.Fact) {
+	for _, original := range compared {
+		f := *original
+		f.Mentions = slices.DeleteFunc(slices.Clone(f.Mentions), func(id string) bool { return id == f.Entity || id == f.Caller })
+
+		if f.Caller == f.Entity {
+			c.assignUnnamedCall(&f)
+		}
+
+		c.Facts = append(c.Facts, &f)
+	}
+
+	c.addSharedNodes()
+
+	for _, f := range c.Facts {
+		c.addNamedDependencies(f)
+	}
+}
+
+// AddEntity adds an entity, or completes its description.
+func (c *Case) AddEntity(id string, known cause.Entity) {
+	e := c.Entities[id]
+	e.Namespace = cmp.Or(e.Namespace, known.Namespace)
+	e.IsTraced = e.IsTraced || known.IsTraced
+	e.IsUnnamed = e.IsUnnamed || known.IsUnnamed
+
+	if e.Kind == "" || e.Kind == evidence.Service {
+		e.Kind = cmp.Or(known.Kind, e.Kind)
+	}
+
+	c.Entities[id] = e
+}
+
+// AddDependency records that an entity uses another one. It ignores empty IDs.
+func (c *Case) AddDependency(user, id string) {
+	if e := c.Entities[user]; user != "" && id != "" && user != id && !slices.Contains(e.Dependencies, id) {
+		e.Dependencies = append(e.Dependencies, id)
+		c.Entities[user] = e
+	}
+}
+
+// addNamedDependencies adds the dependencies of its author that the quote of a fact names, unless they work. Package diff finds only
+// addresses, because the name of any entity would also match tables and users.
+func (c *Case) addNamedDependencies(f *fact.Fact) {
+	if f.Quote == "" {
+		return
+	}
+
+	author := cmp.Or(f.Caller, f.Entity)
+
+	for _, id := range c.Entities[author].Dependencies {
+		works := slices.ContainsFunc(c.Facts, func(w *fact.Fact) bool { return w.Symptom == fact.Working && w.Caller == author && w.Entity == id })
+
+		system, host, _ := strings.Cut(entity.ServiceName(id), "@")
+		isNamed := wordmatch.ContainsName(f.Quote, system) || host != "" && wordmatch.ContainsName(f.Quote, host)
+
+		if isNamed && !works && id != f.Entity && system != entity.ServiceName(author) && c.Entities[id].Kind != evidence.Host && !slices.Contains(f.Mentions, id) {
+			f.Mentions = append(f.Mentions, id)
+		}
+	}
+}
+
+// assignUnnamedCall gives a call whose spans name no target to the entity that the ledger charges for it, or else to the caller.
+func (c *Case) assignUnnamedCall(f *fact.Fact) {
+	for _, charge := range c.Facts {
+		if charge.Source == fact.Ledger && charge.Entity != f.Caller && entity.Identified(charge.Entity) == f.Caller {
+			f.Entity = charge.Entity
+			return
+		}
+	}
+
+	f.Caller = ""
+
+	if f.Symptom == fact.CallLatency {
+		f.Symptom = fact.SelfTime
+	} else if f.Harm > 0 {
+		f.Symptom = fact.OwnErrors
+	}
+}
+
+// addSharedNodes adds a fact for each entity whose only faulty replica runs on the node of the faulty replica of another.
+func (c *Case) addSharedNodes() {
+	byNode := map[string][]string{}
+
+	for _, f := range c.Facts {
+		node := HostOf(c.Scene, f.Confined, f.Replica)
+		if node != "" && f.IsClear() && !slices.Contains(byNode[node], f.Confined) {
+			byNode[node] = append(byNode[node], f.Confined)
+		}
+	}
+
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		ids := byNode[node]
+		if len(ids) < 2 {
+			continue
+		}
+
+		text := "The only faulty replicas of " + listNames(ids) + " run on " + node + "."
+		for _, id := range ids {
+			c.Facts = append(c.Facts, &fact.Fact{Source: fact.Spans, Symptom: fact.OneNode, Entity: id, Strength: 1, Node: node, Text: text})
+		}
+	}
+}
+
+// InstancesOf returns the instances of an entity.
+func InstancesOf(s *evidence.Snapshot, id string) []evidence.Instance {
+	for _, e := range s.Entities {
+		if e.ID == id {
+			return e.Instances
+		}
+	}
+
+	return nil
+}
+
+// HasOtherInstance reports whether a service has an instance besides the given one.
+func (c *Case) HasOtherInstance(id, instance string) bool {
+	isOther := func(i evidence.Instance) bool { return i.ID != instance }
+	return c.Entities[id].Kind == evidence.Service && slices.ContainsFunc(InstancesOf(c.Scene, id), isOther)
+}
+
+// HostOf returns the host of an instance, or "".
+func HostOf(s *evidence.Snapshot, id, instance string) string {
+	for _, i := range InstancesOf(s, id) {
+		if i.ID == instance {
+			return i.Host
+		}
+	}
+
+	return ""
+}
+
+func oneIf(condition bool) float64 {
+	if condition {
+		return 1
+	}
+
+	return 0
+}
+
+func (c *Case) hasCharges() bool {
+	return slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool { return f.Source == fact.Ledger })
+}
