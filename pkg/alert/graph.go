@@ -88,10 +88,8 @@ func newNames(p *detect.Profile, links []identity.Link) *names {
 		}
 	}
 
-	for service, owner := range p.Uses {
-		if user, used := n.senders[service], n.table.Sender(owner, "").ID(); len(n.graph[used].UsedBy) == 0 {
-			n.graph.connect(user, used)
-		}
+	for proxy, backend := range p.Backends {
+		n.graph.connect(n.senders[proxy], n.table.Sender(backend, "").ID())
 	}
 
 	return n

@@ -22,10 +22,6 @@ func (w *window) demands() map[string]*demand {
 	all := map[string]*demand{}
 
 	for _, op := range w.profile.Operations {
-		if op.Key.Class != Call || op.wider != nil {
-			continue
-		}
-
 		for callee, count := range op.Callees {
 			if all[callee] == nil {
 				all[callee] = &demand{callers: map[string]float64{}}
@@ -153,10 +149,7 @@ func (w *window) servesCallees(op *operation, demands map[string]*demand) bool {
 	}
 
 	for _, call := range op.service.operations {
-		callee := ""
-		if call.Key.Class == Call && call.wider == nil {
-			callee = call.usualCallee()
-		}
+		callee := call.usualCallee()
 
 		requests := w.profile.byKey[Operation{Class: Request, Service: callee}]
 		if callee == "" || requests == nil || demands[callee].callers[op.Key.Service] < maxShare*requests.Requests {

@@ -153,6 +153,14 @@ func (w *window) add(op *operation, s *summary.Sample) {
 	}
 }
 
+// addCallee counts the service that has answered a call, or the request of a proxy without client spans.
+func (w *window) addCallee(op *operation, s *summary.Sample) {
+	if s.Callee.Service != "" {
+		c := w.countsOf(op.widest())
+		c.callees = addCount(c.callees, s.Callee.Service, s.Count)
+	}
+}
+
 // addHarm counts a part of a sample as harmed, at all levels of an operation.
 func (w *window) addHarm(op *operation, h Harm, s *summary.Sample, count, addedSeconds float64) {
 	if count == 0 {
@@ -277,8 +285,8 @@ func (w *window) countDurations(op *operation, s *summary.Sample, owner string) 
 
 	// A proxy without client spans may report success although it could not reach its backend.
 	lacksBackend := s.Flags&summary.Origin != 0 && s.Role == summary.Call && s.Callee.Service == "" && s.Peer == summary.Peer{}
-	if lacksBackend && op.Callees[owner] > 0 {
-		usualCount, _ := countAbove(&s.Histogram, op.ByOwner[owner].geometric()/slowFactor, 0)
+	if requests := w.profile.byKey[Operation{Class: Request, Service: s.Service}]; lacksBackend && requests != nil && requests.Callees[owner] > 0 {
+		usualCount, _ := countAbove(&s.Histogram, op.timed().Total.geometric()/slowFactor, 0)
 		w.addHarm(op, Harm{Kind: Unanswered, Owner: owner}, s, s.Count-usualCount, 0)
 	}
 }
@@ -298,9 +306,7 @@ func (op *operation) compare(durations logMean, usualSeconds float64) Tally {
 		return Tally{}
 	}
 
-	for op.Total.Count < minSamples && op.wider != nil {
-		op = op.wider
-	}
+	op = op.timed()
 
 	return Tally{
 		Timed: durations.Count, Seconds: durations.Seconds,
@@ -312,10 +318,6 @@ func (op *operation) compare(durations logMean, usualSeconds float64) Tally {
 func (c *counts) addDurations(s *summary.Sample, owner string, durations logMean) {
 	c.durations.Scale = summary.Scale
 	c.durations.Merge(&s.Histogram)
-
-	if s.Callee.Service != "" {
-		c.callees = addCount(c.callees, s.Callee.Service, s.Count)
-	}
 
 	for i := range c.owners {
 		if o := &c.owners[i]; o.owner == owner {
@@ -366,6 +368,7 @@ func (w *window) countRequest(s *summary.Sample) {
 	}
 
 	w.add(op, s)
+	w.addCallee(op, s)
 	w.serviceCounts(op.service).addRequests(s)
 }
 
@@ -411,16 +414,9 @@ func (w *window) countCall(s *summary.Sample, charged map[Operation]bool) {
 	}
 
 	w.add(op, s)
+	w.addCallee(op, s)
 
-	widest := op
-	for widest.wider != nil {
-		widest = widest.wider
-	}
-
-	if s.Callee.Service != "" {
-		c := w.countsOf(widest)
-		c.callees = addCount(c.callees, s.Callee.Service, s.Count)
-	}
+	widest := op.widest()
 
 	if request := w.requestOf(s); request != nil {
 		request.calls = addCount(request.calls, widest.Key, s.Count)

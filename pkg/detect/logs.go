@@ -70,6 +70,11 @@ func (w *window) testLogs(s *service, c *serviceCounts) *Observation {
 	o := &Observation{Subject: Subject{Operation{Class: Entity, Service: s.ID}, Harm{Kind: NewErrorLog, Owner: s.ID}}, PageAfter: logPageTime}
 	o.Requests = 1
 
+	// The spans of such failures show how many requests they concern.
+	if w.End-s.LastHiddenFailure < logPageTime.Milliseconds() {
+		o.PageAfter = Never
+	}
+
 	for _, l := range c.logs {
 		if s.isRare(messageOf(l)) && len(o.Examples) < maxExamples {
 			o.Harmed = 1

@@ -35,7 +35,6 @@ func (p *Profile) Table(links []identity.Link) *identity.Table {
 
 		rows = append(rows, row)
 
-		// The callees of an entry are those of a proxy without client spans, and of any call below it.
 		if op.Key.Class != Call {
 			continue
 		}
@@ -66,16 +65,15 @@ func (o Operation) Key() summary.Key {
 	return k
 }
 
-// Uses yields each service with an owner that the healthy entries of that service have been charged to. Unlike the
-// identity table, it includes the backends of a proxy without client spans.
-func (p *Profile) Uses(yield func(service, owner string) bool) {
+// Backends yields each proxy without client spans with each of its backends. No call shows these dependencies.
+func (p *Profile) Backends(yield func(proxy, backend string) bool) {
 	for _, op := range p.Operations {
-		if op.Key.Class != Entry || op.wider != nil {
+		if op.Key.Class != Request || op.wider != nil {
 			continue
 		}
 
-		for _, owner := range slices.Sorted(maps.Keys(op.Callees)) {
-			if !yield(op.Key.Service, owner) {
+		for _, backend := range slices.Sorted(maps.Keys(op.Callees)) {
+			if !yield(op.Key.Service, backend) {
 				return
 			}
 		}

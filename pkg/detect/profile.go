@@ -46,7 +46,7 @@ type operation struct {
 	// UsualSeconds is the usualQuantile of Durations.
 	UsualSeconds float64
 
-	// Callees counts the calls that each service has answered, or the entries that it has answered for a proxy.
+	// Callees counts the calls that each service has answered, or the requests that it has answered for a proxy.
 	Callees map[string]float64
 	// Calls counts the calls of the requests, by the widest level of their operation.
 	Calls map[Operation]float64
@@ -158,6 +158,23 @@ func (p *Profile) service(id string, now int64) *service {
 // known returns the narrowest level that has healthy requests, or else the widest one.
 func (op *operation) known() *operation {
 	for op.Requests == 0 && op.wider != nil {
+		op = op.wider
+	}
+
+	return op
+}
+
+// timed returns the narrowest level that has a usual duration, or else the widest one.
+func (op *operation) timed() *operation {
+	for op.Total.Count < minSamples && op.wider != nil {
+		op = op.wider
+	}
+
+	return op
+}
+
+func (op *operation) widest() *operation {
+	for op.wider != nil {
 		op = op.wider
 	}
 

@@ -22,6 +22,8 @@ type service struct {
 	ID string
 	// First and Last are its first and last window with any signal, and LastRequest the last one with a request.
 	First, Last, LastRequest int64
+	// LastHiddenFailure is the last window in which its calls failed unusually often without failing their requests.
+	LastHiddenFailure int64
 	// Clock counts its healthy windows, without the long gaps in all telemetry. Windows is discounted like other counts.
 	Clock, Windows float64
 

@@ -1,5 +1,7 @@
 package detect
 
+import "github.com/triflow/triflow/pkg/entity"
+
 // testShares tests whether the share of the requests of an operation that have a harm has grown.
 func (w *window) testShares(watched []Subject) {
 	for _, c := range w.operations {
@@ -118,6 +120,11 @@ func (w *window) testShare(c *counts, h Harm) {
 		return
 	}
 
+	// Some libraries end each call with an error, so the error of a call that has never been seen means nothing.
+	if h.Kind == FailingWork && c.op.known().Requests < minSamples {
+		return
+	}
+
 	// A new operation is as good as its wider level.
 	usual := c.op.known().harmShare(h)
 
@@ -128,6 +135,10 @@ func (w *window) testShare(c *counts, h Harm) {
 	}
 
 	o.bernoulli(normalShare(usual, floorOf(h)))
+
+	if o.IsBad && (h.Kind == Degraded || h.Kind == FailingWork) {
+		c.op.service.LastHiddenFailure = w.End
+	}
 
 	switch h.Kind {
 	case Degraded, LostContext, LostTelemetry:
@@ -242,6 +253,11 @@ func (c *counts) testCallCount(call Operation, kind Kind) Observation {
 
 	if kind == SkippedCall && c.hasOtherCall() {
 		o.refute()
+	}
+
+	// A message that is not sent is work that is not done, whereas a call may have been replaced by a cache.
+	if kind == SkippedCall && call.Peer.Kind == entity.Queue {
+		o.PageAfter = 0
 	}
 
 	if o.IsBad {

@@ -55,20 +55,23 @@ func (g Group) Range() (start, last int64) {
 }
 
 // Lead returns the alert that says most about the fault: the first of the deciding alerts that has an owner, or else the first.
-func (g Group) Lead() *alert.Alert {
-	deciding := g.Deciding()
+func (g Group) Lead() *alert.Alert { return g.anchors()[0] }
 
-	if i := slices.IndexFunc(deciding, func(a *alert.Alert) bool { return !a.IsSymptom() }); i >= 0 {
-		return deciding[i]
+// anchors returns the deciding alerts that have an owner, or else all of them. A symptom can have two unrelated causes, so
+// it links no other owner.
+func (g Group) anchors() Group {
+	owned := slices.DeleteFunc(slices.Clone(g.Deciding()), (*alert.Alert).IsSymptom)
+	if len(owned) == 0 {
+		return g.Deciding()
 	}
 
-	return deciding[0]
+	return owned
 }
 
 // Find returns the index of the group to which an alert belongs and the reason, or -1 if it opens an incident. The groups
 // must not be empty, and must not have the alert. Among equal links, it prefers a group that pages, and then the first.
 func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason string) {
-	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameError, dependency, sameNeighborhood} {
+	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameError, dependency, sameNeighborhood, accompanies} {
 		index = -1
 
 		for i, g := range groups {
@@ -126,7 +129,7 @@ func sameParties(g Group, a *alert.Alert, _ alert.Graph) string {
 		return ""
 	}
 
-	for _, other := range g.Deciding() {
+	for _, other := range g.anchors() {
 		switch {
 		case other.OwnerID == a.OwnerID:
 			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
@@ -147,7 +150,9 @@ func mayExplain(dependency, user *alert.Alert) bool {
 
 	failsAtOnce := user.Kind == detect.Failed && user.Total.AddedSeconds < minWaitSeconds*user.Total.Harmed
 
-	return ClassOf(dependency) != detect.Slow || !failsAtOnce
+	failedBefore := user.Kind == detect.Failed && user.Start < dependency.Start-alert.Aftermath.Milliseconds()
+
+	return ClassOf(dependency) != detect.Slow || !failsAtOnce && !failedBefore
 }
 
 // sameError links the owners that begin to report one error together. Its source may have no spans.
@@ -169,11 +174,13 @@ func sameError(g Group, a *alert.Alert, _ alert.Graph) string {
 // dependency links the harm in the own code of a service with harm that began together with it in something that it uses.
 // It may wait for that without a span.
 func dependency(g Group, a *alert.Alert, graph alert.Graph) string {
-	for _, other := range g.Deciding() {
+	for _, other := range g.anchors() {
 		for _, pair := range [][2]*alert.Alert{{a, other}, {other, a}} {
 			user, used := pair[0], pair[1]
 
-			if beginTogether(a, other) && slices.Contains(graph[user.OwnerID].Uses, used.OwnerID) && mayExplain(used, user) {
+			uses := graph[user.OwnerID].Uses
+
+			if beginTogether(a, other) && (slices.Contains(uses, used.OwnerID) || slices.Contains(uses, used.ClientID)) && mayExplain(used, user) {
 				return fmt.Sprintf("%s depends on %s, and their harm began together.", nameOf(user.OwnerID), nameOf(used.OwnerID))
 			}
 		}
@@ -228,15 +235,36 @@ func sameNeighborhood(g Group, a *alert.Alert, graph alert.Graph) string {
 	return ""
 }
 
-// isSpreadingAt reports whether an alert begins with the harm of the group, or replaces that when it ends.
+// accompanies links a notice or an error log with the harm that its owner has at the same time.
+func accompanies(g Group, a *alert.Alert, _ alert.Graph) string {
+	if a.Pages() && a.Kind != detect.NewErrorLog {
+		return ""
+	}
+
+	for _, other := range g.Deciding() {
+		if other.Pages() && other.Last >= a.Start && slices.Contains(other.Parties(), a.OwnerID) {
+			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+		}
+	}
+
+	return ""
+}
+
+// isSpreadingAt reports whether an alert begins with the harm of the group, or continues that harm when it ends.
 func (g Group) isSpreadingAt(a *alert.Alert) bool {
 	start, last := g.Range()
 	aftermath := alert.Aftermath.Milliseconds()
 
-	beginsWith := start-SpreadTime.Milliseconds() <= a.Start && a.Start <= min(start+SpreadTime.Milliseconds(), last+aftermath)
-	replaces := last-aftermath <= a.Start && a.Start <= last+aftermath && a.Last > last
+	if start-SpreadTime.Milliseconds() <= a.Start && a.Start <= start+SpreadTime.Milliseconds() && a.Start < last-aftermath {
+		return true
+	}
 
-	return beginsWith || replaces
+	// New failures, and the harm of another owner, are another fault.
+	lead := g.Lead()
+	isNews := a.Pages() && !a.IsSymptom() && !lead.IsSymptom() && (a.OwnerID != lead.OwnerID || ClassOf(a) == detect.Failed)
+	isAtEnd := last-aftermath <= a.Start && a.Start <= last+aftermath
+
+	return isAtEnd && (!isNews || a.Start <= start+togetherTime.Milliseconds())
 }
 
 // ClassOf puts together the kinds of harm that an operator would call the same.

@@ -79,7 +79,10 @@ dependencyWords: [
   host, hostname, config, configuration, credentials, database, schema, table, relation, column, keyspace, index]
 # The exceptions that resolvers throw to reject a request. Spans lack their extensions.code, so they are the
 # caller's mistake unless they have one of serverFaultPhrases or timeoutPhrases.
-rejectionTypes: [graphqlerror, graphqlexception, 'graphql::executionerror']
+rejectionTypes: [
+  graphqlerror, graphqlexception, 'graphql::executionerror',
+  # The subclasses of GraphQLError in Apollo Server.
+  authenticationerror, forbiddenerror, userinputerror]
 serverFaultPhrases: [
   internal server, internal_server, internal error, unexpected error, service unavailable, service_unavailable,
   bad gateway, downstream_service_error, econnrefused, econnreset, connection refused, connection reset, fetch failed,

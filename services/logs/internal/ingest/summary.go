@@ -53,7 +53,7 @@ func (s *summarizer) add(l *line, template drain.ID) {
 	}
 
 	text := drain.Clean(l.Text)
-	key := summaryKey{resource: l.resource, template: template, outcome: outcomeOf(l.Severity), status: errorStatusIn(text)}
+	key := summaryKey{resource: l.resource, template: template, outcome: outcomeOf(l), status: errorStatusIn(text)}
 	scope := xxhash.Sum64(template[:]) ^ xxhash.Sum64String(key.status) ^ uint64(key.outcome)
 	at := l.Time
 
@@ -76,7 +76,7 @@ func (s *summarizer) add(l *line, template drain.ID) {
 
 		key.status = strings.Clone(key.status)
 		step := summary.Step{
-			Service: truncate.Valid(l.resource.ServiceID, maxServiceIDBytes), Replica: l.resource.Replica(),
+			Service: truncate.Valid(l.resource.ServiceID, maxServiceIDBytes), Replica: l.resource.Replica(), Version: l.resource.Version,
 			Name: template.String(), Status: key.status, Message: key.message,
 		}
 
@@ -87,11 +87,12 @@ func (s *summarizer) add(l *line, template drain.ID) {
 	s.sums.Observe(series, windowEnd(l.Time), 0, 1, l.trace)
 }
 
-func outcomeOf(severity int32) summary.Outcome {
+// outcomeOf returns the outcome of a record. An event with an exception, such as the crash of an app, may have no severity.
+func outcomeOf(l *line) summary.Outcome {
 	switch {
-	case severity >= severityError:
+	case l.Severity >= severityError, l.Severity == 0 && strings.Contains(l.Text, "\nexception.type="):
 		return summary.Failed
-	case severity >= severityWarn:
+	case l.Severity >= severityWarn:
 		return summary.Warning
 	}
 
