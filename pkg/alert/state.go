@@ -60,6 +60,9 @@ type test struct {
 	Healthy detect.Tally
 	Seen    int64
 
+	// RecentPause is the longest of the last pauses between harmed windows, up to minQuietTime.
+	RecentPause time.Duration
+
 	// For and PageAfter are those of the latest harmed observation.
 	For, PageAfter time.Duration
 	// StateSeverity is set for a bad state.
@@ -109,6 +112,12 @@ func (t *test) observe(o *detect.Observation, now int64) {
 	}
 
 	windows := min(max(1, o.Windows), maxWindows)
+	if o.Waited > 0 && !t.isFiring() {
+		windows = minBadWindows
+		t.Start = min(t.Start, now-o.Waited.Milliseconds())
+		t.Burst = t.Start
+	}
+
 	for i, evidence := range o.Evidence {
 		t.Evidence[i] = min(max(0, t.Evidence[i]+min(evidence, windows*windowEvidence)), detect.Threshold)
 	}
@@ -128,6 +137,7 @@ func (t *test) observe(o *detect.Observation, now int64) {
 	}
 
 	t.BadWindows += windows
+	t.RecentPause = max(min(since(t.Last, now), minQuietTime), seconds(recentKept*t.RecentPause.Seconds()))
 	t.addHarm(o, now)
 }
 
@@ -201,6 +211,8 @@ func (t *test) quietTime() time.Duration {
 	meanPause := t.Duration().Seconds() / t.BadWindows
 
 	quiet := max(minQuietTime, min(seconds(quietShare*burst.Seconds()), maxQuietTime))
+	quiet = max(quiet, holdPauses*t.RecentPause)
+
 	if !t.IsLong || t.Burst == t.Start {
 		quiet = max(quiet, seconds(quietPauses*meanPause))
 	}

@@ -32,7 +32,7 @@ func (w *window) demands() map[string]*demand {
 
 			if op.Key.Peer.Kind == entity.Queue {
 				d.messages += count
-				d.lastMessage = max(d.lastMessage, op.Last)
+				d.lastMessage = max(d.lastMessage, op.LastSuccess)
 			} else {
 				d.calls += count
 			}

@@ -3,7 +3,6 @@ package detect
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"github.com/triflow/triflow/pkg/stats/exphist"
 	"github.com/triflow/triflow/pkg/summary"
@@ -147,8 +146,11 @@ func (w *window) add(op *operation, s *summary.Sample) {
 		if isBackground {
 			c.background += s.Count
 		}
+
 		if s.Outcome >= summary.Rejected {
 			c.failed += s.Count
+		} else {
+			op.LastSuccess = w.End
 		}
 	}
 }
@@ -237,10 +239,23 @@ func (op *operation) isServed() bool {
 		return true
 	}
 
-	// A request that is rejected before it is routed has another name.
-	return op.Key.Detail != "" && slices.ContainsFunc(op.service.operations, func(other *operation) bool {
-		return other.Key.Class == Entry && other.Key.Detail == op.Key.Detail && other.Total.Count > 0
-	})
+	return op.withSamePath() != nil
+}
+
+// withSamePath returns a healthy entry with the path of another one, or nil. A request that ends before it is routed, or before
+// its backend answers, has another name.
+func (op *operation) withSamePath() *operation {
+	if op.Key.Detail == "" {
+		return nil
+	}
+
+	for _, other := range op.service.operations {
+		if other.Key.Class == Entry && other.Key.Detail == op.Key.Detail && other.Total.Count > 0 {
+			return other
+		}
+	}
+
+	return nil
 }
 
 func hasRoute(name string) bool {
@@ -260,8 +275,13 @@ func (w *window) countDurations(op *operation, s *summary.Sample, owner string) 
 		durations.LogSeconds += count * math.Log(seconds)
 	}
 
-	usual := op.usualSeconds(owner)
-	timed := op.compare(durations, usual)
+	reference := op
+	if op.usualSeconds(owner) == 0 {
+		reference = cmp.Or(op.withSamePath(), op)
+	}
+
+	usual := reference.usualSeconds(owner)
+	timed := reference.compare(durations, usual)
 
 	for level := op; level != nil; level = level.wider {
 		c := w.countsOf(level)
@@ -286,7 +306,7 @@ func (w *window) countDurations(op *operation, s *summary.Sample, owner string) 
 	// A proxy without client spans may report success although it could not reach its backend.
 	lacksBackend := s.Flags&summary.Origin != 0 && s.Role == summary.Call && s.Callee.Service == "" && s.Peer == summary.Peer{}
 	if requests := w.profile.byKey[Operation{Class: Request, Service: s.Service}]; lacksBackend && requests != nil && requests.Callees[owner] > 0 {
-		usualCount, _ := countAbove(&s.Histogram, op.timed().Total.geometric()/slowFactor, 0)
+		usualCount, _ := countAbove(&s.Histogram, reference.timed().Total.geometric()/slowFactor, 0)
 		w.addHarm(op, Harm{Kind: Unanswered, Owner: owner}, s, s.Count-usualCount, 0)
 	}
 }

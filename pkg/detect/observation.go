@@ -152,6 +152,8 @@ type Observation struct {
 	// Windows is the number of windows that the observation stands for, such as 12 for a metric with one point a minute.
 	// 0 means 1.
 	Windows float64
+	// Waited is set for the requests that end after a hang. The observation then stands for all windows of that time.
+	Waited time.Duration
 	Tally
 	Examples []Example
 	// Time is the window of the examples. It differs from the judged window if they are late, or their clock is wrong. It

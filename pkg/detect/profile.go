@@ -26,8 +26,8 @@ type Profile struct {
 // operation holds the healthy counts of an Operation.
 type operation struct {
 	Key Operation
-	// First and Last are its first and last window, healthy or not.
-	First, Last int64
+	// First and Last are its first and last window, healthy or not, and LastSuccess the last one in which it worked.
+	First, Last, LastSuccess int64
 
 	Requests float64
 	Harmed   map[Harm]float64

@@ -1,6 +1,10 @@
 package detect
 
-import "github.com/triflow/triflow/pkg/entity"
+import (
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+)
 
 // testShares tests whether the share of the requests of an operation that have a harm has grown.
 func (w *window) testShares(watched []Subject) {
@@ -135,6 +139,11 @@ func (w *window) testShare(c *counts, h Harm) {
 	}
 
 	o.bernoulli(normalShare(usual, floorOf(h)))
+
+	// Requests that have hung end together, as when a lock is released. Their harm began many windows earlier.
+	if wait := ratio(o.AddedSeconds, o.Harmed); h.Variant == Stalled && o.Harmed >= max(minReleased, o.Requests/2) && wait >= minHangSeconds {
+		o.Waited = time.Duration(wait * float64(time.Second))
+	}
 
 	if o.IsBad && (h.Kind == Degraded || h.Kind == FailingWork) {
 		c.op.service.LastHiddenFailure = w.End

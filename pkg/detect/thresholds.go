@@ -54,6 +54,9 @@ const (
 	slowMarginSeconds  = 0.05
 	stallFactor        = 10
 	stallMarginSeconds = 0.5
+	// minReleased stalled requests in one window, with a mean wait of minHangSeconds, are the end of a hang.
+	minReleased    = 8
+	minHangSeconds = 25
 	// backgroundMarginSeconds is added to each margin for a job or a message, because no user waits for it.
 	backgroundMarginSeconds = 1
 )

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/alert"
@@ -71,7 +72,7 @@ func (g Group) anchors() Group {
 // Find returns the index of the group to which an alert belongs and the reason, or -1 if it opens an incident. The groups
 // must not be empty, and must not have the alert. Among equal links, it prefers a group that pages, and then the first.
 func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason string) {
-	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameError, dependency, sameNeighborhood, accompanies} {
+	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameError, sameRequests, dependency, sameNeighborhood, accompanies} {
 		index = -1
 
 		for i, g := range groups {
@@ -157,14 +158,38 @@ func mayExplain(dependency, user *alert.Alert) bool {
 
 // sameError links the owners that begin to report one error together. Its source may have no spans.
 func sameError(g Group, a *alert.Alert, _ alert.Graph) string {
-	// minLength excludes the messages that say only that something has failed.
-	const minLength = 40
+	// minLength excludes the messages that say only that something has failed. The calls of one client need only the same
+	// innermost error, which is at the end.
+	const minLength, endLength = 40, 20
 
 	message := errorOf(a)
 
-	for _, other := range g.Deciding() {
-		if len(message) >= minLength && errorOf(other) == message && beginTogether(a, other) && mayShareScope(a.OwnerID, other.OwnerID) {
-			return fmt.Sprintf("%s and %s began to report the same error together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
+	for _, other := range g.anchors() {
+		theirs := errorOf(other)
+		if len(message) < minLength || !beginTogether(a, other) || !mayShareScope(a.OwnerID, other.OwnerID) {
+			continue
+		}
+
+		if theirs == message || a.ClientID != "" && a.ClientID == other.ClientID && strings.HasSuffix(fullErrorOf(other), endOf(fullErrorOf(a), endLength)) {
+			return fmt.Sprintf("%s and %s began to have the same error together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
+		}
+	}
+
+	return ""
+}
+
+// sameRequests links failures that continue in the same requests, but are charged to another owner without an error of its
+// own. That happens when the spans of the first owner are lost.
+func sameRequests(g Group, a *alert.Alert, _ alert.Graph) string {
+	if a.Kind != detect.Failed || errorOf(a) != "" {
+		return ""
+	}
+
+	for _, other := range g.anchors() {
+		continues := (time.Duration(a.Start-other.Last) * time.Millisecond).Abs() <= alert.Aftermath && other.Last < a.Last
+
+		if continues && other.Kind == a.Kind && other.Operation == a.Operation && a.Start > other.Start+togetherTime.Milliseconds() {
+			return "The same requests continue to fail."
 		}
 	}
 
@@ -197,13 +222,20 @@ func beginTogether(a, b *alert.Alert) bool {
 func errorOf(a *alert.Alert) string {
 	const length = 60
 
-	errors := a.Errors()
-	if len(errors) == 0 {
-		return ""
+	message := fullErrorOf(a)
+
+	return message[:min(length, len(message))]
+}
+
+func fullErrorOf(a *alert.Alert) string {
+	if errors := a.Errors(); len(errors) > 0 {
+		return errors[0].Template
 	}
 
-	return errors[0].Template[:min(length, len(errors[0].Template))]
+	return ""
 }
+
+func endOf(text string, length int) string { return text[max(0, len(text)-length):] }
 
 // sameNeighborhood links harm that charges nobody with the harm near it.
 func sameNeighborhood(g Group, a *alert.Alert, graph alert.Graph) string {
@@ -255,7 +287,7 @@ func (g Group) isSpreadingAt(a *alert.Alert) bool {
 	start, last := g.Range()
 	aftermath := alert.Aftermath.Milliseconds()
 
-	if start-SpreadTime.Milliseconds() <= a.Start && a.Start <= start+SpreadTime.Milliseconds() && a.Start < last-aftermath {
+	if start-SpreadTime.Milliseconds() <= a.Last && a.Start <= start+SpreadTime.Milliseconds() && a.Start < last-aftermath {
 		return true
 	}
 
