@@ -33,6 +33,8 @@ type Example struct {
 	// Keys has Fact.Key of the facts that a correction ties to the cause. IncidentID is then set too.
 	Keys       []string `json:"keys,omitempty"`
 	IncidentID string   `json:"incidentId,omitempty"`
+	// Sizes has Fact.Size for some of Keys.
+	Sizes map[string]float64 `json:"sizes,omitempty"`
 	// OtherKeys has Fact.Key of the other facts that the corrected incident has shown.
 	OtherKeys []string `json:"otherKeys,omitempty"`
 }
@@ -214,7 +216,7 @@ func (fs *facts) controlOf(c *Candidate) *fact.Fact {
 
 	for _, f := range fs.Facts {
 		// A slow replica may only share its host with the cause.
-		hasHealthyPeer := f.Confined == c.Entity && f.Harm > 0 && !f.BlamesOther() && (f.Version != "" || !f.IsDelay())
+		hasHealthyPeer := f.Confined == c.Entity && !f.IsSequential && f.Harm > 0 && !f.BlamesOther() && (f.Version != "" || !f.IsDelay())
 		reachesOthers := isPlain && f.Symptom == fact.Working && f.Entity != c.Entity && slices.Contains(callers, f.Caller)
 
 		if f.IsClear() && (hasHealthyPeer || reachesOthers) {

@@ -324,6 +324,29 @@ func TestLatestCorrectionOfAFactApplies(t *testing.T) {
 	assert.Equal(t, "orders", firstOf(t, in, Model{Examples: []Example{correction("db", "a", "b")}}).Entity, "half of the facts")
 }
 
+func TestCorrectionNeedsANotableFactOfSimilarSize(t *testing.T) {
+	correction := Example{Entity: "cache", Kind: knowledge.Disk, Keys: []string{"db is slow"}, Sizes: map[string]float64{"db is slow": 0.42}, IncidentID: "i1"}
+
+	for name, test := range map[string]struct {
+		addedSeconds float64
+		isMinor      bool
+		want         string
+	}{
+		"the same fault": {addedSeconds: 0.3, want: "cache"},
+		"far smaller":    {addedSeconds: 0.008, want: "orders"},
+		"far larger":     {addedSeconds: 10, want: "orders"},
+		"not notable":    {addedSeconds: 0.3, isMinor: true, want: "orders"},
+	} {
+		slow := newFact(fact.Spans, fact.CallLatency, "db", 2, from("search"))
+		slow.Key = "db is slow"
+		slow.Size = test.addedSeconds
+		slow.IsMinor = test.isMinor
+
+		in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100), slow)
+		assert.Equal(t, test.want, firstOf(t, in, Model{Examples: []Example{correction}}).Entity, name)
+	}
+}
+
 func TestCorrectionDoesNotApplyIfItsCauseHasNewFailedCalls(t *testing.T) {
 	withKey := func(key string) func(*fact.Fact) { return func(f *fact.Fact) { f.Key = key } }
 

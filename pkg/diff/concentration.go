@@ -2,6 +2,8 @@ package diff
 
 import (
 	"fmt"
+	"math"
+	"math/bits"
 
 	"github.com/triflow/triflow/pkg/identity"
 )
@@ -15,6 +17,8 @@ type concentration struct {
 	// entity has the version or the replica. It is nil for an address whose replica is unknown.
 	entity           *identity.Entity
 	version, replica string
+	// isSequential is true if the others did their work before or after the harm.
+	isSequential bool
 }
 
 // concentration finds the address, version or replica that has nearly all of the harm although others do the same
@@ -63,6 +67,7 @@ func (c *comparison) concentration(harmed, all []*row, harmOf func(*row) float64
 
 		if top != "" && byValue[top] >= dominantShare*harm && surprise(otherHarm, expected) <= -minSurprise {
 			found := column.locate(filter(harmed, func(r *row) bool { return column.valueOf(r) == top })[0])
+			found.isSequential = !overlapInTime(harmed, all, func(r *row) bool { return column.valueOf(r) != top })
 			found.sentence = fmt.Sprintf(" %.0f of them %s %s; other %s have %.0f of %.0f.", byValue[top], column.phrase, top, column.others, otherHarm, otherSpans)
 
 			return found
@@ -70,6 +75,30 @@ func (c *comparison) concentration(harmed, all []*row, harmOf func(*row) float64
 	}
 
 	return concentration{}
+}
+
+// overlapInTime reports whether some controls among all rows have worked between the first and the last slot of the harmed rows.
+// Within a slot, the order of spans is unknown.
+func overlapInTime(harmed, all []*row, isControl func(*row) bool) bool {
+	// minSlots excludes the requests that a stopping process finishes.
+	const minSlots = 2
+
+	var harmedSlots, controlSlots uint64
+
+	for _, r := range harmed {
+		if !isControl(r) {
+			harmedSlots |= r.Slots
+		}
+	}
+
+	for _, r := range filter(all, isControl) {
+		controlSlots |= r.Slots
+	}
+
+	afterFirst := uint64(math.MaxUint64) << (bits.TrailingZeros64(harmedSlots) + 1)
+	beforeLast := uint64(math.MaxUint64) >> (bits.LeadingZeros64(harmedSlots) + 1)
+
+	return bits.OnesCount64(controlSlots&afterFirst&beforeLast) >= minSlots
 }
 
 func sendingVersion(r *row) concentration { return concentration{entity: r.sender, version: r.Version} }

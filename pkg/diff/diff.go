@@ -108,6 +108,19 @@ type Fact struct {
 // Figure is a measurement. Total is the number of spans among which it was made, or 0.
 type Figure struct{ Value, Total float64 }
 
+// Size returns the added seconds of a slow step, or the share of the spans that fail, from the figures of a fact. It returns 0 for
+// other kinds, whose figures depend on the length of the period.
+func Size(kind Kind, figure, baseline Figure) float64 {
+	switch kind {
+	case KindTime:
+		return max(0, figure.Value-baseline.Value)
+	case KindFailure:
+		return ratio(figure.Value, figure.Total)
+	default:
+		return 0
+	}
+}
+
 // Source locates the telemetry of a fact.
 type Source struct {
 	Service, SpanName, Template, Metric string

@@ -504,3 +504,23 @@ func TestFactsOfOtherRoutesComeLast(t *testing.T) {
 	require.Equal(t, own, all[:len(all)-1])
 	require.Contains(t, all[len(own)].Text, "Outside the harmed routes: 60 of 60 calls from web to postgresql@db (UPDATE) fail")
 }
+
+func TestControlsMustWorkDuringTheHarm(t *testing.T) {
+	const harmedSlots = 0b0011111100
+
+	for name, test := range map[string]struct {
+		controlSlots uint64
+		want         bool
+	}{
+		"side by side":         {controlSlots: 0b1111111111, want: true},
+		"replaced":             {controlSlots: 0b0000000111},
+		"finishes its work":    {controlSlots: 0b0000001111},
+		"replaced and back in": {controlSlots: 0b1110000111},
+	} {
+		harmed := &row{Row: &summary.Row{Counts: summary.Counts{Slots: harmedSlots}}}
+		control := &row{Row: &summary.Row{Counts: summary.Counts{Slots: test.controlSlots}}}
+
+		got := overlapInTime([]*row{harmed}, []*row{harmed, control}, func(r *row) bool { return r == control })
+		require.Equal(t, test.want, got, name)
+	}
+}

@@ -38,6 +38,8 @@ type Symptom struct {
 	// Version and Replica are set if the symptom is confined to them, while others do the same work. They belong to Confined.
 	Version, Replica string
 	Confined         *identity.Entity
+	// IsSequential is true if those others did not work at the time of the symptom.
+	IsSequential bool
 	// Versions lists the versions of Entity that have a relevant part of the symptom.
 	Versions []string
 	Metric   *Metric
@@ -190,6 +192,7 @@ func (s *Symptom) locate(harmed []*row, figures Step, c concentration) {
 	s.Confined = c.entity
 	s.Version = c.version
 	s.Replica = c.replica
+	s.IsSequential = c.isSequential
 
 	if s.Caller != nil {
 		return

@@ -44,7 +44,8 @@ func (c *Case) AddChanges(fault evidence.Range, lastHarm evidence.Time, precisio
 
 		// An attempted fix also coincides with the harm.
 		first := faultyDeployBefore(c.changes, next)
-		isFix := first != nil && strength < 1 && next.Time.Sub(fault.Start).Abs() >= first.Time.Sub(fault.Start).Abs()
+		isRollback := first != nil && next.Version == first.Previous && next.Time >= fault.Start
+		isFix := isRollback || first != nil && strength < 1 && next.Time.Sub(fault.Start).Abs() >= first.Time.Sub(fault.Start).Abs()
 
 		switch {
 		case isFix && c.continuesOn(next, first, lastHarm):
@@ -122,7 +123,10 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 		case onlyInVersion:
 			return fmt.Sprintf("Only version %s of %s has the harm, while other versions do the same work.", next.Version, name), 1
 		case inAllVersions:
-			return fmt.Sprintf("The harm does not depend on whether a replica of %s runs version %s.", name, next.Version), 0
+			// The restored version has the rest of the harm, such as a backlog.
+			if !c.endsWithRollbackOf(next, fault, lastHarm) {
+				return fmt.Sprintf("The harm does not depend on whether a replica of %s runs version %s.", name, next.Version), 0
+			}
 		}
 	}
 
@@ -169,7 +173,7 @@ func (c *Case) compareVersions(deploy evidence.Change, fault evidence.Range) ver
 
 	for _, f := range harms {
 		switch {
-		case f.Confined == deploy.Entity && f.Version == deploy.Version:
+		case f.Confined == deploy.Entity && f.Version == deploy.Version && !f.IsSequential:
 			return onlyInVersion
 		case f.Entity == deploy.Entity && len(f.Versions) > 1 && slices.Contains(f.Versions, deploy.Previous):
 			return inAllVersions
@@ -191,6 +195,14 @@ func (c *Case) compareVersions(deploy evidence.Change, fault evidence.Range) ver
 	}
 
 	return notCompared
+}
+
+// endsWithRollbackOf reports whether a deploy was undone during a fault, and the harm has not outlasted that for long.
+func (c *Case) endsWithRollbackOf(deploy evidence.Change, fault evidence.Range, lastHarm evidence.Time) bool {
+	return slices.ContainsFunc(c.Scene.Changes, func(later evidence.Change) bool {
+		isRollback := later.Kind == evidence.Deploy && later.Entity == deploy.Entity && later.Version == deploy.Previous
+		return isRollback && later.Time > max(deploy.Time, fault.Start) && lastHarm.Sub(later.Time) <= evidence.Smoothing
+	})
 }
 
 // hasRecoveredWith reports whether the version of a deploy served requests long after the end of the harm, without

@@ -53,6 +53,9 @@ type Fact struct {
 	Text string `json:"text"`
 	// Key is the same for this fact in other incidents. It may be empty.
 	Key string `json:"key,omitempty"`
+	// Size is the result of diff.Size, and IsMinor is true unless package diff finds the fact notable.
+	Size    float64 `json:"size,omitempty"`
+	IsMinor bool    `json:"isMinor,omitempty"`
 
 	// Quote is an error or a log line, and Mentions lists the other entities whose addresses it has.
 	Quote    string   `json:"quote,omitempty"`
@@ -63,6 +66,8 @@ type Fact struct {
 	Confined string `json:"confined,omitempty"`
 	Version  string `json:"version,omitempty"`
 	Replica  string `json:"replica,omitempty"`
+	// IsSequential is true if those others did not work at the time of the symptom, and so are no control.
+	IsSequential bool `json:"isSequential,omitempty"`
 	// Versions lists the versions of Entity that have a relevant part of the symptom.
 	Versions []string `json:"versions,omitempty"`
 	// IsGuessed is true if the symptom rests on a metric whose meaning was inferred from its name.

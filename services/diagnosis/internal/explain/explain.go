@@ -4,13 +4,18 @@ package explain
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -62,7 +67,7 @@ func (e *Explainer) Explain(ctx context.Context, req Request) (*Result, error) {
 		return nil, err
 	}
 
-	return &Result{Diagnosis: explain.Explain(i, compared, s, e.withKnowledge(req.Model)), Scene: s}, nil
+	return &Result{Diagnosis: explain.Explain(i, compared, s, e.complete(ctx, req.Model, compared)), Scene: s}, nil
 }
 
 // ExplainRange ranks the facts of a range for which no alert has fired. services has names or IDs, and may be empty.
@@ -72,10 +77,36 @@ func (e *Explainer) ExplainRange(ctx context.Context, r evidence.Range, services
 		return nil, err
 	}
 
-	return &Result{Diagnosis: explain.Range(compared, s, e.withKnowledge(m)), Scene: s}, nil
+	return &Result{Diagnosis: explain.Range(compared, s, e.complete(ctx, m, compared)), Scene: s}, nil
 }
 
-func (e *Explainer) withKnowledge(m cause.Model) cause.Model {
+// complete adds the knowledge base to a model, and the sizes of the corrected facts that a comparison has too.
+func (e *Explainer) complete(ctx context.Context, m cause.Model, compared *explain.Comparison) cause.Model {
 	m.Knowledge = cmp.Or(m.Knowledge, e.deps.Knowledge)
+	m.Examples = slices.Clone(m.Examples)
+
+	for n, example := range m.Examples {
+		if !slices.ContainsFunc(compared.Facts, func(f *fact.Fact) bool { return slices.Contains(example.Keys, f.Key) }) {
+			continue
+		}
+
+		// Without its incident, a correction has no sizes, and only needs a notable fact.
+		if record, err := e.deps.Store.Get(tenant.FromContext(ctx), example.IncidentID); err == nil {
+			m.Examples[n].Sizes = sizesOf(record.GetIncident().GetDifference())
+		}
+	}
+
 	return m
+}
+
+// sizesOf returns the size of the most important fact with each key.
+func sizesOf(d *diagnosisv1.Difference) map[string]float64 {
+	figure := func(f *diagnosisv1.Figure) diff.Figure { return diff.Figure{Value: f.GetValue(), Total: f.GetTotal()} }
+	sizes := map[string]float64{}
+
+	for _, f := range slices.Backward(d.GetFacts()) {
+		sizes[f.GetKey()] = diff.Size(diff.Kind(f.GetKind()), figure(f.GetFigure()), figure(f.GetBaselineFigure()))
+	}
+
+	return sizes
 }
