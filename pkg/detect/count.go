@@ -439,6 +439,7 @@ func (w *window) countCall(s *summary.Sample, charged map[Operation]bool) {
 	widest := op.widest()
 
 	if request := w.requestOf(s); request != nil {
+		request.calls = addCount(request.calls, Operation{}, s.Count)
 		request.calls = addCount(request.calls, widest.Key, s.Count)
 	}
 

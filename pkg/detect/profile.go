@@ -48,7 +48,7 @@ type operation struct {
 
 	// Callees counts the calls that each service has answered, or the requests that it has answered for a proxy.
 	Callees map[string]float64
-	// Calls counts the calls of the requests, by the widest level of their operation.
+	// Calls counts the calls of the requests, by the widest level of their operation. The zero key has all of them.
 	Calls map[Operation]float64
 
 	// wider is nil at the widest level.

@@ -222,10 +222,14 @@ func (w *window) testServices(watched []Subject) {
 func nameOf(id string) string { return entity.ServiceName(id) }
 
 func statementOfCalls(request, call Operation, perRequest, usual float64) string {
-	target := "to " + nameOf(call.Peer.ID)
-	if call.Peer.ID == "" {
-		target = cmp.Or(call.Name, "to "+call.Peer.Address)
+	calls := "calls"
+
+	switch {
+	case call.Peer.ID != "":
+		calls += " to " + nameOf(call.Peer.ID)
+	case call != Operation{}:
+		calls += " of " + cmp.Or(call.Name, call.Peer.Address)
 	}
 
-	return fmt.Sprintf("Requests to %s (%s) make %.2g calls %s each, instead of %.2g.", nameOf(request.Service), request.Name, perRequest, target, usual)
+	return fmt.Sprintf("Requests to %s (%s) make %.3g %s each, instead of %.3g.", nameOf(request.Service), request.Name, perRequest, calls, usual)
 }

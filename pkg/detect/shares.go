@@ -138,7 +138,14 @@ func (w *window) testShare(c *counts, h Harm) {
 		o.Windows = c.sinceLast
 	}
 
-	o.bernoulli(normalShare(usual, floorOf(h)))
+	floor := floorOf(h)
+
+	// Drift moves the tail only of the owners that usually have the time.
+	if timed := c.op.timed(); floor == slowFloor && h.Kind == Slow && timed.Total.Count >= minCallRequests {
+		floor = max(2*stallFloor, slowFloor*timed.ByOwner[h.Owner].Count/timed.Total.Count)
+	}
+
+	o.bernoulli(normalShare(usual, floor))
 
 	// Requests that have hung end together, as when a lock is released. Their harm began many windows earlier.
 	if wait := ratio(o.AddedSeconds, o.Harmed); h.Variant == Stalled && o.Harmed >= max(minReleased, o.Requests/2) && wait >= minHangSeconds {
@@ -220,13 +227,18 @@ func (w *window) testCallCounts(watched []Subject) {
 			continue
 		}
 
-		for _, call := range op.usualCalls() {
-			for _, kind := range []Kind{MoreCalls, SkippedCall} {
-				if o := c.testCallCount(call, kind); o.IsBad || isWatched[o.Subject] {
-					w.observe(&o)
-				}
+		report := func(o Observation) {
+			if o.IsBad || isWatched[o.Subject] {
+				w.observe(&o)
 			}
 		}
+
+		for _, call := range op.usualCalls() {
+			report(c.testCallCount(call, MoreCalls))
+			report(c.testCallCount(call, SkippedCall))
+		}
+
+		report(c.testCallCount(Operation{}, MoreCalls))
 	}
 }
 
@@ -244,10 +256,14 @@ func (op *operation) usualCalls() (calls []Operation) {
 	return calls
 }
 
+// testCallCount tests the calls to one target or, if call is zero, all calls.
 func (c *counts) testCallCount(call Operation, kind Kind) Observation {
 	op := c.op
-	perRequest := op.Calls[call] / op.Requests
-	count, expected := max(0, countOf(c.calls, call)), perRequest*c.requests
+	count, usual := countOf(c.calls, call), op.Calls[call]
+
+	perRequest := max(usualShare, usual/op.Requests)
+	expected := perRequest * c.requests
+	count = max(0, count)
 
 	o := Observation{For: noticeTime, PageAfter: Never}
 	o.Subject = Subject{op.Key, Harm{Kind: kind, Owner: op.Key.Service, Variant: call.Peer.ID + call.Name}}
@@ -257,7 +273,7 @@ func (c *counts) testCallCount(call Operation, kind Kind) Observation {
 	if kind == MoreCalls {
 		o.poisson(count, tolerance*expected, callFactor*expected, max(1, perRequest)*burstiness)
 	} else {
-		o.poisson(count, expected/tolerance, expected/callFactor/callFactor, max(1, perRequest))
+		o.poisson(count, expected/tolerance, expected/callFactor/callFactor/tolerance, max(1, perRequest))
 	}
 
 	if kind == SkippedCall && c.hasOtherCall() {

@@ -118,11 +118,11 @@ const (
 // Notices.
 const (
 	// noticeTime is the time for which a change without harm must last.
-	noticeTime = time.Minute
+	noticeTime = 45 * time.Second
 	// chronicTime is the time for which an operation must have failed from its start. A starting system fails for a while.
 	chronicTime = 2 * time.Minute
 	// callFactor is the factor by which the calls per request must grow or shrink.
-	callFactor = 8
+	callFactor = 5
 	// rareLogShare is the share of healthy windows below which a warning or an error is rare.
 	rareLogShare = 0.03
 	// logPageTime is the time for which rare errors must be logged before they page, because a restart logs errors too.

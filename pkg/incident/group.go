@@ -56,12 +56,12 @@ func (g Group) Range() (start, last int64) {
 }
 
 // Lead returns the alert that says most about the fault: the first of the deciding alerts that has an owner, or else the first.
-func (g Group) Lead() *alert.Alert { return g.anchors()[0] }
+func (g Group) Lead() *alert.Alert { return g.Deciding().anchors()[0] }
 
-// anchors returns the deciding alerts that have an owner, or else all of them. A symptom can have two unrelated causes, so
-// it links no other owner.
+// anchors returns the alerts that have an owner, or else the deciding ones. A symptom can have two unrelated causes, so it
+// links no other owner.
 func (g Group) anchors() Group {
-	owned := slices.DeleteFunc(slices.Clone(g.Deciding()), (*alert.Alert).IsSymptom)
+	owned := slices.DeleteFunc(slices.Clone(g), (*alert.Alert).IsSymptom)
 	if len(owned) == 0 {
 		return g.Deciding()
 	}
@@ -158,7 +158,7 @@ func mayExplain(dependency, user *alert.Alert) bool {
 
 // sameError links the owners that begin to report one error together. Its source may have no spans.
 func sameError(g Group, a *alert.Alert, _ alert.Graph) string {
-	// minLength excludes the messages that say only that something has failed. The calls of one client need only the same
+	// minLength excludes the messages that say only that something has failed. The requests of one service need only the same
 	// innermost error, which is at the end.
 	const minLength, endLength = 40, 20
 
@@ -170,7 +170,9 @@ func sameError(g Group, a *alert.Alert, _ alert.Graph) string {
 			continue
 		}
 
-		if theirs == message || a.ClientID != "" && a.ClientID == other.ClientID && strings.HasSuffix(fullErrorOf(other), endOf(fullErrorOf(a), endLength)) {
+		hasSameUser := a.ServiceID == other.ServiceID || a.ClientID != "" && a.ClientID == other.ClientID
+
+		if theirs == message || hasSameUser && strings.HasSuffix(fullErrorOf(other), endOf(fullErrorOf(a), endLength)) {
 			return fmt.Sprintf("%s and %s began to have the same error together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
 		}
 	}
