@@ -1,0 +1,127 @@
+package incident
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/detect"
+)
+
+// maxOwners limits the parts of a chart.
+const maxOwners = 5
+
+// Chart shows the mean latency of a slow operation, and otherwise the share of its requests that is harmed.
+type Chart struct {
+	// Unit is "s" or "1".
+	Title, Unit string
+	// Usual is the value that the profile expects.
+	Usual  float64
+	Points []ChartPoint
+}
+
+// ChartPoint is the value of the time up to Time, in Unix milliseconds.
+type ChartPoint struct {
+	Time  int64
+	Value float64
+	// Owners has the parts of Value that are charged to each entity, without zeros.
+	Owners map[string]float64
+}
+
+// Chart returns the chart of the worst harm, or nil if no request shows it.
+func (i Impact) Chart() *Chart {
+	worst := i.Worst
+	if !worst.CountsRequests() || len(worst.Main.Points) == 0 {
+		return nil
+	}
+
+	owners := i.byOwner()
+	slices.SortStableFunc(owners, func(a, b *Harm) int { return cmp.Compare(b.Total.Excess(), a.Total.Excess()) })
+
+	chart := &Chart{Title: worst.Title(), Unit: worst.Unit(), Usual: worst.Usual()}
+
+	for _, p := range worst.Main.Points {
+		value, ok := worst.Value(p.Tally)
+		if !ok {
+			continue
+		}
+
+		point := ChartPoint{Time: p.Time, Value: value, Owners: map[string]float64{}}
+
+		for _, h := range owners[:min(len(owners), maxOwners)] {
+			part := h.chargedAt(p.Time)
+			if part <= 0 {
+				continue
+			}
+
+			// The latency includes the parts of all owners.
+			if h != worst && h.Kind != detect.Slow {
+				point.Value = min(1, point.Value+part)
+			}
+
+			point.Owners[h.OwnerID] = min(part, point.Value)
+		}
+
+		chart.Points = append(chart.Points, point)
+	}
+
+	return chart
+}
+
+// chargedAt returns the part of the value at a time that is charged to the owner.
+func (h *Harm) chargedAt(at int64) float64 {
+	points := h.Main.Points
+
+	i, isExact := slices.BinarySearchFunc(points, at, func(p alert.Point, at int64) int { return cmp.Compare(p.Time, at) })
+
+	switch {
+	case i == len(points), i == 0 && !isExact:
+		return 0
+	case h.Kind == detect.Slow:
+		return points[i].AddedSeconds / max(1, points[i].Timed)
+	}
+
+	return points[i].Share()
+}
+
+// Title names the series of the harm, as in "web (POST /checkout): errors".
+func (h *Harm) Title() string {
+	switch {
+	case h.Kind == detect.Slow:
+		return h.Name() + ": latency"
+	case h.Kind == detect.Failed:
+		return h.Name() + ": errors"
+	}
+
+	return h.Name() + ": " + strings.ReplaceAll(string(h.Kind), "_", " ")
+}
+
+// Unit returns the UCUM unit of Value.
+func (h *Harm) Unit() string {
+	if h.Kind == detect.Slow {
+		return "s"
+	}
+
+	return "1"
+}
+
+// Value returns the value of the series of the harm for some requests. It returns false if there are none.
+func (h *Harm) Value(t detect.Tally) (float64, bool) {
+	if h.Kind != detect.Slow {
+		return t.Share(), t.Requests > 0
+	}
+	if t.Timed <= 0 {
+		return 0, false
+	}
+
+	return t.Seconds / t.Timed, true
+}
+
+// Usual returns the value that the profile expects.
+func (h *Harm) Usual() float64 {
+	t := h.Main.Total
+	usual, _ := h.Value(detect.Tally{Requests: t.Requests, Harmed: t.Expected, Timed: t.Timed, Seconds: t.UsualSeconds})
+
+	return usual
+}
