@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
@@ -23,6 +24,8 @@ import (
 const (
 	// SpreadInterval is the time after a message in which further alerts are collected for the next one.
 	SpreadInterval = 40 * time.Second
+	// LateDelay is the delay of detection from which a message is marked as late.
+	LateDelay = time.Minute
 	// causeInterval is the time between a message and the report of another cause. It doubles with each such
 	// report, up to maxDoublings times.
 	causeInterval = 10 * time.Second
@@ -168,6 +171,11 @@ func reasonToWithhold(i *diagnosisv1.Incident, a *diagnosisv1.IncidentAlert) str
 // Send appends the messages that are due at a time to an incident, and marks the alerts that they name. If flush is true,
 // no later call is expected, so nothing waits. It returns the decision that remains.
 func Send(i *diagnosisv1.Incident, now time.Time, flush bool) Decision {
+	return SendLate(i, now, flush, 0)
+}
+
+// SendLate is like Send for a time that Triflow has reached with a delay. From LateDelay on, the messages state it.
+func SendLate(i *diagnosisv1.Incident, now time.Time, flush bool, delay time.Duration) Decision {
 	if last := newLog(i).last.GetTime().AsTime(); last.After(now) {
 		now = last
 	}
@@ -178,18 +186,22 @@ func Send(i *diagnosisv1.Incident, now time.Time, flush bool) Decision {
 			return d
 		}
 
-		i.Messages = append(i.Messages, newMessage(i, d.Kind, now))
+		i.Messages = append(i.Messages, newMessage(i, d.Kind, now, delay))
 		trim(i)
 	}
 }
 
-func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, now time.Time) *diagnosisv1.IncidentMessage {
+func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, now time.Time, delay time.Duration) *diagnosisv1.IncidentMessage {
 	sent, cause := newLog(i), playbook.CauseOf(i)
 
 	m := &diagnosisv1.IncidentMessage{
 		Sequence: Last(i).GetSequence() + 1, Time: timestamppb.New(now), Kind: kind, Severity: i.GetSeverity(), Title: i.GetTitle(),
 		Verdict: i.GetVerdict(), ServiceId: cause.GetServiceId(), FaultType: cause.GetFaultType(), HasCohort: hasCohort(i), UndoTime: undoTime(i),
 	}
+	if delay >= LateDelay {
+		m.Delay = durationpb.New(delay.Round(time.Second))
+	}
+
 	if kind == Lowered {
 		m.Severity = rules.Weigh(sent.severity, i.GetImportance())
 	}

@@ -55,6 +55,8 @@ type Event struct {
 	NewAlerts []string `json:"newAlerts,omitempty"`
 	// Errors is as in diagnosisv1.IncidentMessage.
 	Errors []string `json:"errors,omitempty"`
+	// DelaySeconds is set if the event is late, because Triflow was that far behind its telemetry.
+	DelaySeconds int64 `json:"delaySeconds,omitempty"`
 	// Opinion is set for the type SecondOpinion.
 	Opinion Opinion `json:"secondOpinion,omitzero"`
 	// Condition is set in the events about Triflow itself.
@@ -322,6 +324,7 @@ func Clip(s string) string {
 func ForMessage(m *diagnosisv1.IncidentMessage, in Incident) Event {
 	e := Event{Type: Type("incident." + incidentreport.EnumWord(m.GetKind())), Incident: in, NewAlerts: m.GetAlerts(), Errors: m.GetErrors()}
 	e.Incident.Title = Clip(m.GetTitle())
+	e.DelaySeconds = m.GetDelay().GetSeconds()
 
 	if m.GetAnswer() != nil && e.Type == SecondOpinion {
 		e.Opinion = summarizeAnswer(m.GetAnswer())

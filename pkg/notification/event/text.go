@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/incidentreport"
@@ -154,6 +155,7 @@ func (m Message) Details() []string {
 	}
 
 	lines := []string{
+		labeled("Late", m.lateness()),
 		labeled("Reopened", in.ReopenReason),
 		labeled("Revert undone", in.UndoneRevert),
 	}
@@ -193,6 +195,15 @@ func (m Message) Details() []string {
 
 	lines = append(lines, labeled("Alerts", strings.Join(in.Alerts, "; ")), labeled("Acknowledged by", in.AcknowledgedBy))
 	return nonEmpty(lines...)
+}
+
+// lateness says why the event is late, or returns "".
+func (m Message) lateness() string {
+	if m.DelaySeconds == 0 {
+		return ""
+	}
+
+	return fmt.Sprintf("Triflow was %v behind its telemetry.", time.Duration(m.DelaySeconds)*time.Second)
 }
 
 // diagnosis describes the cause with its verdict, without repeating the headline.
@@ -294,6 +305,7 @@ func (m Message) Update() string {
 	}
 
 	parts = append(parts, labeled("New alerts", strings.Join(m.NewAlerts, "; ")), labeled("Error", strings.Join(errors, "; ")))
+	parts = append(parts, labeled("Late", m.lateness()))
 
 	return strings.Join(nonEmpty(parts...), Separator)
 }
