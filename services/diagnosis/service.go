@@ -13,7 +13,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/membudget"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -25,7 +24,9 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
+	"github.com/triflow/triflow/services/diagnosis/internal/follow"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
@@ -59,6 +60,7 @@ type Deps struct {
 type Stores struct {
 	collect.Clients
 	Increments anomalyv1.SeriesServiceClient
+	Loops      evidencev1.AlertEvidenceServiceClient
 }
 
 // NewStores returns the clients for the given connections.
@@ -68,14 +70,22 @@ func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
 		Logs: evidencev1.NewLogEvidenceServiceClient(logs), Templates: logsv1.NewLogsServiceClient(logs),
 	}
 
-	return Stores{Clients: clients, Increments: anomalyv1.NewSeriesServiceClient(anomaly)}
+	return Stores{Clients: clients, Increments: anomalyv1.NewSeriesServiceClient(anomaly), Loops: evidencev1.NewAlertEvidenceServiceClient(anomaly)}
+}
+
+// incidentMonitor keeps the incidents up to date.
+type incidentMonitor interface {
+	api.Monitor
+	Run(context.Context)
+	Step(context.Context) bool
+	ObserveIdleTime() (metric.Registration, error)
 }
 
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
 	store       *store.Store
 	checkpoints *checkpoint.Store
-	monitor     *monitor.Monitor
+	monitor     incidentMonitor
 	server      api.Server
 	diagnoser   *alerts.Diagnoser
 	opinions    *opinions.Requester
@@ -142,15 +152,22 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Facts: reader, Knowledge: base, Files: files,
 	})
 
-	explain := cfg.explain
-	if explain == nil {
-		explain = (*rca.Detection).Explain
+	var m incidentMonitor
+
+	if cfg.Loop {
+		explainer := explain.New(explain.Deps{Clients: deps.Stores.Clients, Facts: reader, Store: db, Knowledge: base})
+
+		m, err = follow.New(follow.Deps{
+			Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Loops: deps.Stores.Loops, Series: deps.Stores.Series, Anomaly: deps.Anomaly,
+			Explainer: explainer, Facts: reader, Store: db, Knowledge: base, Files: files, InputEnd: deps.InputEnd,
+		})
+	} else {
+		m, err = monitor.New(monitor.Deps{
+			Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Facts: reader, Store: db, Checkpoints: checkpoints,
+			Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd, Explain: cfg.explainer(),
+		})
 	}
 
-	m, err := monitor.New(monitor.Deps{
-		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Facts: reader, Store: db, Checkpoints: checkpoints,
-		Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd, Explain: explain,
-	})
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}

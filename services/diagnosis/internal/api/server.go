@@ -26,7 +26,6 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
-	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
@@ -41,13 +40,26 @@ const (
 	recentlyResolved = 24 * time.Hour
 )
 
+// Monitor is the component that keeps the incidents up to date. It is implemented by follow.Follower.
+type Monitor interface {
+	AnalyzedTime(tenant string) time.Time
+	AnalyzedUntil(tenant string) (evidence.Time, bool)
+	Delay() time.Duration
+	IdleTime(tenant string) time.Duration
+	ShortestIdleTime() time.Duration
+	Invalidate(tenant string, t evidence.Time)
+	Announce(ctx context.Context, before, after *diagnosisv1.Incident)
+	// ServiceStates returns the states of the services of the context's tenant. open has its open incidents, latest first.
+	ServiceStates(ctx context.Context, open []*diagnosisv1.IncidentRecord) ([]*diagnosisv1.ServiceState, error)
+}
+
 // Deps holds the server's dependencies.
 type Deps struct {
 	Now       func() time.Time
 	Source    *source.Source
 	Facts     *facts.Reader
 	Store     *store.Store
-	Monitor   *monitor.Monitor
+	Monitor   Monitor
 	Opinions  *opinions.Requester
 	Anomaly   anomalies.Client
 	Metrics   MetricClient
@@ -211,17 +223,17 @@ func writeError(err error) error {
 }
 
 func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListServiceStatesRequest) (*diagnosisv1.ListServiceStatesResponse, error) {
-	name := tenant.FromContext(ctx)
-	assessment, err := srv.Monitor.Health(name)
+	records, err := srv.Store.Select(tenant.FromContext(ctx), maxPage, isOpen)
+	if err != nil {
+		return nil, status.Error(codes.Internal, err.Error())
+	}
+
+	states, err := srv.Monitor.ServiceStates(ctx, records)
 	if err != nil {
 		return nil, rpc.Unavailable(time.Second, err.Error())
 	}
 
-	records, err := srv.Store.Select(name, maxPage, isOpen)
-	if err != nil {
-		return nil, status.Error(codes.Internal, err.Error())
-	}
-	return &diagnosisv1.ListServiceStatesResponse{States: assessment.States(records)}, nil
+	return &diagnosisv1.ListServiceStatesResponse{States: states}, nil
 }
 
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {

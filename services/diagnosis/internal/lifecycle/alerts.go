@@ -121,7 +121,7 @@ func (c *errorCounts) prevailing() (errors []alert.Error) {
 // loadGroup returns the alerts of a record.
 func loadGroup(record *diagnosisv1.IncidentRecord) *group.Incident {
 	i := record.GetIncident()
-	g := &group.Incident{Dismissed: evidence.Time(record.GetManualEnd()), IsKept: hasUserInput(record)}
+	g := &group.Incident{Dismissed: evidence.Time(record.GetManualEnd()), IsKept: HasUserInput(record)}
 
 	if !report.IsOpen(i) {
 		g.Resolved = cmp.Or(evidence.Time(record.GetResolveTime()), max(fault(record).End, timeOf(dispatch.Last(i).GetTime())))

@@ -34,25 +34,12 @@ func CanReplay(record *diagnosisv1.IncidentRecord, written evidence.Range, s *ev
 
 // isSeen reports whether a notification or a user's action may refer to an incident.
 func isSeen(record *diagnosisv1.IncidentRecord) bool {
-	return record.GetIncident().GetLive() || hasUserInput(record)
-}
-
-func hasUserInput(record *diagnosisv1.IncidentRecord) bool {
-	i := record.GetIncident()
-
-	return i.GetAcknowledgement() != nil || len(i.GetNotes()) > 0 || isPinned(record)
-}
-
-// isPinned reports whether a user or a remediation has acted on the diagnosis of an incident.
-func isPinned(record *diagnosisv1.IncidentRecord) bool {
-	isReviewed := record.GetIncident().GetFeedback() != nil || record.GetIncident().GetDisposition() != nil
-
-	return isReviewed || record.GetManualEnd() != 0 || len(record.GetRemediations()) > 0
+	return record.GetIncident().GetLive() || HasUserInput(record)
 }
 
 // isExplainable reports whether the pass may replace the diagnosis of an incident.
 func (st *step) isExplainable(old *diagnosisv1.IncidentRecord) bool {
-	return !isPinned(old) && st.coversStart(old) && hasSupport(st.Snapshot, old.GetSupport())
+	return !IsPinned(old) && st.coversStart(old) && hasSupport(st.Snapshot, old.GetSupport())
 }
 
 func (st *step) coversStart(old *diagnosisv1.IncidentRecord) bool {

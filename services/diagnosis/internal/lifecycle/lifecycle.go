@@ -65,21 +65,6 @@ type Pass struct {
 	Rules   rules.List
 }
 
-// Update is a change to one incident. Old is nil for a new incident, and New for one that is removed.
-type Update struct {
-	Old, New *diagnosisv1.IncidentRecord
-	// Diagnosed is true if the diagnosis of New comes from this pass.
-	Diagnosed bool
-}
-
-// ID returns the ID of the incident.
-func (u Update) ID() string {
-	if u.New != nil {
-		return u.New.GetIncident().GetId()
-	}
-	return u.Old.GetIncident().GetId()
-}
-
 // step holds the state of one call to Step.
 type step struct {
 	Pass
@@ -205,7 +190,7 @@ func (st *step) follow(old *diagnosisv1.IncidentRecord, g *group.Incident) {
 	}
 
 	u.Old = old
-	st.addUndos(u.New)
+	AddUndos(u.New, st.Snapshot.Edits)
 	st.put(u, g)
 }
 
@@ -231,7 +216,7 @@ func setPartOf(record, other *diagnosisv1.IncidentRecord) {
 
 	report.Warn(i, "The harm of this incident is now explained as a part of incident "+other.GetIncident().GetId()+".")
 
-	if !isPinned(record) {
+	if !IsPinned(record) {
 		i.Verdict = diagnosisv1.Verdict_VERDICT_INCONCLUSIVE
 	}
 }
@@ -315,4 +300,43 @@ func (st *step) predecessor(next *diagnosisv1.IncidentRecord) (best *diagnosisv1
 // isTaken reports whether any incident of the tenant has an ID.
 func (st *step) isTaken(id string) bool {
 	return slices.Contains(st.IDs, id) || slices.ContainsFunc(st.updates, func(u Update) bool { return u.ID() == id })
+}
+
+// linkUndone moves each new incident that follows the undo of a remediation into the incident of that remediation.
+func (st *step) linkUndone() {
+	for _, added := range st.grouping.Incidents[len(st.Stored):] {
+		n := slices.IndexFunc(st.Stored, func(old *diagnosisv1.IncidentRecord) bool { return st.recursIn(old, added) })
+		if n < 0 {
+			continue
+		}
+
+		for _, m := range added.Members {
+			m.Link = "the harm has returned after the remediation was undone"
+		}
+
+		g := st.grouping.Incidents[n]
+		g.Members = append(g.Members, added.Members...)
+		added.Members = nil
+
+		if g.IsOpen() {
+			g.Resolved = 0
+		}
+	}
+
+	st.grouping.Explain(st.explain)
+}
+
+// recursIn reports whether some alerts are the return of the harm of an incident, after its remediation was undone.
+func (st *step) recursIn(old *diagnosisv1.IncidentRecord, added *group.Incident) bool {
+	found := st.grouping.Findings[added]
+
+	if found == nil {
+		return false
+	}
+
+	hasKey := slices.ContainsFunc(loadGroup(old).Members, func(own *group.Member) bool {
+		return slices.ContainsFunc(added.Members, func(m *group.Member) bool { return own.Key == m.Key })
+	})
+
+	return FollowsUndo(old, report.Diagnosis(st.Snapshot, found.Diagnosis), hasKey)
 }

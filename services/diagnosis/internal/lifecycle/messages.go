@@ -20,6 +20,8 @@ type Policy struct {
 	Mutes      []*diagnosisv1.Mute
 	// Now is the wall-clock time.
 	Now time.Time
+	// Delay is the time by which detection is behind the telemetry.
+	Delay time.Duration
 }
 
 // public returns an incident as receivers get it. Mutes do not apply to a replay.
@@ -44,7 +46,7 @@ func (p Policy) NeedsFacts(record *diagnosisv1.IncidentRecord) bool {
 // in dispatch.Send. It returns the time at which the next message is due, or 0.
 func (p Policy) Dispatch(record *diagnosisv1.IncidentRecord, at evidence.Time, flush bool) (due evidence.Time) {
 	public := p.public(record)
-	next := dispatch.Send(public, at.UTC(), flush)
+	next := dispatch.SendLate(public, at.UTC(), flush, p.Delay)
 
 	i := record.GetIncident()
 	if dispatch.Last(public).GetSequence() != dispatch.Last(i).GetSequence() {

@@ -104,10 +104,6 @@ func hasSupport(s *evidence.Snapshot, earlier *diagnosisv1.IncidentRecord_Suppor
 	return 2*now.GetPoints() >= earlier.GetPoints() && keepsSpans && keepsLogs
 }
 
-func fault(record *diagnosisv1.IncidentRecord) evidence.Range {
-	return report.Fault(record.GetIncident())
-}
-
 func shareCause(a, b *diagnosisv1.IncidentRecord) bool {
 	return report.SameEntity(a.GetIncident(), b.GetIncident())
 }

@@ -1,12 +1,12 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/group"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -43,61 +43,9 @@ func undoesRemediationOf(record *diagnosisv1.IncidentRecord, edit *diagnosisv1.C
 	return slices.ContainsFunc(report.RemediationTimes(record.GetIncident()), func(t time.Time) bool { return t.Sub(written).Abs() <= maxWriteDelay })
 }
 
-// linkUndone moves each new incident that follows the undo of a remediation into the incident of that remediation.
-func (st *step) linkUndone() {
-	for _, added := range st.grouping.Incidents[len(st.Stored):] {
-		n := slices.IndexFunc(st.Stored, func(old *diagnosisv1.IncidentRecord) bool { return st.recursIn(old, added) })
-		if n < 0 {
-			continue
-		}
-
-		for _, m := range added.Members {
-			m.Link = "the harm has returned after the remediation was undone"
-		}
-
-		g := st.grouping.Incidents[n]
-		g.Members = append(g.Members, added.Members...)
-		added.Members = nil
-
-		if g.IsOpen() {
-			g.Resolved = 0
-		}
-	}
-
-	st.grouping.Explain(st.explain)
-}
-
-// recursIn reports whether some alerts are the return of the harm of an incident, after its remediation was undone.
-func (st *step) recursIn(old *diagnosisv1.IncidentRecord, added *group.Incident) bool {
-	found := st.grouping.Findings[added]
-
-	// An incident that a user has closed would hide the harm.
-	if found == nil || len(old.GetRemediations()) == 0 || old.GetManualEnd() != 0 || old.GetIncident().GetDisposition() != nil {
-		return false
-	}
-
-	hasKey := slices.ContainsFunc(loadGroup(old).Members, func(own *group.Member) bool {
-		return slices.ContainsFunc(added.Members, func(m *group.Member) bool { return own.Key == m.Key })
-	})
-
-	for _, c := range report.Diagnosis(st.Snapshot, found.Diagnosis).GetChanges() {
-		if !c.GetImplicated() && !hasKey {
-			continue
-		}
-
-		for _, e := range incidentreport.Edits(c) {
-			if undoesRemediationOf(old, e) && timeOf(e.GetTime()) < found.Window.Fault.End {
-				return true
-			}
-		}
-	}
-
-	return false
-}
-
-// addUndos adds each undo in the snapshot to a record, and the first edit that supersedes it. Alerts do not
+// AddUndos adds each undo among some edits to a record, and the first edit that supersedes it. Alerts do not
 // suffice, because the harm may not return until a pod starts.
-func (st *step) addUndos(record *diagnosisv1.IncidentRecord) {
+func AddUndos(record *diagnosisv1.IncidentRecord, edits []evidence.Edit) {
 	if len(record.GetRemediations()) == 0 {
 		return
 	}
@@ -105,8 +53,8 @@ func (st *step) addUndos(record *diagnosisv1.IncidentRecord) {
 	i := record.GetIncident()
 	undo := incidentreport.UndoneRevert(i)
 
-	for n := range st.Snapshot.Edits {
-		e := &st.Snapshot.Edits[n]
+	for n := range edits {
+		e := &edits[n]
 
 		isSameObject := undo != nil && e.Object == incidentreport.Object(undo.GetObject())
 		if !report.IsUndo(e.Edit) && !isSameObject {
@@ -121,4 +69,29 @@ func (st *step) addUndos(record *diagnosisv1.IncidentRecord) {
 			report.AddEditAfterUndo(i, edit)
 		}
 	}
+}
+
+// FollowsUndo reports whether the harm of a later diagnosis has returned because an edit has undone a remediation of an
+// incident. Unless hasSameHarm is true, the diagnosis must implicate that edit.
+func FollowsUndo(record *diagnosisv1.IncidentRecord, later *diagnosisv1.Incident, hasSameHarm bool) bool {
+	// An incident that a user has closed would hide the harm.
+	if len(record.GetRemediations()) == 0 || record.GetManualEnd() != 0 || record.GetIncident().GetDisposition() != nil {
+		return false
+	}
+
+	end := cmp.Or(later.GetEndTime(), later.GetLastTime()).AsTime()
+
+	for _, c := range later.GetChanges() {
+		if !c.GetImplicated() && !hasSameHarm {
+			continue
+		}
+
+		for _, e := range incidentreport.Edits(c) {
+			if undoesRemediationOf(record, e) && e.GetTime().AsTime().Before(end) {
+				return true
+			}
+		}
+	}
+
+	return false
 }

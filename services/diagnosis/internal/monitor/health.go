@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -169,4 +171,10 @@ func mostProbable(h result.Health) diagnosisv1.HealthState {
 		return diagnosisv1.HealthState_HEALTH_STATE_HEALTHY
 	}
 	return diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN
+}
+
+// ServiceStates implements api.Monitor.
+func (m *Monitor) ServiceStates(ctx context.Context, open []*diagnosisv1.IncidentRecord) ([]*diagnosisv1.ServiceState, error) {
+	assessment, err := m.Health(tenant.FromContext(ctx))
+	return assessment.States(open), err
 }

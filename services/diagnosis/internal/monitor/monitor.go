@@ -28,6 +28,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/diagnosis/internal/announce"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
@@ -74,10 +75,11 @@ type Deps struct {
 // Monitor maintains incidents. Calls to Step and Run must be serialized; the other methods are safe
 // for concurrent use.
 type Monitor struct {
-	deps                  Deps
-	started               time.Time
-	transitions, failures metric.Int64Counter
-	duration              metric.Float64Histogram
+	*announce.Announcer
+	deps     Deps
+	started  time.Time
+	failures metric.Int64Counter
+	duration metric.Float64Histogram
 
 	cursor   uint64
 	saved    []byte // the last checkpoint
@@ -143,9 +145,9 @@ func New(deps Deps) (*Monitor, error) {
 	inst := instrument.NewSet(deps.Meter, "triflow.diagnosis.")
 	m := &Monitor{
 		deps: deps, started: deps.Now(), schedule: schedule.New(collect.SettleTime), tenants: map[string]*tenantState{},
-		transitions: inst.Counter("incidents", "{incident}", "Incidents opened or resolved."),
-		failures:    inst.Counter("polls.failed", "{poll}", "Polls that failed to update incidents."),
-		duration:    inst.FloatHistogram("analysis.duration", "s", "Time to read and analyze one range of a tenant.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
+		Announcer: announce.New(deps.Log, inst),
+		failures:  inst.Counter("polls.failed", "{poll}", "Polls that failed to update incidents."),
+		duration:  inst.FloatHistogram("analysis.duration", "s", "Time to read and analyze one range of a tenant.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
 	}
 	return m, errors.Join(inst.Err(), m.restore())
 }

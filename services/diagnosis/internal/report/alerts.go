@@ -8,17 +8,11 @@ import (
 
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/incident"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // maxWithheld limits the withheld messages in a timeline.
 const maxWithheld = 50
-
-// Severity converts a severity.
-func Severity(s incident.Severity) diagnosisv1.Severity {
-	return enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", s)
-}
 
 // Operation returns the name of an operation as an incident stores it.
 func Operation(name string) string { return text(name) }
@@ -47,7 +41,7 @@ func SetOwnAlerts(record *diagnosisv1.IncidentRecord, alerts []*diagnosisv1.Inci
 	var events []*diagnosisv1.TimelineEvent
 
 	for _, link := range slices.Sorted(maps.Keys(byLink)) {
-		description := fmt.Sprintf("Linked because %s: %s", link, strings.Join(incidentreport.AlertNames(byLink[link]), "; "))
+		description := fmt.Sprintf("Linked because %s: %s", strings.TrimSuffix(link, "."), strings.Join(incidentreport.AlertNames(byLink[link]), "; "))
 		events = append(events, &diagnosisv1.TimelineEvent{Time: byLink[link][0].GetStartTime(), Kind: linked, Description: description})
 	}
 

@@ -7,10 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -94,120 +91,6 @@ func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
 
 // windowsPerPoint returns the number of adjacent windows that a chart averages.
 func windowsPerPoint(faultWindows int) int { return max(1, (faultWindows+faultPoints-1)/faultPoints) }
-
-// impactChart returns the chart of the harm of an incident, or nil.
-func impactChart(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Chart {
-	harm := in.Impact.Series
-	if harm == nil {
-		harm = symptomSeries(s, in)
-	}
-	if harm == nil {
-		return nil
-	}
-
-	v := newConverter(s, evidence.Range{Start: in.Window.Fault.Start, End: in.Window.Fault.End.Add(recoveryTime)})
-
-	out := v.chart(harm)
-	if out == nil {
-		return nil
-	}
-
-	if worst := in.Impact.Worst; worst != nil && in.Impact.Series != nil {
-		v.addOwners(out, worst.SeriesByOwner())
-
-		if worst.Normal != nil {
-			v.setUsual(out, harm, worst)
-			return out
-		}
-	}
-
-	var sum, n float64
-	for _, p := range out.GetPoints() {
-		if in.Window.InBaseline(evidence.TimeOf(p.GetTime().AsTime())) {
-			sum += p.GetValue()
-			n++
-		}
-	}
-	if n > 0 {
-		out.Baseline = proto.Float64(sum / n)
-	}
-	return out
-}
-
-// addOwners adds the largest parts of a chart to its points. Each part has the times of the chart's series.
-func (v converter) addOwners(chart *diagnosisv1.Chart, parts map[string]*evidence.Series) {
-	sums := map[string]float64{}
-	for id, part := range parts {
-		from, to := part.Bounds(v.fault)
-		for _, value := range part.Values[from:to] {
-			sums[id] += value
-		}
-	}
-
-	owners := slices.Sorted(maps.Keys(parts))
-	slices.SortStableFunc(owners, func(a, b string) int { return cmp.Compare(sums[b], sums[a]) })
-
-	for _, id := range owners[:min(len(owners), maxOwners)] {
-		for i, p := range v.chart(parts[id]).GetPoints() {
-			if p.GetValue() <= 0 {
-				continue
-			}
-
-			point := chart.GetPoints()[i]
-			if point.GetOwners() == nil {
-				point.Owners = map[string]float64{}
-			}
-
-			point.Owners[id] = p.GetValue()
-		}
-	}
-}
-
-// symptomSeries returns a series that shows an incident without harmed requests: the main evidence for
-// its cause, or the rate of the telemetry that was lost. It may return nil.
-func symptomSeries(s *evidence.Snapshot, in rca.Incident) *evidence.Series {
-	if len(in.Diagnosis.Causes) > 0 {
-		for _, o := range in.Diagnosis.Causes[0].Evidence {
-			if o.Series != nil {
-				return o.Series
-			}
-		}
-	}
-
-	for i, items := range s.Series {
-		if in.TelemetryLost && items.Signal == evidence.Items && slices.Contains(in.Impact.Entities, items.Entity) {
-			return &s.Series[i]
-		}
-	}
-	return nil
-}
-
-// ContinueChart adds the later points of the impact chart of found to that of i, if both show the same
-// series. It keeps the usual range and the earlier points, which the snapshot of a long incident no longer has.
-func ContinueChart(i, found *diagnosisv1.Incident) {
-	chart, later := i.GetImpact().GetChart(), found.GetImpact().GetChart()
-	if chart == nil || chart.GetTitle() != later.GetTitle() {
-		return
-	}
-
-	for _, p := range later.GetPoints() {
-		if p.GetTime().AsTime().After(chart.GetPoints()[len(chart.GetPoints())-1].GetTime().AsTime()) {
-			chart.Points = append(chart.Points, p)
-		}
-	}
-	// Removing the point with the closest neighbors keeps both ends and evens out the spacing.
-	for len(chart.GetPoints()) > baselinePoints+faultPoints {
-		points, closest := chart.GetPoints(), 1
-		span := func(n int) time.Duration { return points[n+1].GetTime().AsTime().Sub(points[n-1].GetTime().AsTime()) }
-		for n := 2; n < len(points)-1; n++ {
-			if span(n) < span(closest) {
-				closest = n
-			}
-		}
-
-		chart.Points = slices.Delete(points, closest, closest+1)
-	}
-}
 
 func chartTitle(s *evidence.Series) string {
 	subject := entity.ServiceName(s.Entity)

@@ -14,15 +14,11 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/errorgroup"
 )
 
-const (
-	maxErrorGroups = 10
-	// minSampledErrors is the number of errors below which a share is chance.
-	minSampledErrors = 5
-	// recentErrors is the last part of an incident, in which a new error has a share of its own.
-	recentErrors = time.Minute
-	// maxNamedOperations limits the other harmed operations that are named.
-	maxNamedOperations = 3
-)
+// recentErrors is the last part of an incident, in which a new error has a share of its own.
+const recentErrors = time.Minute
+
+// maxNamedOperations limits the other harmed operations that are named.
+const maxNamedOperations = 3
 
 // sampledError is the error of a span in which a failure originates.
 type sampledError struct {
@@ -66,19 +62,12 @@ func errorGroups(s *evidence.Snapshot, in rca.Incident) []*diagnosisv1.ErrorGrou
 	for _, pattern := range slices.Sorted(maps.Keys(counts)) {
 		groups = append(groups, &diagnosisv1.ErrorGroup{
 			Pattern: pattern, Typical: errorgroup.Covers(pattern, typical) || strings.Contains(typical, pattern),
-			Share: max(shareOf(counts[pattern], len(sampled)), shareOf(recentCounts[pattern], recent)),
+			Share: max(errorShare(float64(counts[pattern]), float64(len(sampled))), errorShare(float64(recentCounts[pattern]), float64(recent))),
 		})
 	}
 
 	slices.SortStableFunc(groups, func(a, b *diagnosisv1.ErrorGroup) int { return cmp.Compare(b.GetShare(), a.GetShare()) })
 	return groups[:min(len(groups), maxErrorGroups)]
-}
-
-func shareOf(count, total int) float64 {
-	if count < minSampledErrors {
-		return 0
-	}
-	return float64(count) / float64(total)
 }
 
 // sampleErrors returns the errors of the failed spans of an entity, or of the calls to it, that have no failed child.

@@ -41,6 +41,11 @@ func MuteOf(i *diagnosisv1.Incident, mutes []*diagnosisv1.Mute, now time.Time) (
 	return found
 }
 
+// IsMuted reports whether an active mute matches an entity. resource may be nil.
+func IsMuted(id string, resource *diagnosisv1.IncidentRecord_Resource, mutes []*diagnosisv1.Mute, now time.Time) bool {
+	return findMute(mutes, id, location{namespace: resource.GetNamespace()}, now) != nil
+}
+
 // location has the Kubernetes namespace and the environment of an incident. Either may be empty.
 type location struct{ namespace, environment string }
 

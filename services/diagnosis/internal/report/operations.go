@@ -1,49 +1,14 @@
 package report
 
 import (
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
-
-// Record converts an incident, and adds the operations and resources to which rules apply.
-func Record(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.IncidentRecord {
-	record := &diagnosisv1.IncidentRecord{Incident: Incident(s, in), Resources: map[string]*diagnosisv1.IncidentRecord_Resource{}}
-
-	for _, op := range in.Harmed() {
-		addOperation(record, &diagnosisv1.HarmedOperation{
-			ServiceId: op.Entity, Operation: text(op.Name), Summary: text(op.Summary),
-			Severity: Severity(op.Severity),
-		})
-	}
-
-	// A user may name any entity as the cause.
-	for _, e := range s.Entities {
-		if e.Namespace != "" || e.Criticality != "" {
-			record.Resources[e.ID] = &diagnosisv1.IncidentRecord_Resource{Namespace: e.Namespace, Criticality: e.Criticality}
-		}
-	}
-	return record
-}
-
-// AddOperations adds the operations and resources of another record to a record.
-func AddOperations(record, other *diagnosisv1.IncidentRecord) {
-	for _, op := range other.GetOperations() {
-		addOperation(record, op)
-	}
-
-	if record.GetResources() == nil {
-		record.Resources = map[string]*diagnosisv1.IncidentRecord_Resource{}
-	}
-
-	maps.Copy(record.GetResources(), other.GetResources())
-}
 
 // addOperation keeps the most severe harm of each operation.
 func addOperation(record *diagnosisv1.IncidentRecord, op *diagnosisv1.HarmedOperation) {
@@ -70,4 +35,17 @@ func Graded(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
 		i.Impact.Summary = op.GetSummary() + " " + i.GetImpact().GetSummary()
 	}
 	return i
+}
+
+// addResources adds the attributes of all entities, because a user may name any entity as the cause.
+func addResources(record *diagnosisv1.IncidentRecord, s *evidence.Snapshot) {
+	if record.GetResources() == nil {
+		record.Resources = map[string]*diagnosisv1.IncidentRecord_Resource{}
+	}
+
+	for _, e := range s.Entities {
+		if e.Namespace != "" || e.Criticality != "" {
+			record.Resources[e.ID] = &diagnosisv1.IncidentRecord_Resource{Namespace: e.Namespace, Criticality: e.Criticality}
+		}
+	}
 }

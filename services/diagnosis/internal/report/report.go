@@ -1,13 +1,11 @@
-// Package report converts the results of package rca to API messages.
+// Package report converts alerts and their explanation to API messages.
 package report
 
 import (
 	"cmp"
-	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -17,12 +15,8 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/trace/statement"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -43,45 +37,8 @@ func IsUnexplained(i *diagnosisv1.Incident) bool {
 	return FirstCause(i) == nil && strings.HasPrefix(i.GetTitle(), unexplainedPrefix)
 }
 
-// Incident converts an incident. Its ID is derived from the start and the first cause.
-func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
-	out, fault := Diagnosis(s, in.Diagnosis), in.Window.Fault
-	out.Id = id.New(fault.Start.UTC(), crc32.ChecksumIEEE([]byte(FirstCause(out).GetServiceId())))
-	out.StartTime = timestamp(fault.Start)
-	out.Severity = Severity(in.Severity)
-	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
-	out.Impact.Chart = impactChart(s, in)
-	out.Impact.OtherOperations = text(otherOperations(s, in))
-	out.Impact.Errors = errorGroups(s, in)
-	setWorstOperation(out.GetImpact(), s, in)
-
-	for _, id := range in.Impact.Entities {
-		if s.DropTime(id, fault) > 0 {
-			out.Warnings = append(out.Warnings, "The SDK of "+entity.ServiceName(id)+" dropped spans, so more requests may be affected than were counted.")
-		}
-	}
-
-	if c := FirstCause(out); c != nil {
-		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
-	} else {
-		setServices(out, in.Impact.Entities)
-		out.Title = cmp.Or(in.Diagnosis.Title, text(in.Title), unexplainedPrefix+entity.ServiceName(in.Episodes[0].Entity))
-	}
-	if in.TelemetryLost {
-		out.TelemetryLost = true
-		out.Title = "Triflow is blind: no telemetry from " + truncate.Valid(strings.Join(out.GetServices(), ", "), maxListBytes)
-		out.Impact.Summary = "No failed requests were observed. Check the Collector and the exporters, and that the processes are running."
-	}
-	setLocation(out, s)
-	out.Timeline = timeline(in)
-	out.Chronic = in.Chronic
-	out.Adopted = in.Adopted
-	SetEnd(out, fault.End, in.Ongoing)
-	return out
-}
-
 // Diagnosis converts a diagnosis, without its concurrent faults.
-func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
+func Diagnosis(s *evidence.Snapshot, d result.Diagnosis) *diagnosisv1.Incident {
 	fault := d.Window.Fault
 	out := &diagnosisv1.Incident{Title: "No symptoms found", StartTime: timestamp(fault.Start), EndTime: timestamp(fault.End), Warnings: slices.Clone(s.Warnings)}
 	out.Verdict = enumValue[diagnosisv1.Verdict](diagnosisv1.Verdict_value, "VERDICT_", d.Verdict)
@@ -205,7 +162,7 @@ func hotspot(h *result.Hotspot) *diagnosisv1.Hotspot {
 	return out
 }
 
-func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
+func (v converter) cause(c result.Cause) *diagnosisv1.Cause {
 	// Clients look up and route by the service, which an unidentified dependency is not.
 	service := entity.Identified(c.Entity)
 	out := &diagnosisv1.Cause{
@@ -273,60 +230,6 @@ func setServices(i *diagnosisv1.Incident, ids []string) {
 	}
 
 	i.Services = slices.Sorted(maps.Keys(names))
-}
-
-// setWorstOperation sets the fields of an impact that describe its worst operation.
-func setWorstOperation(impact *diagnosisv1.Impact, s *evidence.Snapshot, in rca.Incident) {
-	if worst := in.Impact.Worst; worst != nil {
-		impact.ServiceId = worst.Entry.Entity
-		impact.Harm = string(worst.Kind)
-
-		if worst.Kind == harm.Slow && worst.Requests > 0 {
-			impact.Delay = durationpb.New(time.Duration(worst.AddedSeconds / worst.Requests * float64(time.Second)))
-		}
-	}
-
-	series := in.Impact.Series
-	if series == nil {
-		return
-	}
-
-	impact.Operation = text(cmp.Or(series.Operation, entity.ServiceName(series.Entity)))
-	if series.Signal != evidence.Errors {
-		return
-	}
-
-	// The summary states the same count.
-	if worst := in.Impact.Worst; worst != nil {
-		if failures, ok := worst.AllFailures(); ok {
-			impact.FailureRatio = failures / worst.Requests
-			return
-		}
-	}
-
-	for _, e := range in.Episodes {
-		isSameOperation := e.Entity == series.Entity && e.Operation == series.Operation
-		if isSameOperation && e.Harm == string(harm.Failed) {
-			impact.FailureRatio = max(impact.GetFailureRatio(), failureRatio(s, e))
-		}
-	}
-}
-
-// failureRatio returns the share of the requests of an episode that failed, or 0 if the ledger has none.
-func failureRatio(s *evidence.Snapshot, e incident.Episode) float64 {
-	var failed, requests float64
-	for i := range s.Entries {
-		entry := &s.Entries[i]
-		if entry.Entity == e.Entity && entry.Operation == e.Operation {
-			failed += entry.Sum(harm.Column(entry, harm.Failed, harm.AllCharges(entry)), e.Range)
-			requests += entry.Sum(entry.Requests, e.Range)
-		}
-	}
-
-	if requests == 0 {
-		return 0
-	}
-	return min(failed/requests, 1)
 }
 
 // setLocation sets the environment, namespace and cluster of i to those of its first cause, or else to
@@ -427,4 +330,11 @@ func errorText(s string) string { return text(statement.MaskIn(s)) }
 // text prepares a quotation of telemetry for an incident, which notifications send to other systems.
 func text(s string) string {
 	return truncate.Valid(redact.Telemetry(s), maxTextBytes)
+}
+
+// setTelemetryLost describes an incident whose services send no telemetry.
+func setTelemetryLost(i *diagnosisv1.Incident) {
+	i.TelemetryLost = true
+	i.Title = "Triflow is blind: no telemetry from " + truncate.Valid(strings.Join(i.GetServices(), ", "), maxListBytes)
+	i.Impact.Summary = "No failed requests were observed. Check the Collector and the exporters, and that the processes are running."
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/auth"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -55,40 +55,27 @@ func DescribeChange(c *diagnosisv1.Change) string {
 	return description
 }
 
-// timeline returns the unsorted events that follow from the telemetry, except for the end.
-func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
-	start := in.Window.Fault.Start
-	events := []*diagnosisv1.TimelineEvent{event(start, started, "The incident began")}
+func startEvent(start evidence.Time) *diagnosisv1.TimelineEvent {
+	return event(start, started, "The incident began")
+}
 
+// changeEvents returns the events of the changes that are implicated, or follow the start of an incident.
+func changeEvents(changes []result.Change, start evidence.Time) (events []*diagnosisv1.TimelineEvent) {
 	listed := map[string]*diagnosisv1.TimelineEvent{}
-	for _, c := range in.Diagnosis.Changes {
+
+	for _, c := range changes {
 		description := DescribeChange(change(c))
 		if (c.Implicated || c.Time >= start) && listed[description] == nil {
 			listed[description] = event(c.Time, changed, description)
 			events = append(events, listed[description])
 		}
+
 		// A deploy that is both reported and found in telemetry has one event.
 		if e := listed[description]; c.Actor != "" && e.GetDescription() == description {
 			e.Description += ", reported by " + auth.ShortName(c.Actor)
 		}
 	}
 
-	seen := map[string]bool{}
-	for _, e := range in.Episodes {
-		if seen[e.Entity] || len(seen) == maxEventsPerKind {
-			continue
-		}
-
-		seen[e.Entity] = true
-		description := "Symptom in " + entity.ServiceName(e.Entity) + ": " + words(e.Kind)
-		if e.Harm != "" {
-			description = fmt.Sprintf("Harm to %s: %s requests", strings.TrimSpace(entity.ServiceName(e.Entity)+" "+e.Operation), e.Harm)
-		} else if e.Peer != "" {
-			description += " (calls to " + entity.ServiceName(e.Peer) + ")"
-		}
-
-		events = append(events, event(max(start, e.Range.Start), affected, description))
-	}
 	return events
 }
 

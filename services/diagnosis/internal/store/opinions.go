@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 )
 
 // MaxOpinions limits the second opinions of a tenant. They are stored apart from the incidents, so that a write
@@ -83,4 +84,41 @@ func redactOpinion(o *diagnosisv1.SecondOpinion) *diagnosisv1.SecondOpinion {
 	return &diagnosisv1.SecondOpinion{
 		Model: o.GetModel(), RequestTimes: o.GetRequestTimes(), Period: o.GetPeriod(), Error: "The answer was deleted with the telemetry.",
 	}
+}
+
+// DispatchOpinions adds the messages for the new second opinions of a tenant. It must not be called between the View and
+// the Commit of an update, which would overwrite the messages.
+func (s *Store) DispatchOpinions(tenant string, now time.Time) (err error) {
+	for _, e := range s.View(tenant).Entries {
+		if !e.IsPaging {
+			continue
+		}
+
+		if failure := s.dispatchOpinion(tenant, e.ID, now); !errors.Is(failure, ErrConflict) {
+			err = errors.Join(err, failure)
+		}
+	}
+
+	return err
+}
+
+func (s *Store) dispatchOpinion(tenant, id string, now time.Time) error {
+	view := s.View(tenant)
+
+	o, err := s.Opinion(tenant, id)
+	if o.GetAnswer() == nil {
+		return err
+	}
+
+	record, err := s.Get(tenant, id)
+	if err != nil {
+		return err
+	}
+
+	policy, err := s.Policy(tenant, view, now)
+	if err != nil || !policy.DispatchOpinion(record, o) {
+		return err
+	}
+
+	return s.Commit(tenant, view, []lifecycle.Update{{New: record}})
 }

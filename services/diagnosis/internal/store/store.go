@@ -31,6 +31,8 @@ const (
 	monitorKey = ""
 	// pageSize limits the records that a scan holds in memory.
 	pageSize = 100
+	// maxExamples limits the examples and the outcomes of a model.
+	maxExamples = 500
 )
 
 var (
@@ -53,6 +55,9 @@ type Entry struct {
 	Updated    time.Time
 	// IsPaging is true if the messages of the incident say that it is open and above the severity info.
 	IsPaging bool
+	// IsFiring and AlertsUpdated are the fields firing and update_time of diagnosisv1.IncidentRecord_Group.
+	IsFiring      bool
+	AlertsUpdated int64
 	// FactsEnd is the end of the period of its facts. It is zero if there are none.
 	FactsEnd time.Time
 	// SteadyOnset is the start of the first firing alert of package steady, or 0.
@@ -163,6 +168,7 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
 		Operations: r.GetOperations(), IsPaging: dispatch.IsPaging(i), IsChronic: i.GetChronic(),
+		IsFiring: r.GetGroup().GetFiring(), AlertsUpdated: r.GetGroup().GetUpdateTime(),
 	}
 
 	if d := i.GetDifference(); len(d.GetFacts()) > 0 {
@@ -242,6 +248,22 @@ func (v View) Precedents() []*history.Precedent {
 		precedents[i] = e.Precedent
 	}
 	return precedents
+}
+
+// Model returns what the ranking learns from the latest incidents.
+func (v View) Model(base *knowledge.Base) cause.Model {
+	m := cause.Model{Knowledge: base}
+
+	for _, e := range slices.Backward(v.Entries) {
+		if e.Example != nil && len(m.Examples) < maxExamples {
+			m.Examples = append(m.Examples, *e.Example)
+		}
+		if len(m.Outcomes) < maxExamples {
+			m.Outcomes = append(m.Outcomes, e.Outcomes...)
+		}
+	}
+
+	return m
 }
 
 // IDs returns the sorted IDs of the incidents.
@@ -332,6 +354,11 @@ func (s *Store) Select(tenant string, limit int, keep func(Entry) bool) (records
 // Commit atomically applies updates that were derived from base, or returns ErrConflict. It deletes
 // the bundles of withdrawn incidents.
 func (s *Store) Commit(tenant string, base View, updates []lifecycle.Update) error {
+	return s.commit(tenant, base, updates, nil)
+}
+
+// commit also replaces the checkpoint of the tenant, unless that is nil.
+func (s *Store) commit(tenant string, base View, updates []lifecycle.Update, checkpoint []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.views[tenant].conflicts(base) {
@@ -347,7 +374,7 @@ func (s *Store) Commit(tenant string, base View, updates []lifecycle.Update) err
 			}
 		}
 	}
-	return s.write(tenant, rows)
+	return s.writeWith(tenant, rows, checkpoint)
 }
 
 // Edit applies edit to an incident and stores the result with its messages, unless edit fails.
@@ -408,6 +435,8 @@ func (s *Store) Redact(tenant string) error {
 				return err
 			}
 			report.Redact(r.GetIncident())
+			report.RedactGroup(r.GetGroup())
+
 			if marked := r.GetAtDisposition(); marked != nil {
 				report.Redact(marked.GetIncident())
 			}
@@ -423,8 +452,16 @@ func (s *Store) Redact(tenant string) error {
 
 // write stores rows and updates the index. A nil record deletes its row. The caller holds s.mu.
 func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord) error {
-	if err := s.incidents.Commit(tenant, rows, nil); err != nil {
+	return s.writeWith(tenant, rows, nil)
+}
+
+// writeWith is like write, and replaces the checkpoint of the tenant in the same transaction, unless that is nil.
+func (s *Store) writeWith(tenant string, rows map[string]*diagnosisv1.IncidentRecord, checkpoint []byte) error {
+	if err := s.incidents.Commit(tenant, rows, checkpoint); err != nil {
 		return fmt.Errorf("store incidents: %w", err)
+	}
+	if len(rows) == 0 {
+		return nil
 	}
 
 	v := s.views[tenant].With(rows)

@@ -53,7 +53,9 @@ type IncidentRecord struct {
 	// The fields of the incident that depend on the rules. They replace those of incident in the API.
 	Grade *Incident `protobuf:"bytes,13,opt,name=grade,proto3" json:"grade,omitempty"`
 	// The event time in Unix milliseconds at which the alerts last resolved the incident, or 0.
-	ResolveTime   int64 `protobuf:"varint,14,opt,name=resolve_time,json=resolveTime,proto3" json:"resolve_time,omitempty"`
+	ResolveTime int64 `protobuf:"varint,14,opt,name=resolve_time,json=resolveTime,proto3" json:"resolve_time,omitempty"`
+	// Unset in the records of earlier versions.
+	Group         *IncidentRecord_Group `protobuf:"bytes,15,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -184,6 +186,13 @@ func (x *IncidentRecord) GetResolveTime() int64 {
 		return x.ResolveTime
 	}
 	return 0
+}
+
+func (x *IncidentRecord) GetGroup() *IncidentRecord_Group {
+	if x != nil {
+		return x.Group
+	}
+	return nil
 }
 
 // RulesRecord is the storage format of the rules of a tenant. It is not part of the API.
@@ -612,11 +621,101 @@ func (x *IncidentRecord_Resource) GetCriticality() string {
 	return ""
 }
 
+// Group is the state from which the next update of the alerts continues. Times are event times in Unix milliseconds.
+type IncidentRecord_Group struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The result of incident.Group.Encode.
+	Alerts []byte `protobuf:"bytes,1,opt,name=alerts,proto3" json:"alerts,omitempty"`
+	// By alert ID, the reason for which an alert has joined.
+	Links map[uint64]string `protobuf:"bytes,2,rep,name=links,proto3" json:"links,omitempty" protobuf_key:"fixed64,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Whether any alert fires. A notice may outlast its incident.
+	Firing bool `protobuf:"varint,3,opt,name=firing,proto3" json:"firing,omitempty"`
+	// The time of the latest update that had one of the alerts.
+	UpdateTime int64 `protobuf:"varint,4,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	// The time of the latest attempt to explain the incident, and the number of attempts since it began to page.
+	ExplanationTime int64 `protobuf:"varint,5,opt,name=explanation_time,json=explanationTime,proto3" json:"explanation_time,omitempty"`
+	Explanations    int32 `protobuf:"varint,6,opt,name=explanations,proto3" json:"explanations,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *IncidentRecord_Group) Reset() {
+	*x = IncidentRecord_Group{}
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentRecord_Group) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentRecord_Group) ProtoMessage() {}
+
+func (x *IncidentRecord_Group) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentRecord_Group.ProtoReflect.Descriptor instead.
+func (*IncidentRecord_Group) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 6}
+}
+
+func (x *IncidentRecord_Group) GetAlerts() []byte {
+	if x != nil {
+		return x.Alerts
+	}
+	return nil
+}
+
+func (x *IncidentRecord_Group) GetLinks() map[uint64]string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *IncidentRecord_Group) GetFiring() bool {
+	if x != nil {
+		return x.Firing
+	}
+	return false
+}
+
+func (x *IncidentRecord_Group) GetUpdateTime() int64 {
+	if x != nil {
+		return x.UpdateTime
+	}
+	return 0
+}
+
+func (x *IncidentRecord_Group) GetExplanationTime() int64 {
+	if x != nil {
+		return x.ExplanationTime
+	}
+	return 0
+}
+
+func (x *IncidentRecord_Group) GetExplanations() int32 {
+	if x != nil {
+		return x.Explanations
+	}
+	return 0
+}
+
 var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xd9\x0e\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xcc\x11\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -636,7 +735,8 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"operations\x12Q\n" +
 	"\tresources\x18\f \x03(\v23.triflow.diagnosis.v1.IncidentRecord.ResourcesEntryR\tresources\x124\n" +
 	"\x05grade\x18\r \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\x05grade\x12!\n" +
-	"\fresolve_time\x18\x0e \x01(\x03R\vresolveTime\x1a/\n" +
+	"\fresolve_time\x18\x0e \x01(\x03R\vresolveTime\x12@\n" +
+	"\x05group\x18\x0f \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.GroupR\x05group\x1a/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x1a\xa4\x01\n" +
@@ -664,7 +764,19 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aJ\n" +
 	"\bResource\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12 \n" +
-	"\vcriticality\x18\x02 \x01(\tR\vcriticality\x1aj\n" +
+	"\vcriticality\x18\x02 \x01(\tR\vcriticality\x1a\xae\x02\n" +
+	"\x05Group\x12\x16\n" +
+	"\x06alerts\x18\x01 \x01(\fR\x06alerts\x12K\n" +
+	"\x05links\x18\x02 \x03(\v25.triflow.diagnosis.v1.IncidentRecord.Group.LinksEntryR\x05links\x12\x16\n" +
+	"\x06firing\x18\x03 \x01(\bR\x06firing\x12\x1f\n" +
+	"\vupdate_time\x18\x04 \x01(\x03R\n" +
+	"updateTime\x12)\n" +
+	"\x10explanation_time\x18\x05 \x01(\x03R\x0fexplanationTime\x12\"\n" +
+	"\fexplanations\x18\x06 \x01(\x05R\fexplanations\x1a8\n" +
+	"\n" +
+	"LinksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aj\n" +
 	"\rSymptomsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12C\n" +
 	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.SymptomsR\x05value:\x028\x01\x1ak\n" +
@@ -687,7 +799,7 @@ func file_triflow_diagnosis_v1_record_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_record_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_triflow_diagnosis_v1_record_proto_goTypes = []any{
 	(*IncidentRecord)(nil),             // 0: triflow.diagnosis.v1.IncidentRecord
 	(*RulesRecord)(nil),                // 1: triflow.diagnosis.v1.RulesRecord
@@ -697,39 +809,43 @@ var file_triflow_diagnosis_v1_record_proto_goTypes = []any{
 	(*IncidentRecord_Signal)(nil),      // 5: triflow.diagnosis.v1.IncidentRecord.Signal
 	(*IncidentRecord_Remediation)(nil), // 6: triflow.diagnosis.v1.IncidentRecord.Remediation
 	(*IncidentRecord_Resource)(nil),    // 7: triflow.diagnosis.v1.IncidentRecord.Resource
-	nil,                                // 8: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
-	nil,                                // 9: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
-	nil,                                // 10: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	(*Incident)(nil),                   // 11: triflow.diagnosis.v1.Incident
-	(*timestamppb.Timestamp)(nil),      // 12: google.protobuf.Timestamp
-	(*HarmedOperation)(nil),            // 13: triflow.diagnosis.v1.HarmedOperation
-	(*Rule)(nil),                       // 14: triflow.diagnosis.v1.Rule
-	(*ReportOutcomeRequest)(nil),       // 15: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*IncidentRecord_Group)(nil),       // 8: triflow.diagnosis.v1.IncidentRecord.Group
+	nil,                                // 9: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	nil,                                // 10: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
+	nil,                                // 11: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	nil,                                // 12: triflow.diagnosis.v1.IncidentRecord.Group.LinksEntry
+	(*Incident)(nil),                   // 13: triflow.diagnosis.v1.Incident
+	(*timestamppb.Timestamp)(nil),      // 14: google.protobuf.Timestamp
+	(*HarmedOperation)(nil),            // 15: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                       // 16: triflow.diagnosis.v1.Rule
+	(*ReportOutcomeRequest)(nil),       // 17: triflow.diagnosis.v1.ReportOutcomeRequest
 }
 var file_triflow_diagnosis_v1_record_proto_depIdxs = []int32{
-	11, // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
-	12, // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
+	13, // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
+	14, // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
 	2,  // 2: triflow.diagnosis.v1.IncidentRecord.baseline:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	8,  // 3: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	9,  // 3: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
 	4,  // 4: triflow.diagnosis.v1.IncidentRecord.support:type_name -> triflow.diagnosis.v1.IncidentRecord.Support
-	12, // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
+	14, // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
 	5,  // 6: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
 	6,  // 7: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
 	0,  // 8: triflow.diagnosis.v1.IncidentRecord.at_disposition:type_name -> triflow.diagnosis.v1.IncidentRecord
-	13, // 9: triflow.diagnosis.v1.IncidentRecord.operations:type_name -> triflow.diagnosis.v1.HarmedOperation
-	9,  // 10: triflow.diagnosis.v1.IncidentRecord.resources:type_name -> triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
-	11, // 11: triflow.diagnosis.v1.IncidentRecord.grade:type_name -> triflow.diagnosis.v1.Incident
-	14, // 12: triflow.diagnosis.v1.RulesRecord.rules:type_name -> triflow.diagnosis.v1.Rule
-	10, // 13: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	2,  // 14: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	15, // 15: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
-	3,  // 16: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
-	7,  // 17: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Resource
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	15, // 9: triflow.diagnosis.v1.IncidentRecord.operations:type_name -> triflow.diagnosis.v1.HarmedOperation
+	10, // 10: triflow.diagnosis.v1.IncidentRecord.resources:type_name -> triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
+	13, // 11: triflow.diagnosis.v1.IncidentRecord.grade:type_name -> triflow.diagnosis.v1.Incident
+	8,  // 12: triflow.diagnosis.v1.IncidentRecord.group:type_name -> triflow.diagnosis.v1.IncidentRecord.Group
+	16, // 13: triflow.diagnosis.v1.RulesRecord.rules:type_name -> triflow.diagnosis.v1.Rule
+	11, // 14: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	2,  // 15: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
+	17, // 16: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
+	12, // 17: triflow.diagnosis.v1.IncidentRecord.Group.links:type_name -> triflow.diagnosis.v1.IncidentRecord.Group.LinksEntry
+	3,  // 18: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
+	7,  // 19: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Resource
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_record_proto_init() }
@@ -744,7 +860,7 @@ func file_triflow_diagnosis_v1_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_record_proto_rawDesc), len(file_triflow_diagnosis_v1_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/record.proto.
  */
 export const file_triflow_diagnosis_v1_record: GenFile = /*@__PURE__*/
-  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIoQMCg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI8CghiYXNlbGluZRgDIAMoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEkQKCHN5bXB0b21zGAQgAygLMjIudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXNFbnRyeRI9CgdzdXBwb3J0GAUgASgLMiwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3VwcG9ydBIwCgxkaXNwdXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjwKB3NpZ25hbHMYByADKAsyKy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TaWduYWwSRgoMcmVtZWRpYXRpb25zGAggAygLMjAudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVtZWRpYXRpb24SEgoKbWFudWFsX2VuZBgJIAEoAxI8Cg5hdF9kaXNwb3NpdGlvbhgKIAEoCzIkLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkEjkKCm9wZXJhdGlvbnMYCyADKAsyJS50cmlmbG93LmRpYWdub3Npcy52MS5IYXJtZWRPcGVyYXRpb24SRgoJcmVzb3VyY2VzGAwgAygLMjMudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVzb3VyY2VzRW50cnkSLQoFZ3JhZGUYDSABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIUCgxyZXNvbHZlX3RpbWUYDiABKAMaIwoFUmFuZ2USDQoFc3RhcnQYASABKAMSCwoDZW5kGAIgASgDGo0BCghTeW1wdG9tcxJPCglzdHJlbmd0aHMYASADKAsyPC50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TeW1wdG9tcy5TdHJlbmd0aHNFbnRyeRowCg5TdHJlbmd0aHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAE6AjgBGnEKB1N1cHBvcnQSOQoFcmFuZ2UYASABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5SYW5nZRIOCgZwb2ludHMYAiABKAMSDQoFc3BhbnMYAyABKAgSDAoEbG9ncxgEIAEoCBqEAQoGU2lnbmFsEgwKBGtpbmQYASABKAkSDgoGZW50aXR5GAIgASgJEgwKBHBlZXIYAyABKAkSDAoEaGFybRgEIAEoCRIRCglvcGVyYXRpb24YBSABKAkSDQoFbWlub3IYBiABKAgSDQoFc3RhcnQYByABKAMSDwoHY2hyb25pYxgIIAEoCBpWCgtSZW1lZGlhdGlvbhIKCgJpZBgBIAEoCRI7CgdvdXRjb21lGAIgASgLMioudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVwb3J0T3V0Y29tZVJlcXVlc3QaMgoIUmVzb3VyY2USEQoJbmFtZXNwYWNlGAEgASgJEhMKC2NyaXRpY2FsaXR5GAIgASgJGl4KDVN5bXB0b21zRW50cnkSCwoDa2V5GAEgASgJEjwKBXZhbHVlGAIgASgLMi0udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXM6AjgBGl8KDlJlc291cmNlc0VudHJ5EgsKA2tleRgBIAEoCRI8CgV2YWx1ZRgCIAEoCzItLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJlc291cmNlOgI4ASI4CgtSdWxlc1JlY29yZBIpCgVydWxlcxgBIAMoCzIaLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJ1bGVC4AEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUILUmVjb3JkUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
+  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIqIOCg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI8CghiYXNlbGluZRgDIAMoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEkQKCHN5bXB0b21zGAQgAygLMjIudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXNFbnRyeRI9CgdzdXBwb3J0GAUgASgLMiwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3VwcG9ydBIwCgxkaXNwdXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjwKB3NpZ25hbHMYByADKAsyKy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TaWduYWwSRgoMcmVtZWRpYXRpb25zGAggAygLMjAudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVtZWRpYXRpb24SEgoKbWFudWFsX2VuZBgJIAEoAxI8Cg5hdF9kaXNwb3NpdGlvbhgKIAEoCzIkLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkEjkKCm9wZXJhdGlvbnMYCyADKAsyJS50cmlmbG93LmRpYWdub3Npcy52MS5IYXJtZWRPcGVyYXRpb24SRgoJcmVzb3VyY2VzGAwgAygLMjMudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVzb3VyY2VzRW50cnkSLQoFZ3JhZGUYDSABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIUCgxyZXNvbHZlX3RpbWUYDiABKAMSOQoFZ3JvdXAYDyABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5Hcm91cBojCgVSYW5nZRINCgVzdGFydBgBIAEoAxILCgNlbmQYAiABKAMajQEKCFN5bXB0b21zEk8KCXN0cmVuZ3RocxgBIAMoCzI8LnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zLlN0cmVuZ3Roc0VudHJ5GjAKDlN0cmVuZ3Roc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAToCOAEacQoHU3VwcG9ydBI5CgVyYW5nZRgBIAEoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEg4KBnBvaW50cxgCIAEoAxINCgVzcGFucxgDIAEoCBIMCgRsb2dzGAQgASgIGoQBCgZTaWduYWwSDAoEa2luZBgBIAEoCRIOCgZlbnRpdHkYAiABKAkSDAoEcGVlchgDIAEoCRIMCgRoYXJtGAQgASgJEhEKCW9wZXJhdGlvbhgFIAEoCRINCgVtaW5vchgGIAEoCBINCgVzdGFydBgHIAEoAxIPCgdjaHJvbmljGAggASgIGlYKC1JlbWVkaWF0aW9uEgoKAmlkGAEgASgJEjsKB291dGNvbWUYAiABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5SZXBvcnRPdXRjb21lUmVxdWVzdBoyCghSZXNvdXJjZRIRCgluYW1lc3BhY2UYASABKAkSEwoLY3JpdGljYWxpdHkYAiABKAka4AEKBUdyb3VwEg4KBmFsZXJ0cxgBIAEoDBJECgVsaW5rcxgCIAMoCzI1LnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLkdyb3VwLkxpbmtzRW50cnkSDgoGZmlyaW5nGAMgASgIEhMKC3VwZGF0ZV90aW1lGAQgASgDEhgKEGV4cGxhbmF0aW9uX3RpbWUYBSABKAMSFAoMZXhwbGFuYXRpb25zGAYgASgFGiwKCkxpbmtzRW50cnkSCwoDa2V5GAEgASgGEg0KBXZhbHVlGAIgASgJOgI4ARpeCg1TeW1wdG9tc0VudHJ5EgsKA2tleRgBIAEoCRI8CgV2YWx1ZRgCIAEoCzItLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zOgI4ARpfCg5SZXNvdXJjZXNFbnRyeRILCgNrZXkYASABKAkSPAoFdmFsdWUYAiABKAsyLS50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5SZXNvdXJjZToCOAEiOAoLUnVsZXNSZWNvcmQSKQoFcnVsZXMYASADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5SdWxlQuABChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCC1JlY29yZFByb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
 
 /**
  * IncidentRecord is the storage format of an incident. It is not part of the API.
@@ -120,6 +120,13 @@ export type IncidentRecord = Message<"triflow.diagnosis.v1.IncidentRecord"> & {
    * @generated from field: int64 resolve_time = 14;
    */
   resolveTime: bigint;
+
+  /**
+   * Unset in the records of earlier versions.
+   *
+   * @generated from field: triflow.diagnosis.v1.IncidentRecord.Group group = 15;
+   */
+  group?: IncidentRecord_Group | undefined;
 };
 
 /**
@@ -321,6 +328,60 @@ export type IncidentRecord_Resource = Message<"triflow.diagnosis.v1.IncidentReco
  */
 export const IncidentRecord_ResourceSchema: GenMessage<IncidentRecord_Resource> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_record, 0, 5);
+
+/**
+ * Group is the state from which the next update of the alerts continues. Times are event times in Unix milliseconds.
+ *
+ * @generated from message triflow.diagnosis.v1.IncidentRecord.Group
+ */
+export type IncidentRecord_Group = Message<"triflow.diagnosis.v1.IncidentRecord.Group"> & {
+  /**
+   * The result of incident.Group.Encode.
+   *
+   * @generated from field: bytes alerts = 1;
+   */
+  alerts: Uint8Array;
+
+  /**
+   * By alert ID, the reason for which an alert has joined.
+   *
+   * @generated from field: map<fixed64, string> links = 2;
+   */
+  links: { [key: string]: string };
+
+  /**
+   * Whether any alert fires. A notice may outlast its incident.
+   *
+   * @generated from field: bool firing = 3;
+   */
+  firing: boolean;
+
+  /**
+   * The time of the latest update that had one of the alerts.
+   *
+   * @generated from field: int64 update_time = 4;
+   */
+  updateTime: bigint;
+
+  /**
+   * The time of the latest attempt to explain the incident, and the number of attempts since it began to page.
+   *
+   * @generated from field: int64 explanation_time = 5;
+   */
+  explanationTime: bigint;
+
+  /**
+   * @generated from field: int32 explanations = 6;
+   */
+  explanations: number;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.IncidentRecord.Group.
+ * Use `create(IncidentRecord_GroupSchema)` to create a new message.
+ */
+export const IncidentRecord_GroupSchema: GenMessage<IncidentRecord_Group> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 6);
 
 /**
  * RulesRecord is the storage format of the rules of a tenant. It is not part of the API.

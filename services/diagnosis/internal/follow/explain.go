@@ -1,0 +1,229 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incident"
+	"github.com/triflow/triflow/services/diagnosis/internal/explain"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const (
+	// explainTimeout is how long the messages of a live update wait for explanations.
+	explainTimeout = 10 * time.Second
+	// An incident that pages is explained again after firstInterval, and then after intervals that grow by intervalFactor, up
+	// to scheduledExplanations in all. Only a new harm causes further explanations. These are guesses.
+	firstInterval         = 30 * time.Second
+	intervalFactor        = 2
+	scheduledExplanations = 5
+	// retryInterval is the time after which an incident that still lacks a cause is explained again.
+	retryInterval = 10 * time.Minute
+)
+
+// The warnings of an incident whose explanation has failed.
+const (
+	slowWarning   = "The cause is not known yet, because the diagnosis is taking too long."
+	failedWarning = "The cause is not known yet, because the diagnosis has failed."
+)
+
+// explainDue explains the incidents that need it, the pages first. They share one deadline. A failed explanation is no error.
+func (s *step) explainDue(ctx context.Context) error {
+	ctx, cancel := s.withDeadline(ctx, explainTimeout)
+	defer cancel()
+
+	isFirstPage := func(c *change) bool { return c.alerts.Pages() && !c.hadPaged }
+
+	// A first page may join another incident, which is then explained once.
+	for _, c := range s.active {
+		if !isFirstPage(c) || !s.isDue(c) {
+			continue
+		}
+
+		c.record.Group.Explanations = 0
+
+		if err := s.joinSameFault(c, s.explain(ctx, c)); err != nil {
+			return err
+		}
+	}
+
+	for _, pages := range []bool{true, false} {
+		for _, c := range s.active {
+			if c.alerts.Pages() == pages && s.isDue(c) {
+				s.explain(ctx, c)
+			}
+		}
+	}
+
+	return nil
+}
+
+// isDue reports whether an incident needs an explanation.
+func (s *step) isDue(c *change) bool {
+	if !c.isTouched || len(c.alerts) == 0 || report.IsTelemetryLost(c.alerts) {
+		return false
+	}
+
+	state := c.record.GetGroup()
+	elapsed := since(state.GetExplanationTime(), s.Time)
+	_, last := c.alerts.Range()
+
+	switch {
+	case lifecycle.IsPinned(c.record) && (c.hadPaged || !c.alerts.Pages()): // a user or a plan has acted on the cause
+		return false
+	case c.hasGrown, state.GetExplanations() == 0:
+		return true
+	case !c.alerts.Pages(), !c.alerts.IsOpen():
+		return false
+	case report.FirstCause(c.incident()) == nil:
+		return elapsed >= min(interval(state.GetExplanations()), retryInterval)
+	}
+
+	hasNewHarm := last > state.GetExplanationTime()
+
+	return hasNewHarm && state.GetExplanations() < scheduledExplanations && elapsed >= interval(state.GetExplanations())
+}
+
+// interval returns the time that follows a number of explanations.
+func interval(explanations int32) time.Duration {
+	wait := firstInterval
+	for range min(explanations, scheduledExplanations+1) - 1 {
+		wait *= intervalFactor
+	}
+
+	return wait
+}
+
+// explain replaces the diagnosis of an incident, and returns it. After a failure, it keeps the earlier one and returns nil.
+func (s *step) explain(ctx context.Context, c *change) *explain.Result {
+	i, state := c.incident(), c.record.GetGroup()
+
+	state.Explanations++
+	state.ExplanationTime = s.Time
+	c.hasGrown = false
+
+	req := explain.Request{Group: c.alerts, Time: s.Time, Impact: i.GetImpact().GetSummary(), Model: s.view.Model(s.deps.Knowledge)}
+
+	for _, other := range s.active {
+		if other != c && len(other.alerts) > 0 {
+			req.Others = append(req.Others, other.alerts)
+		}
+	}
+
+	found, err := s.await(ctx, req)
+	if err != nil {
+		s.noteFailure(ctx, c, err)
+		return nil
+	}
+
+	// A named cause is not replaced by none.
+	if len(found.Diagnosis.Causes) > 0 || report.FirstCause(i) == nil {
+		report.SetDiagnosis(c.record, found.Scene, found.Diagnosis)
+		s.describe(c)
+	}
+
+	return found
+}
+
+// await returns the result of an explanation, or fails when ctx ends. The goroutine of a slow explanation outlives the call,
+// and changes no incident.
+func (s *step) await(ctx context.Context, req explain.Request) (*explain.Result, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	var (
+		found *explain.Result
+		err   error
+	)
+
+	done := make(chan struct{})
+
+	go func() {
+		defer close(done)
+		defer recoverAsError(&err)
+
+		found, err = s.deps.Explainer.Explain(ctx, req)
+	}()
+
+	select {
+	case <-done:
+		return found, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (s *step) noteFailure(ctx context.Context, c *change, err error) {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+
+	i := c.incident()
+	s.failures.Add(ctx, 1)
+	s.deps.Log.Warn("failed to explain an incident", "tenant", s.tenant, "incident", i.GetId(), "error", err)
+
+	if report.FirstCause(i) != nil {
+		return
+	}
+
+	i.Warnings = []string{failedWarning}
+	if ctx.Err() != nil {
+		i.Warnings = []string{slowWarning}
+	}
+}
+
+// joinSameFault moves the alerts of an incident that begins to page into an earlier incident of the same fault, if there is
+// one. found is its explanation, or nil.
+func (s *step) joinSameFault(c *change, found *explain.Result) error {
+	cause := report.FirstCause(c.incident()).GetServiceId()
+	if found == nil || cause == "" {
+		return nil
+	}
+
+	remediated, err := s.findUndone(c, found.Scene)
+	if err != nil {
+		return err
+	}
+
+	if remediated != nil {
+		s.merge(c, remediated, "the harm has returned after the remediation was undone.")
+		return nil
+	}
+
+	start, _ := c.alerts.Range()
+
+	n := slices.IndexFunc(s.active, func(other *change) bool {
+		if other == c || !other.alerts.Pages() || !other.alerts.IsOpen() || other.record.GetManualEnd() != 0 {
+			return false
+		}
+
+		otherStart, _ := other.alerts.Range()
+		isExplained := other.hadPaged || other.record.GetGroup().GetExplanationTime() == s.Time
+
+		return isExplained && report.SameEntity(c.incident(), other.incident()) && since(otherStart, start).Abs() <= incident.SpreadTime
+	})
+
+	if n >= 0 {
+		s.merge(c, s.active[n], fmt.Sprintf("%s is also the cause of this harm.", entity.ServiceName(cause)))
+	}
+
+	return nil
+}
+
+// merge moves all alerts of an incident into another one.
+func (s *step) merge(from, to *change, link string) {
+	for _, a := range from.alerts {
+		to.add(a, link)
+	}
+
+	from.alerts = nil
+
+	s.endEmpty(from)
+	s.describe(to)
+}
