@@ -14,6 +14,9 @@ const (
 	warningShare = 0.02
 	lowShare     = 0.01
 	manyRequests = 20
+	// An operation that usually has usualFailureShare needs fewRequests.
+	usualFailureShare = 0.002
+	fewRequests       = 7.5
 	// Failures are critical from criticalShare, or from lastingShare after lastingTime.
 	criticalShare = 0.25
 	lastingShare  = 0.05
@@ -31,6 +34,10 @@ const (
 	warningSlowdown  = 2.5
 	perceivedSeconds = 0.1
 	slowdownBudget   = 3 * time.Minute
+
+	// ordinaryDrifts is the number of standard deviations of its level up to which an operation is not slow. Real latency has
+	// a heavy tail.
+	ordinaryDrifts = 3.5
 
 	// shortfallDeviations is the number of standard deviations by which successful requests must be missing.
 	shortfallDeviations = 1.5
@@ -100,13 +107,20 @@ func (t *test) gradeFailures(share float64) Severity {
 		return Critical
 	}
 
+	// The usual failures of an operation come in bursts.
+	if isUsual := t.Total.Expected >= usualFailureShare*t.Total.Requests; isUsual && harmed < fewRequests {
+		return Notice
+	}
+
 	return warningIf(share >= warningShare || t.Total.Share() >= lowShare && harmed >= manyRequests)
 }
 
 func (t *test) gradeSlowdown(share float64) Severity {
 	if t.Variant == detect.Delayed {
 		isPerceived := t.Recent.Seconds-t.Recent.UsualSeconds >= perceivedSeconds*t.Recent.Timed
-		return warningIf(t.Recent.Slowdown() >= warningSlowdown && isPerceived)
+		ordinary := math.Exp(ordinaryDrifts * t.Recent.Drift / t.Recent.Timed)
+
+		return warningIf(t.Recent.Slowdown() >= max(warningSlowdown, ordinary) && isPerceived && t.Total.Excess() >= manyRequests)
 	}
 
 	isSevere := share >= criticalShare && t.Recent.AddedSeconds >= criticalDelaySeconds*t.Recent.Harmed

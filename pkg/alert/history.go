@@ -86,12 +86,9 @@ func (h *history) isDaily(t *test) bool {
 	for i := range *h {
 		e := &(*h)[i]
 
-		lag := since(e.Last, t.Last).Round(detect.Day)
-		if lag == 0 || !e.concerns(t) {
-			lag = since(e.Start, t.Start).Round(detect.Day)
-		}
+		lag := (since(e.Start, t.Start) + jitter).Truncate(detect.Day)
+		isWithin := since(e.Last, t.Last)-lag <= jitter
 
-		isWithin := since(e.Start, t.Start)-lag >= -jitter && since(e.Last, t.Last)-lag <= jitter
 		if e.concerns(t) && lag > 0 && isWithin && t.size() <= dailyFactor*e.Size {
 			days[lag] = true
 		}

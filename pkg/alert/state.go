@@ -53,9 +53,10 @@ type test struct {
 	// Alert is complete once Alert.Fired is set.
 	Alert
 	Evidence [detect.Alternatives]float64
-	// BadWindows counts the harmed windows. Burst is the start of the harm after its last long pause.
-	BadWindows float64
-	Burst      int64
+	// BadWindows counts the harmed windows since First, and BurstWindows those since Burst. That is the start of the harm
+	// after its last long pause.
+	First, Burst             int64
+	BadWindows, BurstWindows float64
 	// Healthy has the windows after Alert.Last, and Seen is the latest window with an observation.
 	Healthy detect.Tally
 	Seen    int64
@@ -90,7 +91,7 @@ func newTest(o *detect.Observation, now int64) *test {
 		start = now - int64(max(1, o.Windows))*eventtime.Step.Milliseconds()
 	}
 
-	return &test{Alert: Alert{Subject: o.Subject, Start: start, Last: start}, Burst: start}
+	return &test{Alert: Alert{Subject: o.Subject, Start: start, Last: start}, First: start, Burst: start}
 }
 
 func (t *test) isFiring() bool { return t.Fired != 0 }
@@ -137,23 +138,31 @@ func (t *test) observe(o *detect.Observation, now int64) {
 	}
 
 	t.BadWindows += windows
+	t.BurstWindows += windows
 	t.RecentPause = max(min(since(t.Last, now), minQuietTime), seconds(recentKept*t.RecentPause.Seconds()))
 	t.addHarm(o, now)
 }
 
 func (t *test) strength() float64 { return slices.Max(t.Evidence[:]) }
 
-// startBurst notes harm after a long pause. In a pending test, the earlier harm was by chance, unless requests are rare.
+// startBurst notes harm after a long pause. In a pending test, the earlier harm was by chance, unless harmed requests are rare.
 func (t *test) startBurst(now int64) {
 	t.Burst = now - eventtime.Step.Milliseconds()
+	t.BurstWindows = 0
 	t.IsLong = false
 
-	if isRare := t.Healthy.Requests < t.Total.Harmed*quietPauses; !t.isFiring() && !isRare {
+	isRare := t.Healthy.Requests < t.Total.Harmed*quietPauses || t.BadWindows > 1 && since(t.Last, now) < quietPauses*t.meanPause()
+	if !t.isFiring() && !isRare {
 		t.Start = t.Burst
 		t.Total = detect.Tally{}
 		t.Healthy = detect.Tally{}
 		t.Parts = nil
 	}
+}
+
+// meanPause returns the mean time between the harmed windows.
+func (t *test) meanPause() time.Duration {
+	return seconds(since(t.First, t.Last).Seconds() / t.BadWindows)
 }
 
 func (t *test) addHarm(o *detect.Observation, now int64) {
@@ -197,7 +206,7 @@ func (t *test) isOver(now int64) bool {
 		return quiet > 0
 	case t.isFiring():
 		// Without requests, nothing shows that the harm has ended.
-		return quiet > t.quietTime() && isRefuted || quiet > max(maxQuietTime, 2*t.quietTime())
+		return quiet > t.quietTime() && isRefuted && !t.mayBeSpared() || quiet > max(maxQuietTime, 2*t.quietTime())
 	case isRefuted:
 		return t.strength() == 0 || quiet > maxPendingTime
 	}
@@ -205,20 +214,31 @@ func (t *test) isOver(now int64) bool {
 	return quiet > maxIdleTime
 }
 
+// mayBeSpared reports whether the requests since the last harm are so few that a fault of the same share could have spared them.
+func (t *test) mayBeSpared() bool {
+	share := t.Total.Share()
+	return !t.IsSymptom() && share < criticalShare && t.Healthy.Requests > 0 && share*t.Healthy.Requests < quietPauses
+}
+
 // quietTime returns the time without harm after which a firing alert resolves.
 func (t *test) quietTime() time.Duration {
 	burst := since(t.Burst, t.Last)
-	meanPause := t.Duration().Seconds() / t.BadWindows
 
 	quiet := max(minQuietTime, min(seconds(quietShare*burst.Seconds()), maxQuietTime))
 	quiet = max(quiet, holdPauses*t.RecentPause)
 
-	if !t.IsLong || t.Burst == t.Start {
-		quiet = max(quiet, seconds(quietPauses*meanPause))
+	// The pauses before a long and unbroken fault say nothing about its end.
+	if isUnbroken := t.IsLong && 2*t.BurstWindows >= float64(burst/eventtime.Step) && burst > burstTime; !isUnbroken {
+		quiet = max(quiet, quietPauses*t.meanPause())
 	}
 
 	if !t.Pages() || t.IsSymptom() {
 		return quiet
+	}
+
+	// A mild slowdown is near the limit of its test, so it comes and goes.
+	if t.Variant == detect.Delayed && t.Recent.Slowdown() < 2*noticeSlowdown {
+		quiet = max(quiet, lastingTime)
 	}
 
 	if !t.IsLong {

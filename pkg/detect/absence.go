@@ -83,6 +83,8 @@ func (w *window) testSilence(op *operation, demands map[string]*demand) []*Obser
 
 	switch {
 	case w.requestsOf(op.Key) > 0, !isWhole && op.isReplaced():
+	case w.isResuming:
+		return nil
 	case isWhole && d.calls > usualShare*op.Requests:
 		return nil // the tests of its callers see what happens to their calls
 	case !isWhole && !op.isDemanded(d, w.profile):

@@ -332,6 +332,7 @@ func (op *operation) compare(durations logMean, usualSeconds float64) Tally {
 		Timed: durations.Count, Seconds: durations.Seconds,
 		UsualSeconds: durations.Count * ratio(op.Total.Seconds, op.Total.Count),
 		LogFactor:    durations.LogSeconds - durations.Count*ratio(op.Total.LogSeconds, op.Total.Count),
+		Drift:        durations.Count * op.Levels.deviation(),
 	}
 }
 

@@ -29,6 +29,8 @@ type Detector struct {
 	Profile Profile
 	// First is the first window with telemetry, and Latest the latest one. Steady is the first since the last long gap.
 	First, Latest, Steady int64
+	// Resumed is the latest window that has followed minResumedGap windows without telemetry.
+	Resumed int64
 	// Learned is the latest window in the profile, and Aged the time at which that was last discounted.
 	Learned, Aged int64
 
@@ -42,6 +44,8 @@ type window struct {
 	profile *Profile
 	// gap is the number of windows since the previous one with telemetry.
 	gap float64
+	// isResuming is true soon after a gap in all telemetry, when not all senders have exported again.
+	isResuming bool
 
 	// operations is in the order of their first rows.
 	operations []*counts
@@ -60,6 +64,7 @@ func (d *Detector) Step(in *Window, watched []Subject) []Observation {
 	}
 
 	w := &window{Window: in, profile: &d.Profile, gap: d.advance(in.End), services: map[*service]*serviceCounts{}}
+	w.isResuming = in.End > d.Resumed && in.End-d.Resumed <= eventtime.ExportDelay.Milliseconds()
 	d.recent = append(d.recent[max(0, len(d.recent)-recentWindows):], w)
 
 	w.count()
@@ -87,6 +92,10 @@ func (d *Detector) advance(end int64) (gap float64) {
 
 	gap = float64((end - d.Latest) / stepMillis)
 	d.Latest = end
+
+	if gap >= minResumedGap {
+		d.Resumed = end
+	}
 
 	return gap
 }

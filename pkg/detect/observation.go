@@ -100,6 +100,8 @@ type Tally struct {
 	Timed, Seconds, UsualSeconds float64
 	// LogFactor is the sum of the natural logarithms of the factors by which they are slower than usual.
 	LogFactor float64
+	// Drift is the sum of the standard deviations by which that logarithm ordinarily strays for minutes at a time.
+	Drift float64
 	// AddedSeconds is the time that the harmed requests have taken beyond the usual time. For failures, it is all of their time.
 	AddedSeconds float64
 }
@@ -114,6 +116,7 @@ func (t *Tally) Add(o Tally, factor float64) {
 	t.Seconds += factor * o.Seconds
 	t.UsualSeconds += factor * o.UsualSeconds
 	t.LogFactor += factor * o.LogFactor
+	t.Drift += factor * o.Drift
 	t.AddedSeconds += factor * o.AddedSeconds
 }
 

@@ -43,6 +43,7 @@ type operation struct {
 	Durations exphist.Histogram[float64]
 	Total     logMean
 	ByOwner   map[string]logMean
+	Levels    levels
 	// UsualSeconds is the usualQuantile of Durations.
 	UsualSeconds float64
 
@@ -66,6 +67,40 @@ func (m logMean) plus(o logMean, factor float64) logMean {
 }
 
 func (m logMean) geometric() float64 { return math.Exp(ratio(m.LogSeconds, m.Count)) }
+
+// levels describes groups of consecutive requests. The level of a group is the mean of the natural logarithm of its seconds.
+// Real durations are autocorrelated, so levels vary more than those of independent requests would.
+type levels struct {
+	Count, Sum, Squares float64
+	// Open is the group that is being filled.
+	Open logMean
+}
+
+// close ends the open group if it is large enough.
+func (l *levels) close() {
+	if l.Open.Count < levelRequests {
+		return
+	}
+
+	level := l.Open.LogSeconds / l.Open.Count
+
+	l.Count++
+	l.Sum += level
+	l.Squares += level * level
+	l.Open = logMean{}
+}
+
+func (l *levels) age(factor float64) {
+	l.Count *= factor
+	l.Sum *= factor
+	l.Squares *= factor
+}
+
+// deviation returns the standard deviation of the levels. While there are few, it is near priorDrift.
+func (l *levels) deviation() float64 {
+	squares := max(0, l.Squares-ratio(l.Sum*l.Sum, l.Count))
+	return math.Sqrt((squares + priorLevels*priorDrift*priorDrift) / (max(0, l.Count-1) + priorLevels))
+}
 
 // link builds the indexes, unless they exist.
 func (p *Profile) link() {
@@ -138,7 +173,8 @@ func (p *Profile) operation(key Operation, now int64) *operation {
 	}
 
 	// An operation that appears late has been absent until now. So a nightly job is not missed when it ends.
-	op := &operation{Key: key, First: now, RateTime: s.Clock, Rhythm: rhythm{Gap: min(s.Clock, windowsPerDay)}}
+	absence := float64((now - p.Services[0].First) / stepMillis)
+	op := &operation{Key: key, First: now, RateTime: s.Clock, Rhythm: rhythm{Gap: min(absence, windowsPerDay)}}
 	p.Operations = append(p.Operations, op)
 	p.index(op)
 
@@ -272,12 +308,14 @@ func (op *operation) learnDurations(c *counts) {
 		}
 
 		op.Total = op.Total.plus(o.logMean, 1)
+		op.Levels.Open = op.Levels.Open.plus(o.logMean, 1)
 
 		if _, isKnown := op.ByOwner[o.owner]; isKnown || len(op.ByOwner) < maxKinds {
 			op.ByOwner[o.owner] = op.ByOwner[o.owner].plus(o.logMean, 1)
 		}
 	}
 
+	op.Levels.close()
 	op.Durations.Scale = summary.Scale
 
 	var total float64
@@ -340,6 +378,7 @@ func (op *operation) age(factor float64) {
 	op.Background *= factor
 	op.Rhythm.age(factor)
 	op.Total = logMean{}.plus(op.Total, factor)
+	op.Levels.age(factor)
 
 	scale(op.Harmed, factor)
 	scale(op.Callees, factor)

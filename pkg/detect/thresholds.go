@@ -47,6 +47,12 @@ const (
 	// minOwnerShare is the share of the requests of an entry from which those of one owner have their own usual duration.
 	minOwnerShare = 0.02
 
+	// levelRequests is the number of consecutive requests that have one level. A new profile assumes priorLevels with the
+	// deviation priorDrift. Two real services had 0.26 and 0.39.
+	levelRequests = 20
+	priorLevels   = 3
+	priorDrift    = 0.3
+
 	// A request is delayed, slow or stalled beyond a multiple of its usual duration, plus a margin.
 	delayFactor        = 1.5
 	delayMarginSeconds = 0.02
@@ -98,6 +104,8 @@ const (
 	minGapFactor = 3
 	// maxLearnedGap is the longest time without any telemetry that counts as an ordinary gap. Metrics are exported every minute.
 	maxLearnedGap = 65 * time.Second
+	// minResumedGap is the number of windows without telemetry after which senders may resume at different times.
+	minResumedGap = 6
 	// idleTime is the time for which a running service may be without requests.
 	idleTime = 2 * time.Minute
 	// replicaWatch is the silence after which a replica has been removed.
