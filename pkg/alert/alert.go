@@ -100,6 +100,11 @@ func (a *Alert) Duration() time.Duration { return time.Duration(a.Last-a.Start) 
 
 // IsSymptom reports whether the alert only shows that its service is affected, and charges nobody.
 func (a *Alert) IsSymptom() bool {
+	// The metrics of a server do not show whether it waits for another entity.
+	if a.Metric != "" && a.Owner == a.Service {
+		return true
+	}
+
 	switch a.Kind {
 	case detect.Failed, detect.Rejected, detect.Degraded, detect.Unanswered, detect.Slow, detect.FailingWork:
 		return false

@@ -88,7 +88,7 @@ func (t *test) grade() Severity {
 	switch {
 	case t.Duration() < t.PageAfter:
 		return Notice
-	case t.Kind == detect.Silence && t.For == 0, !t.IsSymptom():
+	case t.Kind == detect.Silence && t.For == 0, t.Kind == detect.Failed, !t.IsSymptom():
 		return t.gradeFailures(share)
 	}
 

@@ -201,10 +201,13 @@ func (c *counts) harm(h Harm) *harmCounts {
 
 func (w *window) countEntry(s *summary.Sample) {
 	op := w.profile.operation(Operation{Class: Entry, Service: s.Service, Name: s.Name, Detail: s.Detail}, w.End)
-	if op == nil {
-		return
+	if op != nil {
+		w.countCharge(op, s)
 	}
+}
 
+// countCharge adds a row of the measure summary.Charged to an entry.
+func (w *window) countCharge(op *operation, s *summary.Sample) {
 	w.add(op, s)
 
 	owner := s.Charge.Owner

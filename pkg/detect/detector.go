@@ -4,6 +4,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/triflow/triflow/pkg/detect/series"
+	"github.com/triflow/triflow/pkg/detect/state"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
@@ -19,8 +21,20 @@ type Window struct {
 	Samples []*summary.Sample
 	// Senders lists the resources that have sent any signal.
 	Senders []identity.Sender
+	// Points includes late points too. The points of each series are sorted by time. The detector modifies the slice.
+	Points []series.Point
+	state.Kubernetes
+	// Settings may be nil.
+	Settings *Settings
 	// IsOutage marks a window without telemetry, after which none has arrived for OutageTime. No other window may be empty.
 	IsOutage bool
+}
+
+// Settings holds the knowledge of users. It is immutable.
+type Settings struct {
+	// Symptoms has the symptoms of the knowledge base that are bad states.
+	Symptoms []state.Symptom
+	Links    []identity.Link
 }
 
 // Detector runs all tests for one tenant. The zero value is ready to use. It can be stored with encoding/gob, and then
@@ -34,8 +48,12 @@ type Detector struct {
 	// Learned is the latest window in the profile, and Aged the time at which that was last discounted.
 	Learned, Aged int64
 
+	Metrics metrics
+	States  state.Tracker
+
 	// recent is in the order of time.
 	recent []*window
+	naming naming
 }
 
 // window holds the counts of one Window.
@@ -50,6 +68,7 @@ type window struct {
 	// operations is in the order of their first rows.
 	operations []*counts
 	services   map[*service]*serviceCounts
+	names      *series.Namer
 
 	observations []Observation
 }
@@ -69,11 +88,20 @@ func (d *Detector) Step(in *Window, watched []Subject) []Observation {
 
 	w.count()
 
+	d.naming.name(w)
+	d.Metrics.count(w)
+
+	states := d.stepStates(w)
+
 	if !d.isWarmingUp() {
 		w.testShares(watched)
 		w.testCallCounts(watched)
 		w.testServices(watched)
 	}
+
+	d.Metrics.test(w, &d.States, watched)
+	d.excuseStops(w)
+	w.observeStates(states)
 
 	return w.release()
 }
@@ -108,6 +136,7 @@ func (w *window) release() []Observation {
 
 	w.Window = &Window{End: w.End}
 	w.observations = nil
+	w.names = nil
 
 	for _, c := range w.operations {
 		for i := range c.harms {
@@ -137,9 +166,15 @@ func (d *Detector) Learn(isSuspect func(service string, at int64) bool) {
 		}
 	}
 
+	d.Metrics.learn(now, isSuspect)
+
 	// A long time without telemetry teaches nothing, so it discounts the profile only once.
 	if now-d.Aged >= time.Hour.Milliseconds() {
-		d.Profile.age(now, math.Exp2(-time.Hour.Seconds()/halfLife.Seconds()))
+		factor := math.Exp2(-time.Hour.Seconds() / halfLife.Seconds())
+
+		d.Profile.age(now, factor)
+		d.Metrics.age(now, factor)
+		d.Profile.Edges.expire(now)
 		d.Aged = now
 	}
 }

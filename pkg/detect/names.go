@@ -23,7 +23,7 @@ func (p *Profile) Table(links []identity.Link) *identity.Table {
 	var rows []*summary.Row
 
 	for _, op := range p.Operations {
-		if op.wider != nil {
+		if op.wider != nil || op.Key.Metric != "" {
 			continue
 		}
 
@@ -46,7 +46,7 @@ func (p *Profile) Table(links []identity.Link) *identity.Table {
 		}
 	}
 
-	return identity.New(senders, rows, links)
+	return identity.New(senders, rows, slices.Concat(links, p.Edges.links()))
 }
 
 // Key returns the key that the identity table has for the widest level of an operation.

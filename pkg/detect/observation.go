@@ -32,6 +32,9 @@ type Operation struct {
 	Service, Name, Detail string
 	// Peer is set for calls and messages.
 	Peer summary.Peer
+	// Metric names the metric that shows the work. It is empty if spans or logs show it. The other fields then have the IDs of
+	// the identity table, and Peer is set for the calls of a client.
+	Metric string
 }
 
 // Kind is a type of harm, or the symptom of a bad state. The API shows these values.

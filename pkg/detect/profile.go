@@ -18,6 +18,7 @@ type Profile struct {
 	Services   []*service
 	// Senders has the latest window of each resource and signal.
 	Senders map[identity.Sender]int64
+	Edges   edges
 
 	byKey     map[Operation]*operation
 	byService map[string]*service
