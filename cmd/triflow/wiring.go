@@ -67,7 +67,7 @@ func (p *process) anomalyDeps() (anomaly.Deps, error) {
 	dir, err := p.dir("anomaly")
 	return anomaly.Deps{
 		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Memory: p.memory.Budget, Disk: p.volume.Budget, Now: now, Dir: dir,
-		Logs: logsv1.NewLogsServiceClient(p.conn("logs")), OnChange: p.publishChange,
+		Logs: logsv1.NewLogsServiceClient(p.conn("logs")), Events: evidencev1.NewLogEvidenceServiceClient(p.conn("logs")), OnChange: p.publishChange,
 	}, err
 }
 

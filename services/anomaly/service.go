@@ -46,6 +46,8 @@ type Deps struct {
 	Dir string
 	// Logs provides the text of log templates.
 	Logs api.LogsClient
+	// Events provides Kubernetes events and the reports of the watcher. It may be nil.
+	Events loop.EventsClient
 	// OnChange, if set, is called with the kind "anomaly" after an anomaly is stored or deleted. It
 	// may be called concurrently and must not block.
 	OnChange func(tenant, kind, id string)
@@ -156,6 +158,7 @@ func (s *Service) openDetection(ctx context.Context, cfg Config, shared *table.S
 
 	s.loops = loop.NewServer(loop.Deps{
 		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Store: s.store, Checkpoints: s.anomalies, Watermarks: s.monitor.CurrentWatermarks,
+		Events: s.deps.Events,
 	})
 	s.closers = append(s.closers, s.loops.Close)
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/summary"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
@@ -32,6 +33,9 @@ type progress struct {
 	backlog time.Duration
 	// written is the wall-clock time of the latest write.
 	written int64
+	// updates lists the writes up to revision.
+	updates  metricstore.UpdateLogs
+	revision uint64
 	// isFinal is true if the input has ended.
 	isFinal bool
 }
@@ -40,7 +44,7 @@ type progress struct {
 func (s *Server) readProgress(hasInputEnded bool) map[string]progress {
 	// The watermarks are read first, so that the ranges include all data before them.
 	marks := s.deps.Watermarks()
-	logs, _ := s.deps.Store.Updates()
+	logs, revision := s.deps.Store.Updates()
 
 	var backlog time.Duration
 	for _, b := range marks.Backlogs {
@@ -50,7 +54,7 @@ func (s *Server) readProgress(hasInputEnded bool) map[string]progress {
 	all := map[string]progress{}
 
 	for name, bySource := range logs {
-		p := progress{now: s.deps.Now().UnixMilli(), backlog: backlog, isFinal: hasInputEnded}
+		p := progress{now: s.deps.Now().UnixMilli(), backlog: backlog, updates: bySource, revision: revision, isFinal: hasInputEnded}
 		p.watermark = marks.Tenants[name] / int64(time.Millisecond) / stepMillis * stepMillis
 
 		for source, log := range bySource {

@@ -22,6 +22,9 @@ type reader struct {
 	decoder summary.Decoder
 	// read has the latest flush that has been read of each recent source.
 	read map[source]uint64
+
+	points   pointReader
+	settings *detect.Settings
 }
 
 // readOutOfOrder adds the unread rows of some sources to the next window.
@@ -36,13 +39,8 @@ func (r *reader) readOutOfOrder(ctx context.Context, sources map[source]arrival)
 	})
 }
 
-// readWindows calls judge for each window of a range that has telemetry, in order.
-func (r *reader) readWindows(ctx context.Context, period summary.Range, judge func(*detect.Window) error) error {
-	windows, err := r.readSenders(ctx, period)
-	if err != nil {
-		return err
-	}
-
+// readWindows adds the rows of a range to the windows that have its other telemetry, and calls judge for each window, in order.
+func (r *reader) readWindows(ctx context.Context, period summary.Range, windows map[int64]*detect.Window, judge func(*detect.Window) error) error {
 	current := period.Start + stepMillis
 
 	// finish judges the windows before a time.
@@ -53,7 +51,7 @@ func (r *reader) readWindows(ctx context.Context, period summary.Range, judge fu
 				w = &detect.Window{End: current}
 			}
 
-			if w.Samples = r.decoder.Take(); len(w.Samples)+len(w.Senders) == 0 {
+			if w.Samples = r.decoder.Take(); len(w.Samples)+len(w.Senders)+len(w.Points) == 0 {
 				continue
 			}
 			if err := judge(w); err != nil {
@@ -66,7 +64,7 @@ func (r *reader) readWindows(ctx context.Context, period summary.Range, judge fu
 		return nil
 	}
 
-	err = r.scan(ctx, summary.Ranges{period}, func(s source, _ summary.Block) (bool, error) { return true, finish(s.window) })
+	err := r.scan(ctx, summary.Ranges{period}, func(s source, _ summary.Block) (bool, error) { return true, finish(s.window) })
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,8 @@ type Deps struct {
 	Store       *metricstore.Store
 	Checkpoints Checkpoints
 	Watermarks  func() watermark.Watermarks
+	// Events may be nil.
+	Events EventsClient
 }
 
 // Server implements AlertEvidenceService. It is safe for concurrent use, and starts no goroutine.
@@ -47,7 +49,9 @@ type Server struct {
 	evidencev1.UnimplementedAlertEvidenceServiceServer
 	deps    Deps
 	started time.Time
-	judged  metric.Int64Counter
+
+	judged, truncated metric.Int64Counter
+	definitions       definitionCache
 
 	mu      sync.Mutex // guards tenants
 	tenants map[string]*tenantLoop
@@ -55,9 +59,12 @@ type Server struct {
 
 // NewServer returns a Server. It reads the checkpoint of a tenant when that is first needed.
 func NewServer(deps Deps) *Server {
+	instruments := instrument.NewSet(deps.Meter, "triflow.anomaly.")
+
 	return &Server{
 		deps: deps, started: deps.Now(), tenants: map[string]*tenantLoop{},
-		judged: instrument.NewSet(deps.Meter, "triflow.anomaly.").Counter("windows.judged", "{window}", "Windows with telemetry that detection has judged."),
+		judged:    instruments.Counter("windows.judged", "{window}", "Windows with telemetry that detection has judged."),
+		truncated: instruments.Counter("reads.truncated", "{read}", "Reads of metric points in which detection has reached its limit of series."),
 	}
 }
 
@@ -85,7 +92,12 @@ func (s *Server) ListLoops(_ context.Context, in *evidencev1.ListLoopsRequest) (
 
 	all := s.readProgress(in.GetInputEnded())
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		out.Loops = append(out.Loops, s.loopOf(name).position(all[name]))
+		l := s.loopOf(name)
+		out.Loops = append(out.Loops, l.position(all[name]))
+
+		if err := l.releaseIfIdle(); err != nil {
+			s.deps.Log.Error("failed to release the state of an idle tenant", "tenant", name, "error", err)
+		}
 	}
 
 	return out, nil

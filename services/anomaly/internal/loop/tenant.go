@@ -26,6 +26,8 @@ const (
 	// checkpointInterval is the wall-clock time after which a loop is stored although no alert has changed. A crash repeats
 	// that much work.
 	checkpointInterval = time.Minute
+	// idleTime is the wall-clock time without a read after which only the checkpoint of a loop is kept.
+	idleTime = 15 * time.Minute
 )
 
 var errClosed = errors.New("the anomaly service is stopping")
@@ -36,6 +38,9 @@ type state struct {
 	// Judged is the end of the latest window that has been read. It may have been empty.
 	Judged   int64
 	Liveness liveness
+	// Revision is the latest write to the metric store that had been made when those windows were read.
+	Revision uint64
+	Events   eventCursor
 	// IsInOutage is true if the latest window was an outage.
 	IsInOutage bool
 	// Outbox has the updates that the reader has not acknowledged.
@@ -65,6 +70,8 @@ type tenantLoop struct {
 	// saved is the wall-clock time of the checkpoint. mustSave is true if an alert has changed since.
 	saved              time.Time
 	mustSave, isClosed bool
+	// used is the wall-clock time of the latest read.
+	used time.Time
 }
 
 // loopStatus is the part of a state that decides whether its loop has work.
@@ -118,6 +125,11 @@ func (l *tenantLoop) isOutage(p progress, judged int64) bool {
 
 // read judges the next windows unless the reader has updates to apply, and returns those.
 func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest, p progress) (out []*evidencev1.ReadAlertsResponse_Update, err error) {
+	definitions, err := l.definitions.get(in)
+	if err != nil {
+		return nil, err
+	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -127,6 +139,9 @@ func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest,
 
 	s := l.state
 	s.Loop.Links = linksOf(in)
+
+	l.used = l.deps.Now()
+	l.reader.configure(definitions, s.Loop.Links)
 
 	isApplied := func(u update) bool { return u.Time <= in.GetAfter() }
 
@@ -189,9 +204,28 @@ func (l *tenantLoop) advance(ctx context.Context, p progress) error {
 		return err
 	}
 
-	s.Judged = period.End
+	windows, err := l.reader.readSenders(ctx, period)
+	if err != nil {
+		return err
+	}
 
-	return l.reader.readWindows(ctx, period, func(w *detect.Window) error { return l.judge(ctx, w, p) })
+	traced := tracedServices(&s.Loop.Detector.Profile)
+
+	if err := l.addPoints(ctx, windows, period, p, traced); err != nil {
+		return err
+	}
+
+	l.readEvents(ctx, windows, period, p, traced)
+
+	s.Judged = period.End
+	s.Revision = p.revision
+
+	return l.reader.readWindows(ctx, period, windows, func(w *detect.Window) error {
+		w.Kubernetes = s.Events.take(w.End)
+		w.Settings = l.reader.settings
+
+		return l.judge(ctx, w, p)
+	})
 }
 
 // judge steps the loop, and adds its update to the outbox.
@@ -274,6 +308,28 @@ func (l *tenantLoop) save() error {
 
 	l.saved = l.deps.Now()
 	l.mustSave = false
+
+	return nil
+}
+
+// releaseIfIdle stores and drops the state of a loop that has not been read for long. It does not wait for a loop that works.
+func (l *tenantLoop) releaseIfIdle() error {
+	if !l.mu.TryLock() {
+		return nil
+	}
+	defer l.mu.Unlock()
+
+	if l.state == nil || l.isClosed || l.deps.Now().Sub(l.used) < idleTime {
+		return nil
+	}
+
+	if err := l.save(); err != nil {
+		l.used = l.deps.Now()
+		return err
+	}
+
+	l.state = nil
+	l.reader = reader{}
 
 	return nil
 }
