@@ -1,0 +1,122 @@
+package incident
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/detect"
+)
+
+const second = 1000
+
+// webAlert returns a firing alert of web, for which payment is charged.
+func webAlert(name, detail string, h detect.Harm, total detect.Tally) *alert.Alert {
+	return &alert.Alert{
+		Subject: detect.Subject{Operation: detect.Operation{Class: detect.Entry, Service: "web", Name: name, Detail: detail}, Harm: h},
+		Blame:   alert.Blame{ServiceID: "web", OwnerID: "payment"}, Severity: alert.Warning, Start: 60 * second, Last: 120 * second, Total: total,
+	}
+}
+
+func TestImpactCountsEachRequestOnce(t *testing.T) {
+	failed := detect.Harm{Kind: detect.Failed}
+
+	for name, tc := range map[string]struct {
+		group                    Group
+		harms                    int
+		requests, failed, slowed float64
+	}{
+		"three levels of one operation": {
+			group: Group{
+				webAlert("", "", failed, detect.Tally{Requests: 500, Harmed: 50}),
+				webAlert("GET /:id", "", failed, detect.Tally{Requests: 100, Harmed: 50}),
+				webAlert("GET /:id", "/7", failed, detect.Tally{Requests: 30, Harmed: 30}),
+			},
+			harms: 1, requests: 100, failed: 50,
+		},
+		"the service has more harm than its named operation": {
+			group: Group{
+				webAlert("", "", failed, detect.Tally{Requests: 500, Harmed: 200}),
+				webAlert("GET /:id", "", failed, detect.Tally{Requests: 100, Harmed: 50}),
+			},
+			harms: 1, requests: 500, failed: 200,
+		},
+		"two status codes share their requests": {
+			group: Group{
+				webAlert("GET /", "", detect.Harm{Kind: detect.Rejected, Variant: "403"}, detect.Tally{Requests: 100, Harmed: 20}),
+				webAlert("GET /", "", detect.Harm{Kind: detect.Rejected, Variant: "404"}, detect.Tally{Requests: 100, Harmed: 30}),
+			},
+			harms: 1, requests: 100, failed: 50,
+		},
+		"stalled requests are also slow": {
+			group: Group{
+				webAlert("GET /", "", detect.Harm{Kind: detect.Slow}, detect.Tally{Requests: 100, Harmed: 60}),
+				webAlert("GET /", "", detect.Harm{Kind: detect.Slow, Variant: detect.Stalled}, detect.Tally{Requests: 100, Harmed: 10}),
+			},
+			harms: 1, requests: 100, slowed: 60,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			impact := tc.group.Impact()
+
+			require.Len(t, impact.Harms, tc.harms)
+			require.Equal(t, []float64{tc.requests, tc.failed, tc.slowed}, []float64{impact.Requests, impact.Failed, impact.Slowed})
+		})
+	}
+}
+
+func TestRecovery(t *testing.T) {
+	// Half of 100 requests in each window fail from 60 s until the fix at 120 s. The check is at 240 s.
+	for name, tc := range map[string]struct {
+		after               detect.Tally
+		hasResolved         bool
+		newOwner            string
+		want                RecoveryState
+		isImproved, isWorse bool
+	}{
+		"the alert has resolved":     {after: detect.Tally{Requests: 100}, hasResolved: true, want: Recovered},
+		"the alert has not resolved": {after: detect.Tally{Requests: 100}, want: Unstable},
+		"the traffic has stopped":    {after: detect.Tally{Requests: 1}, hasResolved: true, want: NoTraffic},
+		"the harm continues":         {after: detect.Tally{Requests: 100, Harmed: 50}, want: NotRecovered},
+		"the harm has fallen":        {after: detect.Tally{Requests: 100, Harmed: 10}, want: NotRecovered, isImproved: true},
+		"the harm has risen":         {after: detect.Tally{Requests: 100, Harmed: 100}, want: NotRecovered, isWorse: true},
+		"a new alert fires":          {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "payment", want: NotRecovered},
+		"a caller has another fault": {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "search", want: Recovered},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := webAlert("GET /", "", detect.Harm{Kind: detect.Failed}, detect.Tally{Requests: 1200, Harmed: 600, UsualRequests: 1200})
+			check := RecoveryCheck{Group: Group{a}, Since: 120 * second, Updated: 240 * second, Now: 240 * second, StableFor: time.Minute}
+
+			for at := a.Start + 5*second; at <= check.Now; at += 5 * second {
+				p := alert.Point{Time: at, Tally: tc.after}
+				if at <= check.Since {
+					p.Tally = detect.Tally{Requests: 100, Harmed: 50}
+				}
+				if p.Harmed > 0 {
+					a.Last = at
+				}
+
+				a.Points = append(a.Points, p)
+			}
+
+			if tc.hasResolved {
+				a.Resolved = check.Now
+			}
+
+			if tc.newOwner != "" {
+				other := webAlert("GET /", "", detect.Harm{Kind: detect.Slow}, detect.Tally{})
+				other.OwnerID = tc.newOwner
+				other.Start = 150 * second
+				other.Last = check.Now
+				check.Others = Group{other}
+			}
+
+			r := check.Run()
+			require.Equal(t, tc.want, r.State)
+			require.Equal(t, tc.isImproved, r.IsImproved)
+			require.Equal(t, tc.isWorse, r.Signals[0].IsWorse)
+		})
+	}
+}
