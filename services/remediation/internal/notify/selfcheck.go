@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/notification/event"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
@@ -120,7 +121,13 @@ func (c *Checker) Check(ctx context.Context, now time.Time) (firing []event.Cond
 	case isSilent && len(unreachable) == 0:
 		add("TriflowNoTelemetry", "warning", 0, "Triflow has received no telemetry since "+c.accepted.increased.Format(time.RFC3339))
 	}
-	if late := c.lateStages(analysis.GetAnalysisDelay().AsDuration(), now); len(late) > 0 {
+
+	// Every page is late while detection is, so that is reported at once.
+	switch late := c.lateStages(now); {
+	case analysis.GetAnalysisDelay().AsDuration() >= dispatch.LateDelay:
+		late = append([]string{"analyzing incidents"}, late...)
+		add("TriflowFallingBehind", "warning", 0, fmt.Sprintf("Triflow is more than %v behind in %s", dispatch.LateDelay, strings.Join(late, ", ")))
+	case len(late) > 0:
 		add("TriflowFallingBehind", "warning", tolerance/2, fmt.Sprintf("Triflow is more than %v behind in %s", tolerance, strings.Join(late, ", ")))
 	}
 
@@ -179,11 +186,7 @@ func (c *Checker) pollDiagnosis(ctx context.Context) (*diagnosisv1.ListTenantsRe
 }
 
 // lateStages returns the sorted stages that have not finished the work that they had a while ago.
-func (c *Checker) lateStages(analysisDelay time.Duration, now time.Time) (late []string) {
-	if analysisDelay >= tolerance {
-		late = append(late, "analyzing incidents")
-	}
-
+func (c *Checker) lateStages(now time.Time) (late []string) {
 	for key, b := range c.backlogs {
 		if b.wasLate || now.Sub(b.since) >= tolerance {
 			late = append(late, key)

@@ -64,7 +64,7 @@ func TestConditions(t *testing.T) {
 		"no telemetry":   {func(p *peers) { p.done = p.accepted; p.idle += 10 * time.Second }, 6 * time.Minute, []string{"5m50s TriflowNoTelemetry", "7m0s"}},
 		"ordinary pause": {func(p *peers) { p.done = p.accepted }, 20 * time.Minute, nil},
 		"slow consumer":  {func(p *peers) { p.accepted += 100; p.done += 5 }, 20 * time.Minute, []string{"3m50s TriflowFallingBehind", "21m10s"}},
-		"slow analysis":  {func(p *peers) { p.serve(); p.delay = 5 * time.Minute }, 2 * time.Minute, []string{"2m0s TriflowFallingBehind", "3m0s"}},
+		"slow analysis":  {func(p *peers) { p.serve(); p.delay = time.Minute }, 2 * time.Minute, []string{"1m0s TriflowFallingBehind", "3m0s"}},
 		"quarantine":     {func(p *peers) { p.serve(); p.damage.Stores = 1 }, time.Minute, []string{"1m0s TriflowStorageDamaged", "2m0s"}},
 		"stopped":        {func(p *peers) { p.serve(); p.damage.StoppedRemediation = true }, time.Minute, []string{"1m0s TriflowRemediationStopped", "2m0s"}},
 		"restart":        {func(p *peers) { *p = peers{err: errors.New("down")} }, time.Minute, nil},
