@@ -28,6 +28,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/follow"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
+	"github.com/triflow/triflow/services/diagnosis/internal/ondemand"
 	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -79,6 +80,12 @@ type incidentMonitor interface {
 	Run(context.Context)
 	Step(context.Context) bool
 	ObserveIdleTime() (metric.Registration, error)
+}
+
+// analyzer answers the requests that need telemetry.
+type analyzer interface {
+	api.Analyzer
+	alerts.Analyzer
 }
 
 // Service is the diagnosis service. It is safe for concurrent use.
@@ -152,20 +159,22 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Facts: reader, Knowledge: base, Files: files,
 	})
 
-	var m incidentMonitor
+	var (
+		m incidentMonitor
+		a analyzer
+	)
 
 	if cfg.Loop {
-		explainer := explain.New(explain.Deps{Clients: deps.Stores.Clients, Facts: reader, Store: db, Knowledge: base})
-
-		m, err = follow.New(follow.Deps{
-			Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Loops: deps.Stores.Loops, Series: deps.Stores.Series, Anomaly: deps.Anomaly,
-			Explainer: explainer, Facts: reader, Store: db, Knowledge: base, Files: files, InputEnd: deps.InputEnd,
-		})
+		m, a, err = newFollower(deps, db, reader, base, files)
 	} else {
-		m, err = monitor.New(monitor.Deps{
+		var old *monitor.Monitor
+
+		old, err = monitor.New(monitor.Deps{
 			Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Facts: reader, Store: db, Checkpoints: checkpoints,
 			Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd, Explain: cfg.explainer(),
 		})
+		m = old
+		a = source.Analyzer{Source: inputs, Now: deps.Now, IdleTime: old.IdleTime}
 	}
 
 	if err != nil {
@@ -177,15 +186,28 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		return nil, errors.Join(err, db.Close())
 	}
 
-	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Source: inputs, Facts: reader, Store: db}
+	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Analyzer: a, Facts: reader, Store: db}
 	server := api.NewServer(api.Deps{
-		Now: deps.Now, Source: inputs, Facts: reader, Store: db, Monitor: m, Opinions: requester,
+		Now: deps.Now, Analyzer: a, Facts: reader, Store: db, Monitor: m, Opinions: requester,
 		Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base,
 	})
 
 	return &Service{
 		store: db, checkpoints: checkpoints, monitor: m, server: server, diagnoser: diagnoser, opinions: requester, gauges: gauges, untrack: func() {},
 	}, nil
+}
+
+func newFollower(deps Deps, db *store.Store, reader *facts.Reader, base *knowledge.Base, files []knowledge.File) (*follow.Follower, *ondemand.Analyzer, error) {
+	explainer := explain.New(explain.Deps{Clients: deps.Stores.Clients, Facts: reader, Store: db, Knowledge: base})
+
+	follower, err := follow.New(follow.Deps{
+		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Loops: deps.Stores.Loops, Series: deps.Stores.Series, Anomaly: deps.Anomaly,
+		Explainer: explainer, Facts: reader, Store: db, Knowledge: base, Files: files, InputEnd: deps.InputEnd,
+	})
+
+	return follower, ondemand.New(ondemand.Deps{
+		Series: deps.Stores.Series, Traces: deps.Stores.Traces, Explainer: explainer, Progress: follower, Store: db, Knowledge: base,
+	}), err
 }
 
 // APIs returns the gRPC services that Register registers.

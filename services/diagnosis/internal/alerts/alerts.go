@@ -19,9 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
-	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -39,13 +37,19 @@ const (
 	maxIncidentGap = 5 * time.Minute
 )
 
+// Analyzer is implemented by ondemand.Analyzer.
+type Analyzer interface {
+	Extent(context.Context) (evidence.Range, error)
+	Survey(context.Context, evidence.Range) ([]evidence.Entity, *diagnosisv1.DiagnoseResponse, error)
+}
+
 // Diagnoser analyzes stored alerts. Its methods must not be called concurrently.
 type Diagnoser struct {
-	Log    *slog.Logger
-	Now    func() time.Time
-	Source *source.Source
-	Facts  FactReader
-	Store  *store.Store
+	Log      *slog.Logger
+	Now      func() time.Time
+	Analyzer Analyzer
+	Facts    FactReader
+	Store    *store.Store
 }
 
 // Run calls Step periodically until ctx is done.
@@ -140,18 +144,13 @@ func (d *Diagnoser) analyze(ctx context.Context, r evidence.Range) (entities []e
 	ctx, cancel := context.WithTimeout(ctx, analysisTimeout)
 	defer cancel()
 
-	extent, err := d.Source.Extent(ctx)
+	extent, err := d.Analyzer.Extent(ctx)
 	r.End = min(r.End, extent.End)
 	if err != nil || r.End <= r.Start {
 		return nil, nil, err
 	}
 
-	err = d.Source.AdHoc(ctx, r, "", func(in analysis.Input) (err error) {
-		entities = in.Snapshot.Entities
-		found, err = in.Diagnose(r, "")
-		return err
-	})
-	return entities, found, err
+	return d.Analyzer.Survey(ctx, r)
 }
 
 // selectFault returns a summary of the fault that affects an entity, or else the reason why there is none. Among

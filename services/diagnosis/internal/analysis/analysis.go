@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
 	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -77,14 +78,14 @@ func (in Input) Encode() ([]byte, error) {
 
 	s := *in.Snapshot
 	s.Parameters = parameters
-	var bundle bytes.Buffer
-	err = evidence.Write(&bundle, &s)
-	return bundle.Bytes(), err
+	var b bytes.Buffer
+	err = evidence.Write(&b, &s)
+	return b.Bytes(), err
 }
 
 // Decode is the inverse of Encode. A bundle without parameters has the default model.
-func Decode(bundle []byte) (in Input, err error) {
-	in.Snapshot, err = evidence.Read(bytes.NewReader(bundle))
+func Decode(data []byte) (in Input, err error) {
+	in.Snapshot, err = evidence.Read(bytes.NewReader(data))
 	if err != nil || len(in.Snapshot.Parameters) == 0 {
 		return in, err
 	}
@@ -207,4 +208,10 @@ func MatchEntities(s *evidence.Snapshot, service string) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// Masked returns a copy of in with the credentials in its snapshot masked. It does not modify in.
+func (in Input) Masked() Input {
+	in.Snapshot = bundle.Masked(in.Snapshot)
+	return in
 }

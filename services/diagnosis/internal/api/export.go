@@ -3,18 +3,14 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
-	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -28,16 +24,9 @@ func (srv *server) ExportEvidence(ctx context.Context, in *diagnosisv1.ExportEvi
 		return nil, err
 	}
 
-	out := new(diagnosisv1.ExportEvidenceResponse)
-	return out, srv.Source.AdHoc(ctx, r, "", func(input analysis.Input) (err error) {
-		// The bundle must have the facts that its incidents are ranked by.
-		if _, err := input.Report(); err != nil {
-			return err
-		}
+	bundle, err := srv.Analyzer.ExportRange(ctx, r)
 
-		out.Bundle, err = input.Masked().Encode()
-		return err
-	})
+	return &diagnosisv1.ExportEvidenceResponse{Bundle: bundle}, err
 }
 
 func (srv *server) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (*diagnosisv1.ExportEvidenceResponse, error) {
@@ -55,7 +44,7 @@ func (srv *server) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvi
 	}
 }
 
-// incidentBundle returns the stored input of an incident with that incident as its subject.
+// incidentBundle returns the bundle of an incident, or store.ErrNotFound.
 func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
 	record, err := srv.Store.Get(tenant, id)
 	if err != nil {
@@ -67,21 +56,7 @@ func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
 		return nil, err
 	}
 
-	in, err := analysis.Decode(stored)
-	if err != nil {
-		return nil, fmt.Errorf("stored bundle of incident %s is corrupt; export its time range instead: %w", id, err)
-	}
-
-	i := record.GetIncident()
-
-	difference, err := proto.Marshal(i.GetDifference())
-	if err != nil {
-		return nil, fmt.Errorf("encode the facts of incident %s: %w", id, err)
-	}
-
-	in.Subject = &analysis.Subject{ID: id, Start: report.Fault(i).Start, Cause: report.FirstCause(i).GetServiceId(), Difference: difference}
-
-	return in.Masked().Encode()
+	return srv.Analyzer.ExportIncident(record, stored)
 }
 
 func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvidenceRequest) (*diagnosisv1.DeleteEvidenceResponse, error) {
@@ -95,7 +70,7 @@ func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvid
 }
 
 func (srv *server) parseRange(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (evidence.Range, error) {
-	r, err := srv.Source.Extent(ctx)
+	r, err := srv.Analyzer.Extent(ctx)
 	if err != nil {
 		return r, status.Convert(err).Err()
 	}

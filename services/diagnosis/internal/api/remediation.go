@@ -4,23 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/incidentreport"
-	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/recovery"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
-	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
 const (
@@ -52,51 +45,10 @@ func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecov
 		return nil, incidentError(in.GetIncidentId(), err)
 	}
 
-	shared := sharedEntities(record.GetIncident(), srv.Store.View(name))
-	check := recovery.Input{
-		Window: lifecycle.Known(record).Window, Subjects: ownSubjects(record, shared), Shared: shared,
-		Cause: report.FirstCause(record.GetIncident()).GetServiceId(),
-		Since: evidence.TimeOf(in.GetStartTime().AsTime()), StableFor: stableFor, Idle: srv.Monitor.IdleTime(name),
-	}
-	if in.GetEffectStartTime() != nil {
-		check.Effect = evidence.Range{Start: evidence.TimeOf(in.GetEffectStartTime().AsTime()), End: evidence.TimeOf(in.GetEffectEndTime().AsTime())}
-	}
+	in = proto.CloneOf(in)
+	in.StableFor = durationpb.New(stableFor)
 
-	err = srv.Source.Latest(ctx, record, stableFor, srv.Now(), func(s *evidence.Snapshot) error {
-		if s.Partial {
-			return status.Error(codes.Unavailable, "traces or logs are unavailable")
-		}
-
-		check.Snapshot = s
-		out = report.Recovery(recovery.Check(check))
-		return nil
-	})
-	return out, err
-}
-
-// sharedEntities returns the entities that ongoing faults of other entities affect during an incident.
-func sharedEntities(incident *diagnosisv1.Incident, view store.View) (shared []string) {
-	cause, start := report.FirstCause(incident).GetServiceId(), report.Fault(incident).Start
-	for _, e := range view.Entries {
-		if e.Ongoing && e.Window.Fault.End > start && e.Cause != cause {
-			shared = append(shared, e.Services...)
-		}
-	}
-	return shared
-}
-
-// ownSubjects returns the signals of an incident, without those of shared callers.
-func ownSubjects(record *diagnosisv1.IncidentRecord, shared []string) (subjects []recovery.Subject) {
-	cause := report.FirstCause(record.GetIncident()).GetServiceId()
-	for _, s := range record.GetSignals() {
-		involvesCause := s.GetEntity() == cause || s.GetPeer() == cause || s.GetHarm() != ""
-		if cause == "" || involvesCause || !slices.Contains(shared, s.GetEntity()) {
-			subjects = append(subjects, recovery.Subject{
-				Kind: fact.Symptom(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer(), Harm: harm.Kind(s.GetHarm()), Operation: s.GetOperation(),
-			})
-		}
-	}
-	return subjects
+	return srv.Analyzer.CheckRecovery(ctx, record, in)
 }
 
 func (srv *server) ReportAction(ctx context.Context, in *diagnosisv1.ReportActionRequest) (*diagnosisv1.ReportActionResponse, error) {

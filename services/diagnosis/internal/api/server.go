@@ -28,7 +28,6 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
-	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -45,7 +44,6 @@ type Monitor interface {
 	AnalyzedTime(tenant string) time.Time
 	AnalyzedUntil(tenant string) (evidence.Time, bool)
 	Delay() time.Duration
-	IdleTime(tenant string) time.Duration
 	ShortestIdleTime() time.Duration
 	Invalidate(tenant string, t evidence.Time)
 	Announce(ctx context.Context, before, after *diagnosisv1.Incident)
@@ -53,10 +51,19 @@ type Monitor interface {
 	ServiceStates(ctx context.Context, open []*diagnosisv1.IncidentRecord) ([]*diagnosisv1.ServiceState, error)
 }
 
+// Analyzer answers the requests that need telemetry. It is implemented by ondemand.Analyzer.
+type Analyzer interface {
+	Extent(context.Context) (evidence.Range, error)
+	Diagnose(ctx context.Context, r evidence.Range, service string) (*diagnosisv1.DiagnoseResponse, error)
+	CheckRecovery(context.Context, *diagnosisv1.IncidentRecord, *diagnosisv1.CheckRecoveryRequest) (*diagnosisv1.CheckRecoveryResponse, error)
+	ExportRange(context.Context, evidence.Range) ([]byte, error)
+	ExportIncident(record *diagnosisv1.IncidentRecord, stored []byte) ([]byte, error)
+}
+
 // Deps holds the server's dependencies.
 type Deps struct {
 	Now       func() time.Time
-	Source    *source.Source
+	Analyzer  Analyzer
 	Facts     *facts.Reader
 	Store     *store.Store
 	Monitor   Monitor

@@ -3,6 +3,7 @@ package follow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"runtime/debug"
@@ -20,6 +21,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
 	"github.com/triflow/triflow/services/diagnosis/internal/grade"
 	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -53,6 +55,8 @@ type tracked struct {
 	// alerts may be empty. Its elements are replaced instead of modified.
 	alerts    incident.Group
 	isRemoved bool
+	// scene is the evidence of the latest explanation, if the batch has made one.
+	scene *evidence.Snapshot
 }
 
 func (t *tracked) incident() *diagnosisv1.Incident { return t.record.GetIncident() }
@@ -359,7 +363,7 @@ func (b *batch) commit(ctx context.Context) error {
 	return nil
 }
 
-// complete adds to a record what only the stored version needs. Missing facts or anomalies do not prevent it.
+// complete adds to a record what only the stored version needs. Missing facts, anomalies or bundles do not prevent it.
 func (b *batch) complete(ctx context.Context, t *tracked) (err error) {
 	if t.record.Group.Alerts, err = t.alerts.Encode(); err != nil {
 		return err
@@ -378,12 +382,28 @@ func (b *batch) complete(ctx context.Context, t *tracked) (err error) {
 
 	// The incident may outlive its anomalies.
 	if hasEnded {
-		if err := anomalies.Refresh(ctx, b.deps.Anomaly, b.deps.Knowledge, i); err != nil && ctx.Err() == nil {
-			b.deps.Log.Warn("failed to store some evidence", "tenant", b.tenant, "incident", i.GetId(), "error", err)
-		}
+		err = anomalies.Refresh(ctx, b.deps.Anomaly, b.deps.Knowledge, i)
+	}
+
+	if err := errors.Join(err, b.storeBundle(t)); err != nil && ctx.Err() == nil {
+		b.deps.Log.Warn("failed to store some evidence", "tenant", b.tenant, "incident", i.GetId(), "error", err)
 	}
 
 	return nil
+}
+
+// storeBundle stores the evidence of a new explanation. An incident that opens without one gets an empty bundle.
+func (b *batch) storeBundle(t *tracked) error {
+	if t.scene == nil && t.stored != nil {
+		return nil
+	}
+
+	encoded, err := bundle.Encode(cmp.Or(t.scene, &evidence.Snapshot{Range: report.Fault(t.incident())}))
+	if err != nil {
+		return err
+	}
+
+	return b.deps.Store.PutBundle(b.tenant, b.view, t.incident().GetId(), encoded)
 }
 
 func since(from, to int64) time.Duration { return time.Duration(to-from) * time.Millisecond }

@@ -125,6 +125,8 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 	if len(found.Diagnosis.Causes) > 0 || report.FirstCause(i) == nil {
 		report.SetDiagnosis(c.record, found.Scene, found.Diagnosis)
 		s.describe(c)
+
+		c.scene = found.Scene
 	}
 
 	return found

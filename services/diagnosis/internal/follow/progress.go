@@ -22,6 +22,8 @@ const (
 // tenantState is the progress of a tenant. Its times are wall-clock times.
 type tenantState struct {
 	loop *evidencev1.LoopPosition
+	// applied is the latest event time that the loop had judged without an update that waited.
+	applied int64
 	// written is the time of the last poll that found later telemetry.
 	written time.Time
 	// All telemetry that was stored before analyzed is reflected in the incidents. The same is true of pending once the loop
@@ -70,6 +72,10 @@ func (s *tenantState) advance(loop *evidencev1.LoopPosition, now time.Time) {
 	}
 
 	s.loop = loop
+
+	if !loop.GetDue() {
+		s.applied = loop.GetJudged()
+	}
 
 	if !s.pending.IsZero() && !loop.GetDue() && loop.GetJudged() >= s.pendingEnd {
 		s.analyzed = s.pending
@@ -143,6 +149,18 @@ func (f *Follower) AnalyzedUntil(tenant string) (evidence.Time, bool) {
 	}
 
 	return evidence.Time(s.loop.GetJudged()), true
+}
+
+// Judged returns the event time in Unix milliseconds up to which the stored incidents of a tenant reflect its alerts, or 0.
+func (f *Follower) Judged(tenant string) int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if s := f.tenants[tenant]; s != nil {
+		return s.applied
+	}
+
+	return 0
 }
 
 // Delay returns the longest time by which a live tenant is behind, or for which polls or turns have failed.

@@ -1,11 +1,13 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/auth"
@@ -111,4 +113,31 @@ func eventsOf(i *diagnosisv1.Incident, kind diagnosisv1.TimelineEventKind) []*di
 		}
 	}
 	return events
+}
+
+// confirmRemediatedCause confirms the first cause of a resolved incident if its last remediation
+// addressed that cause, was verified, and no symptom followed. The verdict of an open incident must not
+// change, because a confirmed cause allows automatic plans.
+func confirmRemediatedCause(i *diagnosisv1.Incident, remediations []*diagnosisv1.IncidentRecord_Remediation) {
+	cause, events := FirstCause(i), eventsOf(i, remediated)
+	isCorrected := i.GetFeedback() != nil && !i.GetFeedback().GetConfirmed()
+	if IsOpen(i) || isCorrected || cause == nil || len(events) == 0 {
+		return
+	}
+
+	var outcome *diagnosisv1.ReportOutcomeRequest
+	for _, r := range remediations {
+		outcome = cmp.Or(r.GetOutcome(), outcome)
+	}
+
+	addressedCause := outcome.GetServiceId() == cause.GetServiceId() && outcome.GetFaultType() == cause.GetFaultType()
+	hasRecurred := i.GetLastTime().AsTime().After(events[len(events)-1].GetTime().AsTime())
+	if !outcome.GetRecovered() || !addressedCause || hasRecurred {
+		return
+	}
+
+	i.Verdict = diagnosisv1.Verdict_VERDICT_CONFIRMED
+	i.Title = cause.GetTitle()
+	cause.Confidence = max(cause.GetConfidence(), result.DirectConfidence)
+	cause.Explanation += " A verified remediation ended the symptoms: " + text(outcome.GetTitle()) + "."
 }

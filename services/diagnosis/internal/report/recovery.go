@@ -1,11 +1,9 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/rca/recovery"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -25,9 +23,6 @@ var reductions = map[recovery.Reduction]string{
 	recovery.LessDelay:     "The added latency fell",
 	recovery.LessDeviation: "The deviation of the signals fell",
 }
-
-// maxRecoverySignals limits the signals in a response. The decisive ones are first.
-const maxRecoverySignals = 8
 
 // Recovery converts the result of a recovery check.
 func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
@@ -69,31 +64,4 @@ func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
 		out.Reason = fmt.Sprintf("%s (%s).", recoveries[r.State].reason, out.GetSignals()[0].GetTitle())
 	}
 	return out
-}
-
-// confirmRemediatedCause confirms the first cause of a resolved incident if its last remediation
-// addressed that cause, was verified, and no symptom followed. The verdict of an open incident must not
-// change, because a confirmed cause allows automatic plans.
-func confirmRemediatedCause(i *diagnosisv1.Incident, remediations []*diagnosisv1.IncidentRecord_Remediation) {
-	cause, events := FirstCause(i), eventsOf(i, remediated)
-	isCorrected := i.GetFeedback() != nil && !i.GetFeedback().GetConfirmed()
-	if IsOpen(i) || isCorrected || cause == nil || len(events) == 0 {
-		return
-	}
-
-	var outcome *diagnosisv1.ReportOutcomeRequest
-	for _, r := range remediations {
-		outcome = cmp.Or(r.GetOutcome(), outcome)
-	}
-
-	addressedCause := outcome.GetServiceId() == cause.GetServiceId() && outcome.GetFaultType() == cause.GetFaultType()
-	hasRecurred := i.GetLastTime().AsTime().After(events[len(events)-1].GetTime().AsTime())
-	if !outcome.GetRecovered() || !addressedCause || hasRecurred {
-		return
-	}
-
-	i.Verdict = diagnosisv1.Verdict_VERDICT_CONFIRMED
-	i.Title = cause.GetTitle()
-	cause.Confidence = max(cause.GetConfidence(), result.DirectConfidence)
-	cause.Explanation += " A verified remediation ended the symptoms: " + text(outcome.GetTitle()) + "."
 }

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// history is the time before a range in which changes and unfinished incidents are relevant.
-	history = 24 * time.Hour
+	// lookback is the time before a range in which changes and unfinished incidents are relevant.
+	lookback = 24 * time.Hour
 	// The limits of one input. The latest elements are used.
 	maxChanges, maxExamples, maxKnown, maxBaselines = 500, 500, 100, 8
 	// maxAdHoc limits the snapshots that requests hold in memory. Further requests wait.
@@ -170,7 +170,7 @@ func (s *Source) Read(ctx context.Context, req collect.Request, view store.View)
 }
 
 func withHistory(r evidence.Range) evidence.Range {
-	return evidence.Range{Start: r.Start.Add(-history), End: r.End}
+	return evidence.Range{Start: r.Start.Add(-lookback), End: r.End}
 }
 
 // addChanges adds each reported change to the entities that it names.

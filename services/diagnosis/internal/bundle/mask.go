@@ -1,4 +1,4 @@
-package analysis
+package bundle
 
 import (
 	"maps"
@@ -8,11 +8,11 @@ import (
 	"github.com/triflow/triflow/pkg/security/redact"
 )
 
-// Masked returns a copy of in with the credentials in its snapshot masked. It keeps the names of entities
-// and operations, which link the parts of a snapshot. It does not modify in.
-func (in Input) Masked() Input {
+// Masked returns a copy of a snapshot with its credentials masked. It keeps the names of entities and operations, which link
+// the parts of a snapshot.
+func Masked(original *evidence.Snapshot) *evidence.Snapshot {
 	m := masker{}
-	s := *in.Snapshot
+	s := *original
 	s.Series = maskEach(s.Series, m.series)
 	s.Traces = maskEach(s.Traces, m.trace)
 	s.Templates = maskEach(s.Templates, m.template)
@@ -22,8 +22,7 @@ func (in Input) Masked() Input {
 	s.Earlier = maskEach(s.Earlier, m.earlier)
 	s.Warnings = maskEach(s.Warnings, m.text)
 
-	in.Snapshot = &s
-	return in
+	return &s
 }
 
 // masker holds the masked form of each text, because the spans of a snapshot repeat a few of them.

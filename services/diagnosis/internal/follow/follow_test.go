@@ -1,0 +1,287 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/notification/dispatch"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rules"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const minute = time.Minute
+
+var checkout = harm{service: "web", route: "POST /checkout", owner: "payment", start: minute, end: 5 * minute, message: "card store is closed"}
+
+func TestMessagesOfFaults(t *testing.T) {
+	for name, tc := range map[string]struct {
+		harms  []harm
+		causes map[string]string
+		want   []string
+	}{
+		"one fault pages once and resolves": {
+			harms: []harm{checkout},
+			want:  []string{"1m30s opened warning payment", "6m0s resolved warning payment"},
+		},
+		"the alert of the whole service is no news": {
+			harms: []harm{checkout, {service: "web", owner: "payment", start: 2 * minute, end: 5 * minute}},
+			want:  []string{"1m30s opened warning payment", "6m0s resolved warning payment"},
+		},
+		"another operation spreads": {
+			harms: []harm{checkout, {service: "web", route: "GET /cart", owner: "payment", start: 3 * minute, end: 5 * minute}},
+			want:  []string{"1m30s opened warning payment", "3m30s spread warning payment", "6m0s resolved warning payment"},
+		},
+		"an unrelated fault has its own incident": {
+			harms: []harm{checkout, {service: "admin", route: "GET /", owner: "search", start: 2 * minute, end: 3 * minute}},
+			want:  []string{"1m30s opened warning payment", "6m0s resolved warning payment", "2m30s opened warning search", "4m0s resolved warning search"},
+		},
+		"harm with the same cause joins instead of paging": {
+			harms:  []harm{checkout, {service: "admin", route: "GET /", owner: "search", start: 2 * minute, end: 3 * minute}},
+			causes: map[string]string{"payment": "postgres", "search": "postgres"},
+			want:   []string{"1m30s opened warning postgres", "2m30s spread warning postgres", "6m0s resolved warning postgres"},
+		},
+		"a notice that begins to page escalates its incident": {
+			harms: []harm{{service: "web", route: "GET /", owner: "search", start: minute, end: 5 * minute, pageAfter: 2 * minute}},
+			want:  []string{"1m30s opened info search", "3m0s escalated warning search", "6m0s resolved warning search"},
+		},
+		"a notice that begins to page joins the page of its fault": {
+			harms:  []harm{{service: "admin", route: "GET /", owner: "search", start: 0, end: 5 * minute, pageAfter: 3 * minute}, checkout},
+			causes: map[string]string{"payment": "postgres", "search": "postgres"},
+			want:   []string{"1m30s opened warning postgres", "3m0s spread warning postgres", "6m0s resolved warning postgres"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			replay := newFixture(t)
+			replay.stores.causes = tc.causes
+			replay.loop.judge(t, 0, 10*minute, tc.harms...)
+
+			for _, u := range replay.loop.updates {
+				u.Live = false
+			}
+
+			replay.drain()
+			require.Equal(t, tc.want, replay.messages())
+			require.False(t, replay.incidents()[0].GetLive())
+
+			live := newFixture(t)
+			live.stores.causes = tc.causes
+			live.loop.perRead = 1
+			live.loop.judge(t, 0, 10*minute, tc.harms...)
+
+			for live.Step(t.Context()) {
+				live.restart()
+			}
+
+			require.Equal(t, tc.want, live.messages(), "with a restart after each update")
+			require.True(t, live.incidents()[0].GetLive())
+			require.Equal(t, replay.stores.explanations, live.stores.explanations)
+
+			for n, m := range replay.incidents()[0].GetMessages() {
+				require.Equal(t, m.GetText(), live.incidents()[0].GetMessages()[n].GetText())
+			}
+		})
+	}
+}
+
+func TestStopDuringExplanationLosesNoPage(t *testing.T) {
+	f := newFixture(t)
+	ctx, stop := context.WithCancel(t.Context())
+
+	f.stores.before = func(context.Context) error {
+		stop()
+		return context.Canceled
+	}
+
+	f.loop.judge(t, 0, 2*minute, checkout)
+	f.Step(ctx)
+	require.Empty(t, f.messages())
+
+	f.stores.before = nil
+	f.restart()
+	f.drain()
+	require.Equal(t, []string{"1m30s opened warning payment"}, f.messages())
+}
+
+func TestPageDoesNotDependOnExplanation(t *testing.T) {
+	for name, tc := range map[string]struct {
+		explain func(context.Context) error
+		warning string
+	}{
+		"error": {explain: func(context.Context) error { return errors.New("no summaries") }, warning: failedWarning},
+		"panic": {explain: func(context.Context) error { panic("index out of range") }, warning: failedWarning},
+		"slow": {warning: slowWarning, explain: func(context.Context) error {
+			time.Sleep(2 * explainTimeout)
+			return nil
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t)
+				f.stores.before = tc.explain
+
+				f.run(0, 90*time.Second, checkout)
+				require.Equal(t, []string{"1m30s opened warning"}, f.messages())
+				require.Equal(t, []string{tc.warning}, f.incidents()[0].GetWarnings())
+				require.Equal(t, "30 of 60 requests to web (POST /checkout) failed", f.incidents()[0].GetTitle())
+
+				time.Sleep(2 * explainTimeout)
+
+				f.stores.before = nil
+				f.run(90*time.Second, 3*minute, checkout)
+				require.Equal(t, []string{"1m30s opened warning", "2m0s cause_changed warning payment"}, f.messages())
+				require.Empty(t, f.incidents()[0].GetWarnings())
+			})
+		})
+	}
+}
+
+func TestExplanationsAreLimited(t *testing.T) {
+	page := newFixture(t)
+	page.run(0, 40*minute, harm{service: "web", route: "GET /", owner: "search", end: never})
+	require.Equal(t, scheduledExplanations, page.stores.explanations)
+
+	notice := newFixture(t)
+	notice.run(0, 10*minute, harm{service: "web", route: "GET /", owner: "search", end: never, pageAfter: never})
+	require.Equal(t, 1, notice.stores.explanations)
+}
+
+func TestFaultThatEndedDuringBacklogIsSentAsLate(t *testing.T) {
+	f := newFixture(t)
+	f.loop.delay = 9 * minute
+	f.run(0, 10*minute, checkout)
+
+	i := f.incidents()[0]
+	require.True(t, i.GetLive())
+	require.Equal(t, []string{"1m30s opened warning payment", "6m0s resolved warning payment"}, f.messages())
+	require.Contains(t, i.GetMessages()[0].GetText(), "Late: Triflow was 9m0s behind its telemetry.")
+	require.Equal(t, 9*minute, f.Delay())
+}
+
+func TestMuteHidesNoOtherFault(t *testing.T) {
+	// The silence of web is near the harm of payment, so it would join that incident.
+	silence := harm{service: "web", owner: "web", kind: detect.Silence, start: 2 * minute, end: never}
+	mute := &diagnosisv1.Mute{Id: "1", Service: "payment", CreateTime: timestamppb.New(epoch), EndTime: timestamppb.New(epoch.Add(time.Hour))}
+
+	unmuted := newFixture(t)
+	unmuted.run(0, 4*minute, checkout, silence)
+	require.Len(t, unmuted.incidents(), 1)
+
+	other := newFixture(t)
+	require.NoError(t, other.db.AddMute(tenantName, mute))
+	other.run(0, 4*minute, checkout, silence)
+	require.Equal(t, []string{"2m30s opened warning web"}, other.messages())
+
+	same := newFixture(t)
+	same.stores.causes = map[string]string{"web": "payment"}
+	require.NoError(t, same.db.AddMute(tenantName, mute))
+	same.run(0, 4*minute, checkout, silence)
+	require.Len(t, same.incidents(), 1)
+	require.Empty(t, same.messages(), "the mute covers the effects of its service")
+}
+
+func TestRuleMakesErrorLogPage(t *testing.T) {
+	logs := harm{service: "search", owner: "search", kind: detect.NewErrorLog, end: never, pageAfter: never, message: "index is corrupt"}
+
+	f := newFixture(t)
+	f.run(0, minute, logs)
+	require.False(t, dispatch.IsPaging(f.incidents()[0]))
+
+	f.db.SetDefaultRules(rules.List{{Log: "*corrupt*", Importance: rules.Critical}})
+	f.run(minute, 2*minute, logs)
+	require.Equal(t, []string{"30s opened info search", "1m10s escalated critical search"}, f.messages())
+}
+
+func TestManualResolutionHoldsUntilNewSymptom(t *testing.T) {
+	later := harm{service: "web", route: "GET /cart", owner: "payment", start: 3 * minute, end: never}
+
+	f := newFixture(t)
+	f.run(0, 2*minute, checkout, later)
+
+	require.NoError(t, f.db.Edit(tenantName, f.incidents()[0].GetId(), epoch, func(r *diagnosisv1.IncidentRecord) error {
+		lifecycle.Dismiss(r, &diagnosisv1.UserAction{Actor: "ann", Time: timestamppb.New(epoch)})
+		return nil
+	}))
+
+	f.run(2*minute, 4*minute, checkout, later)
+	require.Equal(t, []string{"1m30s opened warning payment", "2m0s resolved warning payment", "3m30s opened warning payment"}, f.messages())
+}
+
+func TestIncidentOfEarlierVersionDoesNotPageAgain(t *testing.T) {
+	for name, tc := range map[string]struct {
+		harms []harm
+		want  []string
+	}{
+		"its harm continues": {harms: []harm{checkout}, want: []string{"1m20s opened warning payment", "6m0s resolved warning payment"}},
+		"its harm has ended": {want: []string{"1m20s opened warning payment", "10m0s resolved warning payment"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			i := &diagnosisv1.Incident{
+				Id: "old", StartTime: timestamppb.New(epoch.Add(minute)), Severity: diagnosisv1.Severity_SEVERITY_WARNING, Live: true,
+				ServiceIds: []string{"payment", "web"}, Causes: []*diagnosisv1.Cause{{ServiceId: "payment", FaultType: "errors"}},
+			}
+			report.SetEnd(i, evidence.Time(at(3*minute)), true)
+			dispatch.Send(i, epoch.Add(80*time.Second), false)
+
+			f := newFixture(t)
+			require.NoError(t, f.db.Commit(tenantName, f.db.View(tenantName), []lifecycle.Update{{New: &diagnosisv1.IncidentRecord{Incident: i}}}))
+
+			f.run(0, 3*minute, tc.harms...)
+			f.run(3*minute, 10*minute, tc.harms...)
+			require.Equal(t, tc.want, f.messages())
+		})
+	}
+}
+
+func TestAlertThatLoopHasForgottenResolves(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 2*minute, checkout)
+	f.run(2*minute, 5*minute)
+	require.Equal(t, []string{"1m30s opened warning payment", "5m0s resolved warning payment"}, f.messages())
+}
+
+func TestReportedChangeRevisesCause(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 10*minute, checkout)
+
+	f.stores.causes = map[string]string{"payment": "flags"}
+	f.Invalidate(tenantName, evidence.Time(at(minute)))
+	f.drain()
+	require.Equal(t, "flags", report.FirstCause(f.incidents()[0]).GetServiceId())
+}
+
+func TestRedactionRemovesErrorsOfStoredAlerts(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 10*minute, checkout)
+	require.Contains(t, string(f.records()[0].GetGroup().GetAlerts()), checkout.message)
+
+	require.NoError(t, f.db.Redact(tenantName))
+	require.NotContains(t, f.records()[0].String(), checkout.message)
+}
+
+func TestServiceStatesFollowOpenIncidents(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 2*minute, checkout)
+
+	states, err := f.ServiceStates(tenant.NewContext(t.Context(), tenantName), f.records())
+	require.NoError(t, err)
+
+	got := map[string]diagnosisv1.HealthState{}
+	for _, s := range states {
+		got[s.GetService()] = s.GetState()
+	}
+
+	require.Equal(t, map[string]diagnosisv1.HealthState{"payment": failing, "web": failing, "search": healthy}, got)
+}

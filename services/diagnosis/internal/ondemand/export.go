@@ -1,0 +1,60 @@
+package ondemand
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/security/redact/response"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
+	"github.com/triflow/triflow/services/diagnosis/internal/scene"
+)
+
+// exportedTraces is the number of traces in the bundle of a time range.
+const exportedTraces = 200
+
+// ExportRange returns a bundle with the incidents of a range and a sample of its traces.
+func (a *Analyzer) ExportRange(ctx context.Context, r evidence.Range) ([]byte, error) {
+	records, err := a.recordsIn(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &evidence.Snapshot{Range: r, Complete: r.End}
+
+	if r.Duration() > 0 {
+		req := &evidencev1.SampleTracesRequest{Range: &evidencev1.Range{Start: int64(r.Start), End: int64(r.End)}, Limit: exportedTraces}
+
+		out, err := a.deps.Traces.SampleTraces(ctx, req)
+		if err != nil {
+			return nil, status.Convert(err).Err()
+		}
+
+		scene.AddTraces(s, out.GetTraces(), func(id, _ string) string { return id })
+	}
+
+	return export(s, records...)
+}
+
+// ExportIncident returns the bundle of an incident, given its stored bundle.
+func (*Analyzer) ExportIncident(record *diagnosisv1.IncidentRecord, stored []byte) ([]byte, error) {
+	b, err := bundle.Decode(stored)
+	if err != nil {
+		return nil, fmt.Errorf("stored bundle of incident %s is corrupt; export its time range instead: %w", record.GetIncident().GetId(), err)
+	}
+
+	return export(b.Scene, record)
+}
+
+// export masks the credentials in a scene and in some records, which it may modify.
+func export(s *evidence.Snapshot, records ...*diagnosisv1.IncidentRecord) ([]byte, error) {
+	for n, record := range records {
+		records[n] = response.Mask(record)
+	}
+
+	return bundle.Encode(bundle.Masked(s), records...)
+}
