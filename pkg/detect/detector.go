@@ -14,14 +14,14 @@ import (
 // stepMillis is the length of a window.
 const stepMillis = int64(eventtime.Step / time.Millisecond)
 
-// Window is the telemetry of a tenant that is judged together.
+// Window is the telemetry of a tenant that is judged together. A Detector modifies its slices.
 type Window struct {
 	End int64
 	// Samples includes the rows of other windows that have arrived late, or whose clock is ahead.
 	Samples []*summary.Sample
 	// Senders lists the resources that have sent any signal.
 	Senders []identity.Sender
-	// Points includes late points too. The points of each series are sorted by time. The detector modifies the slice.
+	// Points includes late points too. The points of each series are sorted by time.
 	Points []series.Point
 	state.Kubernetes
 	// Settings may be nil.
@@ -50,6 +50,8 @@ type Detector struct {
 
 	Metrics metrics
 	States  state.Tracker
+	// LatestKubernetes is the latest window with a Kubernetes event or a report of the watcher.
+	LatestKubernetes int64
 
 	// recent is in the order of time.
 	recent []*window
@@ -86,6 +88,7 @@ func (d *Detector) Step(in *Window, watched []Subject) []Observation {
 	w.isResuming = in.End > d.Resumed && in.End-d.Resumed <= eventtime.ExportDelay.Milliseconds()
 	d.recent = append(d.recent[max(0, len(d.recent)-recentWindows):], w)
 
+	d.omitKubernetesLogs(w)
 	w.count()
 
 	d.naming.name(w)
