@@ -36,9 +36,11 @@ type pointReader struct {
 	store       *metricstore.Store
 	definitions *definitions
 
-	// streams is nil until the last points before the first period have been read.
-	streams map[uint64]*stream
-	expired int64
+	// streams is nil until the last points before the first period have been read. Until then, restored has the result of
+	// the method marks of the previous reader.
+	streams  map[uint64]*stream
+	restored map[uint64]int64
+	expired  int64
 
 	needs map[metricKey]metricNeed
 	// always and withoutSpans select the metrics with those needs, and states the metrics of bad states. Each may be nil.
@@ -81,19 +83,17 @@ func (r *pointReader) read(ctx context.Context, after int64, period summary.Rang
 		return nil, false, nil
 	}
 
-	// After a restart, the earlier points have been judged. They give the first increases.
-	judged := int64(math.MinInt64)
+	q := metricstore.StreamQuery{Start: after, End: period.End, Matchers: matchers, Limit: maxStreams, Keep: r.isNeeded}
 
+	// The points that were judged before a restart give the first increases.
 	if r.streams == nil {
 		r.streams = map[uint64]*stream{}
-		judged = period.Start
-		after = period.Start - streamLifetime.Milliseconds()
+		q.Start = period.Start - streamLifetime.Milliseconds()
 	}
-
-	q := metricstore.StreamQuery{Start: after, End: period.End, Matchers: matchers, Limit: maxStreams, Keep: r.isNeeded}
 
 	isTruncated, err = r.store.ScanPoints(ctx, q, func(scanned metricstore.ScannedStream) {
 		s := r.streamOf(scanned)
+		judged := max(after, r.restored[scanned.ID])
 
 		for _, stored := range scanned.Points {
 			if p, ok := s.convert(stored); ok && p.Time > judged {
@@ -105,12 +105,31 @@ func (r *pointReader) read(ctx context.Context, after int64, period summary.Rang
 		return nil, false, fmt.Errorf("read metric points: %w", err)
 	}
 
+	r.restored = nil
+
 	if period.End-r.expired >= streamLifetime.Milliseconds() {
 		r.expired = period.End
 		maps.DeleteFunc(r.streams, func(_ uint64, s *stream) bool { return period.End-s.last > streamLifetime.Milliseconds() })
 	}
 
 	return points, isTruncated, nil
+}
+
+// marks returns the time of the latest point that has been read of each stream.
+func (r *pointReader) marks() map[uint64]int64 {
+	if r.streams == nil {
+		return r.restored
+	}
+
+	marks := make(map[uint64]int64, len(r.streams))
+
+	for id, s := range r.streams {
+		if s.Series != nil {
+			marks[id] = s.last
+		}
+	}
+
+	return marks
 }
 
 func (r *pointReader) isNeeded(id uint64) bool {

@@ -27,6 +27,41 @@ type reader struct {
 	settings *detect.Settings
 }
 
+// marks is the part of a reader that keeps rows and points from being judged again after a restart.
+type marks struct {
+	// Rows has the sources that were read before their window, and Points the result of pointReader.marks.
+	Rows   []rowMark
+	Points map[uint64]int64
+}
+
+// rowMark is an element of reader.read.
+type rowMark struct {
+	Window           int64
+	Writer, Sequence uint64
+}
+
+func newReader(store *metricstore.Store, m marks) reader {
+	r := reader{store: store, read: map[source]uint64{}, points: pointReader{restored: m.Points}}
+	for _, row := range m.Rows {
+		r.read[source{row.Window, row.Writer}] = row.Sequence
+	}
+
+	return r
+}
+
+// marks returns the marks of a reader that has read the windows up to a time.
+func (r *reader) marks(judged int64) marks {
+	m := marks{Points: r.points.marks()}
+
+	for s, sequence := range r.read {
+		if s.window > judged {
+			m.Rows = append(m.Rows, rowMark{Window: s.window, Writer: s.writer, Sequence: sequence})
+		}
+	}
+
+	return m
+}
+
 // readOutOfOrder adds the unread rows of some sources to the next window.
 func (r *reader) readOutOfOrder(ctx context.Context, sources map[source]arrival) error {
 	if len(sources) == 0 {
@@ -77,15 +112,8 @@ func (r *reader) readWindows(ctx context.Context, period summary.Range, windows 
 // scan decodes the blocks in some ranges that it has not read, and for which accept is true.
 func (r *reader) scan(ctx context.Context, ranges summary.Ranges, accept func(source, summary.Block) (bool, error)) error {
 	// One flush may have several blocks for a source, so the marks change only after the scan.
-	marks := map[source]uint64{}
-
-	defer func() {
-		if r.read == nil {
-			r.read = map[source]uint64{}
-		}
-
-		maps.Copy(r.read, marks)
-	}()
+	latest := map[source]uint64{}
+	defer maps.Copy(r.read, latest)
 
 	return r.store.ScanSummaries(ctx, ranges, func(writer uint64, b summary.Block) error {
 		s := source{b.Window, writer}
@@ -95,7 +123,7 @@ func (r *reader) scan(ctx context.Context, ranges summary.Ranges, accept func(so
 				return err
 			}
 
-			marks[s] = b.Sequence
+			latest[s] = b.Sequence
 		}
 
 		r.decoder.Add(writer, b)

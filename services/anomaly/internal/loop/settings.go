@@ -69,6 +69,6 @@ func (r *reader) configure(d *definitions, links []identity.Link) {
 	r.settings = &detect.Settings{Symptoms: d.symptoms, Links: links}
 
 	if r.points.definitions != d {
-		r.points = pointReader{store: r.store, definitions: d}
+		r.points = pointReader{store: r.store, definitions: d, restored: r.points.marks()}
 	}
 }

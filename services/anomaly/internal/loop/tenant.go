@@ -41,6 +41,8 @@ type state struct {
 	// Revision is the latest write to the metric store that had been made when those windows were read.
 	Revision uint64
 	Events   eventCursor
+	// Marks is set only in the stored form.
+	Marks marks
 	// IsInOutage is true if the latest window was an outage.
 	IsInOutage bool
 	// Outbox has the updates that the reader has not acknowledged.
@@ -286,7 +288,8 @@ func (l *tenantLoop) load(after int64) error {
 	}
 
 	l.state = s
-	l.reader = reader{store: l.deps.Store}
+	l.reader = newReader(l.deps.Store, s.Marks)
+	s.Marks = marks{}
 	l.saved = l.deps.Now()
 	l.arrivals.advance(s.Judged)
 
@@ -294,11 +297,14 @@ func (l *tenantLoop) load(after int64) error {
 }
 
 func (l *tenantLoop) save() error {
+	stored := *l.state
+	stored.Marks = l.reader.marks(stored.Judged)
+
 	var b bytes.Buffer
 
 	compressor := s2.NewWriter(&b, s2.WriterConcurrency(1), s2.WriterBlockSize(64<<10))
 
-	err := errors.Join(gob.NewEncoder(compressor).Encode(l.state), compressor.Close())
+	err := errors.Join(gob.NewEncoder(compressor).Encode(&stored), compressor.Close())
 	if err == nil {
 		err = l.deps.Checkpoints.SaveLoopCheckpoint(l.name, b.Bytes())
 	}
