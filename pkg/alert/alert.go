@@ -51,6 +51,9 @@ type Alert struct {
 	// Lag is the time by which the timestamps of the harm are behind the windows in which it was counted. It is negative for a
 	// clock that is ahead.
 	Lag time.Duration
+	// Interval is the time between the points of the metric that shows the harm, and so the uncertainty of Start and Last. It
+	// is 0 for other telemetry.
+	Interval time.Duration
 	// Adopted is true if the alert has resolved because its harm has lasted for a day.
 	Adopted bool
 

@@ -180,6 +180,10 @@ func (t *test) addHarm(o *detect.Observation, now int64) {
 	t.Statement = cmp.Or(o.Statement, t.Statement)
 	t.addExamples(o.Examples)
 
+	if o.Metric != "" {
+		t.Interval = time.Duration(o.Windows) * eventtime.Step
+	}
+
 	if o.Time != 0 {
 		t.Lag = since(o.Time, now)
 	}

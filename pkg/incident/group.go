@@ -217,7 +217,7 @@ func dependency(g Group, a *alert.Alert, graph alert.Graph) string {
 }
 
 func beginTogether(a, b *alert.Alert) bool {
-	return (time.Duration(a.Start-b.Start) * time.Millisecond).Abs() <= togetherTime
+	return (time.Duration(a.Start-b.Start) * time.Millisecond).Abs() <= togetherTime+max(a.Interval, b.Interval)
 }
 
 // errorOf returns the start of the most frequent error of an alert, or "". An error has its arguments at its end.
@@ -289,7 +289,10 @@ func (g Group) isSpreadingAt(a *alert.Alert) bool {
 	start, last := g.Range()
 	aftermath := alert.Aftermath.Milliseconds()
 
-	if start-SpreadTime.Milliseconds() <= a.Last && a.Start <= start+SpreadTime.Milliseconds() && a.Start < last-aftermath {
+	// A metric may show the harm only in its next point.
+	spread := (SpreadTime + max(a.Interval, g.Lead().Interval)).Milliseconds()
+
+	if start-spread <= a.Last && a.Start <= start+spread && a.Start < last-aftermath {
 		return true
 	}
 
