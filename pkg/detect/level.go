@@ -46,6 +46,8 @@ const (
 
 	// gaugeEvidence is the evidence of one level for or against harm, in nats for each window.
 	gaugeEvidence = 3
+	// marginalEvidence limits the evidence of a level that is close to its limit, so that two of them are not enough.
+	marginalEvidence = Threshold / 3
 )
 
 // Quantity describes the values of a gauge.
@@ -176,7 +178,8 @@ func (g *gauge) test(now int64, e *measured) *Observation {
 	}
 
 	median := g.Usual.quantile(0.5)
-	isBad := value > g.limit(median)
+	limit := g.limit(median)
+	isBad := value > limit
 
 	if isBad && !g.IsWatched && elapsed(e.Started, now) < startTime {
 		return nil
@@ -201,6 +204,10 @@ func (g *gauge) test(now int64, e *measured) *Observation {
 	g.Run.Failures += failures
 
 	o.Evidence[0] = gaugeEvidence * o.Windows
+	if value < tolerance*limit && !g.IsRatio {
+		o.Evidence[0] = min(o.Evidence[0], marginalEvidence)
+	}
+
 	o.For = g.minDuration(value, median)
 	o.Statement = g.statement(value, median)
 

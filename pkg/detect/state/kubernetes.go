@@ -154,23 +154,25 @@ func (t *Tracker) problemSigns(now int64) (signs []sign) {
 
 		t.Watched[key.Entity] = now
 
-		if symptom := symptomOf(key.Reason, p); symptom != "" && !p.IsResolved {
+		add := func(symptom string) {
 			signs = append(signs, sign{Key: Key{key.Entity, symptom}, since: p.Since, text: p.Message})
+		}
+
+		// The first kill remains a state when more follow.
+		if !p.IsResolved && key.Reason == kube.OOMKilled {
+			add(oomKill)
+		}
+
+		if !p.IsResolved && p.IsEstablished {
+			add(symptomOf(key.Reason))
 		}
 	}
 
 	return signs
 }
 
-// symptomOf returns the symptom that a problem shows, or "".
-func symptomOf(reason kube.Reason, p *problem) string {
-	switch {
-	case reason == kube.OOMKilled && !p.IsEstablished:
-		return oomKill
-	case !p.IsEstablished:
-		return ""
-	}
-
+// symptomOf returns the symptom that an established problem shows.
+func symptomOf(reason kube.Reason) string {
 	switch reason {
 	case kube.OOMKilled:
 		return oomKills
