@@ -59,7 +59,7 @@ func (t *test) isHarm() bool {
 // replacesSuccesses reports whether rejected requests would have succeeded before. Those of a scanner, or with wrong
 // passwords, come in addition to the usual ones.
 func (t *test) replacesSuccesses() bool {
-	usual := t.Total.UsualRequests * (1 - t.Total.Expected/t.Total.Requests)
+	usual := t.Total.UsualRequests
 	shortfall := usual - (t.Total.Requests - t.Total.Harmed)
 
 	return shortfall >= min(t.Total.Excess(), usual)/2 && shortfall >= shortfallDeviations*math.Sqrt(usual)

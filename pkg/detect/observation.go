@@ -96,7 +96,7 @@ type Subject struct {
 type Tally struct {
 	// Expected is the part of Requests that the profile expects to be harmed.
 	Requests, Harmed, Expected float64
-	// UsualRequests is the number of requests at the recent rate.
+	// UsualRequests is the number of successful requests at the recent rate.
 	UsualRequests float64
 
 	// The remaining fields cover the Timed requests, which have a usual duration.

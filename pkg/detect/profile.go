@@ -19,6 +19,8 @@ type Profile struct {
 	// Senders has the latest window of each resource and signal.
 	Senders map[identity.Sender]int64
 	Edges   edges
+	// References has an element for each test of a share that has evidence.
+	References map[Subject]reference
 
 	byKey     map[Operation]*operation
 	byService map[string]*service
@@ -34,7 +36,7 @@ type operation struct {
 	Harmed   map[Harm]float64
 	// Background is the part of Requests for which no caller waits.
 	Background float64
-	// Rate is the number of requests per window in the last healthy minutes before RateTime, which is a value of service.Clock.
+	// Rate is the number of successes per window in the last healthy minutes before RateTime, which is a value of service.Clock.
 	Rate, RateTime float64
 	Rhythm         rhythm
 	// Streak is the number of consecutive windows in which all runs of a job have failed.
@@ -258,7 +260,7 @@ func (op *operation) usualSeconds(owner string) float64 {
 	return op.UsualSeconds
 }
 
-// recentRate returns the number of requests per window in the last healthy minutes.
+// recentRate returns the number of successful requests per window in the last healthy minutes.
 func (op *operation) recentRate() float64 {
 	clock := op.service.Clock
 	if clock == 0 {
@@ -271,7 +273,7 @@ func (op *operation) recentRate() float64 {
 
 // learn adds the counts of a healthy window. The clock of its service must include that window.
 func (op *operation) learn(c *counts) {
-	op.Rate = op.Rate*math.Pow(1-rateForgetting, op.service.Clock-op.RateTime) + rateForgetting*max(0, c.requests)
+	op.Rate = op.Rate*math.Pow(1-rateForgetting, op.service.Clock-op.RateTime) + rateForgetting*max(0, c.requests-c.failed)
 	op.RateTime = op.service.Clock
 
 	if c.requests <= 0 || c.isInStreak {

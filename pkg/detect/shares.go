@@ -8,6 +8,8 @@ import (
 
 // testShares tests whether the share of the requests of an operation that have a harm has grown.
 func (w *window) testShares(watched []Subject) {
+	w.keepReferences(watched)
+
 	for _, c := range w.operations {
 		c.followStreak()
 
@@ -44,6 +46,42 @@ func (w *window) testShares(watched []Subject) {
 			w.testShare(c, s.Harm)
 		}
 	}
+}
+
+// reference is the usual share of a harm at the time at which its test began.
+type reference struct {
+	Share float64
+	Since int64
+}
+
+// reference returns the share with which a test compares. A small fault needs minutes to fire, and a young profile would
+// learn it meanwhile. So a test keeps the share with which it has begun, for a while.
+func (w *window) reference(s Subject, current float64) float64 {
+	r, isKept := w.profile.References[s]
+	if !isKept {
+		r = reference{Share: current, Since: w.End}
+		w.profile.References[s] = r
+	}
+
+	// Users cause rejections, so their usual share changes.
+	if s.Kind == Rejected || w.End-r.Since > referenceTime.Milliseconds() {
+		return current
+	}
+
+	return min(current, r.Share)
+}
+
+// keepReferences forgets the references of the tests that have ended.
+func (w *window) keepReferences(watched []Subject) {
+	kept := map[Subject]reference{}
+
+	for _, s := range watched {
+		if r, isKept := w.profile.References[s]; isKept {
+			kept[s] = r
+		}
+	}
+
+	w.profile.References = kept
 }
 
 // hasOnlySuccesses reports whether a service has handled requests or jobs, of which none has failed.
@@ -130,7 +168,7 @@ func (w *window) testShare(c *counts, h Harm) {
 	}
 
 	// A new operation is as good as its wider level.
-	usual := c.op.known().harmShare(h)
+	usual := w.reference(o.Subject, c.op.known().harmShare(h))
 
 	// The runs of a job that seldom runs are independent, and a few good ones show that it works.
 	if c.isInStreak && h.Kind == Failed {

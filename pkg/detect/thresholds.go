@@ -75,6 +75,8 @@ const (
 	LearningDelay = time.Minute
 	// recentWindows is the number of windows that are kept, for the start of a chart.
 	recentWindows = int(3 * time.Minute / eventtime.Step)
+	// referenceTime is the time for which a test compares with the profile as it was when the test began.
+	referenceTime = 6 * time.Hour
 	// halfLife is far longer than drift or a creeping slowdown, so neither becomes normal.
 	halfLife = 48 * time.Hour
 	// retention is the time after which an absent operation is forgotten. It includes the same weekday.

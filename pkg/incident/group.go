@@ -70,25 +70,23 @@ func (g Group) anchors() Group {
 }
 
 // Find returns the index of the group to which an alert belongs and the reason, or -1 if it opens an incident. The groups
-// must not be empty, and must not have the alert. Among equal links, it prefers a group that pages, and then the first.
+// must not be empty, and must not have the alert. It prefers a group that pages, then the strongest link, and then the first group.
 func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason string) {
-	for _, link := range []func(Group, *alert.Alert, alert.Graph) string{sameHarm, sameParties, sameError, sameRequests, dependency, sameNeighborhood, accompanies} {
-		index = -1
+	links := []func(Group, *alert.Alert, alert.Graph) string{
+		sameHarm, sameParties, sameError, sameRequests, dependency, sameNeighborhood, accompanies,
+	}
 
-		for i, g := range groups {
-			isBetter := index < 0 || g.Pages() && !groups[index].Pages()
-			if !isBetter || !g.admits(a) {
-				continue
+	for _, pages := range []bool{true, false} {
+		for _, link := range links {
+			for i, g := range groups {
+				if g.Pages() != pages || !g.admits(a) {
+					continue
+				}
+
+				if reason := link(g, a, graph); reason != "" {
+					return i, reason
+				}
 			}
-
-			if found := link(g, a, graph); found != "" {
-				index = i
-				reason = found
-			}
-		}
-
-		if index >= 0 {
-			return index, reason
 		}
 	}
 
@@ -188,7 +186,7 @@ func sameRequests(g Group, a *alert.Alert, _ alert.Graph) string {
 	}
 
 	for _, other := range g.anchors() {
-		continues := (time.Duration(a.Start-other.Last) * time.Millisecond).Abs() <= alert.Aftermath && other.Last < a.Last
+		continues := (time.Duration(a.Start-other.Last)*time.Millisecond).Abs() <= alert.Aftermath && other.Last < a.Last
 
 		if continues && other.Kind == a.Kind && other.Operation == a.Operation && a.Start > other.Start+togetherTime.Milliseconds() {
 			return "The same requests continue to fail."

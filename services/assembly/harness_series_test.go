@@ -135,11 +135,26 @@ type writtenBlock struct {
 
 // addSummaryValues adds the rows of each window. It omits Message.Text, which depends on the order of arrival.
 func (a *fakeAnomaly) addSummaryValues(all map[string]float64) {
+	for name, samples := range a.samples() {
+		for _, s := range samples {
+			k := *s.Key
+			k.Text = ""
+
+			key := fmt.Sprintf("%s summary%+v @%d", name, k, s.Window)
+			all[key+" count"] += s.Count * 1e9
+			all[key+" sum"] += math.Round(s.Seconds*1e6) * 1e3
+		}
+	}
+}
+
+// samples returns the rows of each window by tenant.
+func (a *fakeAnomaly) samples() map[string][]*summary.Sample {
 	type tenantWindow struct {
 		tenant string
 		window int64
 	}
 
+	all := map[string][]*summary.Sample{}
 	done := map[tenantWindow]bool{}
 
 	for _, first := range a.summaries {
@@ -149,22 +164,19 @@ func (a *fakeAnomaly) addSummaryValues(all map[string]float64) {
 		}
 
 		done[w] = true
-		merger := summary.NewMerger(summary.Ranges{{End: w.window}}, w.window)
+
+		var decoder summary.Decoder
 
 		for _, b := range a.summaries {
 			if b.Tenant == w.tenant && b.Partition == first.Partition && (b.Window == 0 || b.Window == w.window) {
-				merger.Add(b.writer, b.Block)
+				decoder.Add(b.writer, b.Block)
 			}
 		}
 
-		rows, _ := merger.Rows()
-		for _, r := range rows {
-			r.Text = ""
-			key := fmt.Sprintf("%s summary%+v @%d", w.tenant, r.Key, w.window)
-			all[key+" count"] += r.Count * 1e9
-			all[key+" sum"] += math.Round(r.Seconds*1e6) * 1e3
-		}
+		all[w.tenant] = append(all[w.tenant], decoder.Take()...)
 	}
+
+	return all
 }
 
 // publish counts the pushed spans and sends their increments.

@@ -57,6 +57,8 @@ type Converter struct {
 	facts Facts
 	// statements has the results of statement.Normalize, which takes most of the time of a conversion.
 	statements map[query]string
+	// frames has the results of stack.ApplicationFrame by the hash of the stack trace. A fault repeats a few of them.
+	frames map[uint64]string
 }
 
 type query struct{ system, text string }
@@ -147,7 +149,7 @@ func (c *Converter) convertSpan(tv *model.TraceView, i int32, class *spanclass.C
 	}
 
 	if out.GetFailed() {
-		out.Frame = applicationFrame(tv, i)
+		out.Frame = c.applicationFrame(tv, i)
 	}
 
 	if out.GetFailed() && node.Job&spanclass.Repeated != 0 {

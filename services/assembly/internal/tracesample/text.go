@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
@@ -132,7 +134,7 @@ func proxyReason(tv *model.TraceView, i int32) string {
 }
 
 // applicationFrame returns the frame of application code in which the last exception of span i arose, or "".
-func applicationFrame(tv *model.TraceView, i int32) string {
+func (c *Converter) applicationFrame(tv *model.TraceView, i int32) string {
 	var trace string
 
 	request, span := tv.Span(i)
@@ -145,5 +147,18 @@ func applicationFrame(tv *model.TraceView, i int32) string {
 	if trace == "" {
 		return ""
 	}
-	return truncate.Valid(stack.ApplicationFrame(trace), maxTextBytes)
+
+	// The message in the first line varies, and is no frame.
+	_, frames, _ := strings.Cut(trace, "\n")
+	key := xxhash.Sum64String(cmp.Or(frames, trace))
+
+	if _, isKnown := c.frames[key]; !isKnown {
+		if c.frames == nil {
+			c.frames = map[uint64]string{}
+		}
+
+		c.frames[key] = truncate.Valid(stack.ApplicationFrame(trace), maxTextBytes)
+	}
+
+	return c.frames[key]
 }

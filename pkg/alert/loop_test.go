@@ -1,0 +1,441 @@
+package alert
+
+import (
+	"bytes"
+	"encoding/gob"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/detect"
+)
+
+// afterHealthyTime returns a simulation that has learned some routes for ten minutes.
+func afterHealthyTime(routes ...route) *simulation {
+	s := newSimulation(1)
+	s.run(10*time.Minute, routes...)
+
+	return s
+}
+
+func only(t *testing.T, alerts []*Alert) *Alert {
+	t.Helper()
+	require.Len(t, alerts, 1)
+
+	return alerts[0]
+}
+
+func TestOutageIsOneAlertWithItsOwnerAndItsError(t *testing.T) {
+	s := afterHealthyTime(checkout())
+	s.run(3*time.Minute, checkout().failingBy(1))
+	s.run(2*time.Minute, checkout())
+
+	a := only(t, s.named("POST /checkout", detect.Failed))
+	assert.Equal(t, Blame{ServiceID: "web", OwnerID: "postgresql@db", ClientID: "web"}, a.Blame)
+	assert.Equal(t, Critical, a.Severity)
+	assert.Equal(t, "connection refused", a.Errors()[0].Text)
+	assert.InDelta(t, a.Total.Requests, a.Total.Harmed, 0)
+	assert.InDelta(t, a.Total.Harmed, a.Errors()[0].Count, 0)
+
+	assert.Equal(t, 10*time.Minute, elapsed(a.Start))
+	assert.Equal(t, 10*time.Minute+25*time.Second, elapsed(a.Fired))
+	assert.Equal(t, 13*time.Minute, elapsed(a.Last))
+	assert.Equal(t, 13*time.Minute+50*time.Second, elapsed(a.Resolved))
+	assert.Less(t, a.Points[0].Time, a.Start, "the chart shows the time before the fault")
+}
+
+func TestSeverityFollowsTheHarm(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		fault  route
+		length time.Duration
+		kind   detect.Kind
+		want   Severity
+	}{
+		{name: "a third fails", fault: checkout().failingBy(0.33), length: time.Minute, kind: detect.Failed, want: Critical},
+		{name: "a tenth fails briefly", fault: checkout().failingBy(0.1), length: 2 * time.Minute, kind: detect.Failed, want: Warning},
+		{name: "a tenth fails for long", fault: checkout().failingBy(0.1), length: 6 * time.Minute, kind: detect.Failed, want: Critical},
+		{name: "a canary fails partly", fault: checkout().failingBy(0.015), length: 15 * time.Minute, kind: detect.Failed, want: Warning},
+		{name: "ten times slower", fault: checkout().slowerBy(10), length: 6 * time.Minute, kind: detect.Slow, want: Warning},
+		{name: "delayed by seconds for long", fault: checkout().slowerBy(100), length: 6 * time.Minute, kind: detect.Slow, want: Critical},
+		{name: "mildly slower", fault: checkout().slowerBy(2.8), length: 6 * time.Minute, kind: detect.Slow, want: Notice},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := afterHealthyTime(checkout())
+			s.run(c.length, c.fault)
+
+			var highest Severity
+			for _, a := range s.named(c.fault.name, c.kind) {
+				highest = max(highest, a.Severity)
+			}
+
+			assert.Equal(t, c.want, highest)
+		})
+	}
+}
+
+func TestOrdinaryErrorsAndBlipsDoNotPage(t *testing.T) {
+	for seed := range uint64(5) {
+		s := newSimulation(seed)
+		usual := checkout().failingBy(0.005)
+
+		for range 6 {
+			s.run(20*time.Minute, usual)
+			s.run(15*time.Second, usual.failingBy(1))
+			s.run(20*time.Minute, usual.slowerBy(1.6))
+			s.run(15*time.Second, usual.slowerBy(50))
+		}
+
+		assert.Empty(t, s.pages(), "seed %d", seed)
+	}
+}
+
+func TestSampledRequestsCountWithTheirWeight(t *testing.T) {
+	sampled := checkout().with(func(r *route) { r.weight = 10 })
+
+	s := afterHealthyTime(sampled)
+	s.run(time.Minute, sampled.failingBy(1))
+
+	assert.InEpsilon(t, 12*20*10, only(t, s.named(sampled.name, detect.Failed)).Total.Harmed, 0.25)
+}
+
+func TestFaultIsNotLearned(t *testing.T) {
+	s := afterHealthyTime(checkout())
+	s.run(8*time.Hour, checkout().slowerBy(8))
+
+	for _, a := range s.alerts {
+		assert.True(t, a.IsFiring() || a.Variant == detect.Stalled, "%+v", a.Subject)
+	}
+
+	assert.NotEmpty(t, s.pages())
+}
+
+func TestRejectionsPageOnlyIfTheyReplaceSuccesses(t *testing.T) {
+	limited := afterHealthyTime(checkout())
+	limited.run(2*time.Minute, checkout().with(func(r *route) { r.rejected = 0.3 }))
+
+	a := only(t, limited.named("POST /checkout", detect.Rejected))
+	assert.True(t, a.Pages())
+	assert.Equal(t, "429", a.Variant)
+
+	scanned := afterHealthyTime(checkout())
+	scanned.run(10*time.Minute, checkout(), checkout().with(func(r *route) { r.rejected = 1 }))
+	assert.Empty(t, scanned.alerts)
+}
+
+func TestFlappingFaultPagesTwice(t *testing.T) {
+	s := afterHealthyTime(checkout())
+
+	for range 8 {
+		s.run(30*time.Second, checkout().failingBy(1))
+		s.run(10*time.Minute, checkout())
+	}
+
+	alerts := s.named("POST /checkout", detect.Failed)
+	require.Len(t, alerts, 2)
+	assert.True(t, alerts[1].IsFiring())
+
+	// Another error is news, although the alert is still held.
+	s.run(time.Minute, checkout().with(func(r *route) { r.failing = 1; r.message = "disk full" }))
+
+	alerts = s.named("POST /checkout", detect.Failed)
+	require.Len(t, alerts, 3)
+	assert.Equal(t, "disk full", alerts[2].Errors()[0].Text)
+}
+
+func TestLongFaultThatReturnsPagesAgain(t *testing.T) {
+	s := afterHealthyTime(checkout())
+
+	for range 2 {
+		s.run(80*time.Second, checkout().failingBy(1))
+		s.run(2*time.Minute, checkout())
+	}
+
+	alerts := s.named("POST /checkout", detect.Failed)
+	require.Len(t, alerts, 2)
+	assert.False(t, alerts[1].IsFiring())
+}
+
+func TestRareFailuresKeepTheirAlert(t *testing.T) {
+	quiet := checkout().with(func(r *route) { r.perWindow = 5 })
+
+	s := afterHealthyTime(quiet)
+	s.run(3*time.Hour, quiet.failingBy(0.03))
+
+	assert.True(t, only(t, s.named(quiet.name, detect.Failed)).IsFiring())
+}
+
+func TestAlertWithoutRequestsStaysOpen(t *testing.T) {
+	s := afterHealthyTime(checkout())
+	s.run(2*time.Minute, checkout().failingBy(1))
+
+	s.logs = []string{"the only telemetry"}
+	s.run(10 * time.Minute)
+
+	assert.True(t, only(t, s.named("POST /checkout", detect.Failed)).IsFiring())
+}
+
+func TestHourlyJobPagesAfterThreeFailedRuns(t *testing.T) {
+	job := route{name: "rates", perWindow: 1, seconds: 2, isJob: true, message: "no such column"}
+	s := newSimulation(1)
+
+	runHours := func(hours int, job route) {
+		for range hours {
+			s.run(5*time.Second, checkout(), job)
+			s.run(time.Hour-5*time.Second, checkout())
+		}
+	}
+
+	runHours(3, job)
+	runHours(2, job.failingBy(1))
+	assert.Empty(t, s.pages())
+
+	runHours(2, job.failingBy(1))
+
+	a := only(t, s.named("rates", detect.Failed))
+	assert.True(t, a.Pages() && a.IsFiring())
+
+	runHours(3, job)
+	assert.False(t, a.IsFiring())
+}
+
+func TestStoppedJobStaysOpenUntilItRuns(t *testing.T) {
+	job := route{name: "outbox", perWindow: 1, seconds: 0.1, isJob: true}
+
+	s := afterHealthyTime(checkout(), job)
+	s.run(6*time.Hour, checkout())
+
+	a := only(t, s.named("outbox", detect.StoppedWork))
+	assert.True(t, a.Pages() && a.IsFiring())
+	assert.Equal(t, "web has stopped running outbox.", a.Statement)
+
+	s.run(20*time.Minute, checkout(), job)
+	assert.False(t, a.IsFiring())
+}
+
+func TestRenamedJobHasNotStopped(t *testing.T) {
+	job := route{name: "outbox", perWindow: 1, seconds: 0.1, isJob: true}
+
+	s := afterHealthyTime(checkout(), job)
+	s.run(10*time.Minute, checkout(), job.with(func(r *route) { r.name = "outbox.flush" }))
+
+	assert.Empty(t, s.pages())
+}
+
+func TestRouteThatHasAlwaysFailedIsANotice(t *testing.T) {
+	broken := checkout().with(func(r *route) { r.name = "GET /export"; r.failing = 1 })
+
+	s := afterHealthyTime(checkout(), broken)
+
+	assert.Equal(t, detect.Chronic, only(t, s.named(broken.name, detect.Failed)).Variant)
+	assert.Empty(t, s.pages())
+}
+
+func TestNewErrorLogIsANoticeBeforeItPages(t *testing.T) {
+	s := newSimulation(1)
+	s.logs = []string{"usual noise"}
+	s.run(10*time.Minute, checkout())
+
+	s.logs = append(s.logs, "relay access denied")
+	s.run(30*time.Second, checkout())
+
+	a := only(t, s.alerts)
+	assert.Equal(t, Notice, a.Severity)
+	assert.Equal(t, "relay access denied", only(t, s.alerts).Errors()[0].Template)
+
+	s.run(30*time.Second, checkout())
+	assert.Equal(t, Warning, a.Severity)
+}
+
+func TestNightlySlowdownIsUsualFromTheThirdNight(t *testing.T) {
+	quiet := checkout().with(func(r *route) { r.perWindow = 3 })
+	s := newSimulation(1)
+
+	pagesInNight := func(factor float64) bool {
+		before := len(s.pages())
+
+		s.run(time.Hour, quiet)
+		s.run(10*time.Minute, quiet.slowerBy(factor))
+		s.run(time.Hour, quiet)
+		s.now += detect.Day - 130*time.Minute
+
+		return len(s.pages()) > before
+	}
+
+	assert.True(t, pagesInNight(8))
+	assert.True(t, pagesInNight(8))
+	assert.False(t, pagesInNight(8))
+	assert.True(t, pagesInNight(50), "it is far worse than usual")
+}
+
+func TestMissingTrafficNeedsSimilarDays(t *testing.T) {
+	busy := checkout().with(func(r *route) { r.perWindow = 4 })
+	s := newSimulation(1)
+
+	morning := func(r route) {
+		s.run(time.Hour, busy)
+		s.run(time.Hour, r)
+		s.now += detect.Day - 2*time.Hour
+	}
+
+	for range 3 {
+		morning(busy)
+	}
+
+	assert.Empty(t, s.pages())
+
+	s.run(40*time.Minute, busy)
+	s.run(45*time.Minute, busy.with(func(r *route) { r.perWindow = 0.8 }))
+	assert.True(t, only(t, s.named("", detect.Missing)).Pages())
+}
+
+func TestOutageOfAllTelemetryResolvesNoAlert(t *testing.T) {
+	s := afterHealthyTime(checkout())
+	s.run(time.Minute, checkout().failingBy(1))
+
+	s.record(s.loop.Step(&detect.Window{End: s.loop.Time + 5000, IsOutage: true}))
+
+	lost := only(t, s.named("", detect.LostTelemetry))
+	assert.Equal(t, Warning, lost.Severity)
+
+	s.now += 5 * time.Minute
+	s.run(10*time.Second, checkout().failingBy(1))
+
+	assert.False(t, lost.IsFiring())
+	assert.True(t, only(t, s.named("POST /checkout", detect.Failed)).IsFiring())
+}
+
+// TestEvidenceEqualsThePlainRecursion compares the evidence with Page's recursion for independent requests.
+func TestEvidenceEqualsThePlainRecursion(t *testing.T) {
+	const normal = 0.002 // the floor, because the healthy requests never fail
+
+	s := afterHealthyTime(checkout())
+	subject := detect.Subject{
+		Operation: detect.Operation{Class: detect.Entry, Service: "web", Name: "POST /checkout"},
+		Harm:      detect.Harm{Kind: detect.Failed, Owner: "postgresql@db"},
+	}
+
+	var want [detect.Alternatives]float64
+
+	for range 10 {
+		s.now += 5 * time.Second
+		w := s.window([]route{checkout().failingBy(0.08)})
+		s.loop.Step(w)
+
+		var failed, succeeded float64
+
+		for _, sample := range w.Samples {
+			if sample.Charge.Owner != "" && sample.Template != "" {
+				failed += sample.Count
+			} else if sample.Charge.Owner != "" {
+				succeeded += sample.Count
+			}
+		}
+
+		for i, faulty := range []float64{0.012, 0.072, 0.432} {
+			ratio := failed*math.Log(faulty/normal) + succeeded*math.Log((1-faulty)/(1-normal))
+			want[i] = min(max(0, want[i]+min(ratio, 3)), 12)
+		}
+	}
+
+	require.NotNil(t, s.loop.bySubject[subject])
+	assert.InDeltaSlice(t, want[:], s.loop.bySubject[subject].Evidence[:], 1e-9)
+}
+
+// randomPhases runs a sequence of random faults and recoveries, and calls between after each phase.
+func randomPhases(s *simulation, seed uint64, between func()) {
+	random := rand.New(rand.NewPCG(seed, 2))
+	job := route{name: "outbox", perWindow: 1, seconds: 0.1, isJob: true}
+
+	s.run(10*time.Minute, checkout(), job)
+
+	for range 30 {
+		phases := [][]route{
+			{checkout(), job},
+			{checkout(), job},
+			{checkout()},
+			{checkout().failingBy(random.Float64()), job},
+			{checkout().slowerBy(1 + 30*random.Float64()), job.failingBy(1)},
+		}
+
+		s.run(time.Duration(1+random.IntN(60))*5*time.Second, phases[random.IntN(len(phases))]...)
+		between()
+	}
+}
+
+func TestAlertsOnlyMoveForward(t *testing.T) {
+	for seed := range uint64(10) {
+		s := newSimulation(seed)
+		randomPhases(s, seed, func() {})
+		require.NotEmpty(t, s.updates)
+
+		firing, resolved := map[uint64]*Alert{}, map[uint64]bool{}
+
+		for _, u := range s.updates {
+			next := map[uint64]*Alert{}
+
+			for _, a := range u.Alerts {
+				require.False(t, resolved[a.ID], "a resolved alert has returned")
+				require.True(t, a.Start < a.Last && a.Last <= u.Time && a.Start < a.Fired)
+				require.LessOrEqual(t, len(a.Points), maxPoints)
+
+				if before := firing[a.ID]; before == nil {
+					require.Equal(t, u.Time, a.Fired)
+					require.NotNil(t, u.Graph)
+				} else {
+					require.True(t, before.Subject == a.Subject && before.Blame == a.Blame && before.Start == a.Start)
+					require.True(t, before.Last <= a.Last && before.Severity <= a.Severity && before.Total.Harmed <= a.Total.Harmed)
+				}
+
+				delete(firing, a.ID)
+
+				if resolved[a.ID] = !a.IsFiring(); a.IsFiring() {
+					next[a.ID] = a
+				}
+			}
+
+			require.Empty(t, firing, "a firing alert has disappeared")
+			firing = next
+		}
+	}
+}
+
+func TestSameWindowsGiveTheSameUpdates(t *testing.T) {
+	first, second := newSimulation(3), newSimulation(3)
+	randomPhases(first, 3, func() {})
+	randomPhases(second, 3, func() {})
+
+	assert.Equal(t, first.updates, second.updates)
+}
+
+func TestCheckpointKeepsTheAlerts(t *testing.T) {
+	restart := func(s *simulation) {
+		var b bytes.Buffer
+
+		require.NoError(t, gob.NewEncoder(&b).Encode(s.loop))
+
+		s.loop = &Loop{}
+		require.NoError(t, gob.NewDecoder(&b).Decode(s.loop))
+	}
+
+	// describe omits what depends on the last minute of the profile, which a checkpoint lacks.
+	describe := func(s *simulation) (all [][4]any) {
+		for _, a := range s.alerts {
+			if a.Kind != detect.Slow {
+				all = append(all, [4]any{a.ID, a.Blame, a.Start, a.Resolved})
+			}
+		}
+
+		return all
+	}
+
+	steady, restarted := newSimulation(4), newSimulation(4)
+	randomPhases(steady, 4, func() {})
+	randomPhases(restarted, 4, func() { restart(restarted) })
+
+	assert.Equal(t, describe(steady), describe(restarted))
+}
