@@ -23,6 +23,12 @@ func (t *Table) identifyStores(rows []*summary.Row, links []Link) {
 
 	t.learnFromErrors(rows)
 
+	for _, store := range t.unnamedStores() {
+		if target := t.only(store.Service, func(e *Entity) bool { return !e.IsUsed && store.mayBe(e) && e.isNamedAfter(store.user) }); target != nil {
+			store.mergeInto(target, "This store has no known callers, and is named after the caller.")
+		}
+	}
+
 	unnamed := t.unnamedStores()
 	for _, store := range unnamed {
 		target := t.only(store.Service, func(e *Entity) bool { return !e.IsUsed && store.mayBe(e) })
@@ -34,6 +40,12 @@ func (t *Table) identifyStores(rows []*summary.Row, links []Link) {
 			store.mergeInto(target, "It is the only store without an address, and this is the only such store without callers.")
 		}
 	}
+}
+
+// isNamedAfter reports whether the name of a store has the name of a service as one of its parts, as hydra-db has hydra.
+func (e *Entity) isNamedAfter(user *Entity) bool {
+	host := e.Host()
+	return strings.HasPrefix(host, user.Name+"-") || strings.HasSuffix(host, "-"+user.Name)
 }
 
 func (t *Table) unnamedStores() []*Entity {
@@ -159,6 +171,9 @@ func (t *Table) storeOf(c call, target *Entity) *Entity {
 // A bare word would also match the names of tables and users.
 var hostPattern = regexp.MustCompile(`([\w.-]+)(?:(?:/[\d.]*)?:\d{2,5}\b|"? \(\d+\.)|(?:://|\bhost[=: ]+['"]?|\d \()([\w.-]+)`)
 
+// nameAfterPort matches the name that follows an IP address and its port, as in "10.0.0.7:5432 (db)".
+var nameAfterPort = regexp.MustCompile(`:(\d{2,5}) \(([\w.-]+)\)`)
+
 // portPattern matches the port that follows a host name.
 var portPattern = regexp.MustCompile(`^(?:/[\d.]*)?['"]?(?: \([\d.]+\))?(?::|,? port[ =])(\d{2,5})\b`)
 
@@ -169,7 +184,7 @@ func (e *Entity) hasOtherPort(address string) bool {
 
 // Mentions returns the other entities whose hosts appear in a text of an entity.
 func (t *Table) Mentions(author *Entity, text string) (found []*Entity) {
-	text = strings.ToLower(text)
+	text = nameAfterPort.ReplaceAllString(strings.ToLower(text), ":$1 $2:$1")
 
 	for _, at := range hostPattern.FindAllStringSubmatchIndex(text, -1) {
 		start, end := max(at[2], at[4]), max(at[3], at[5]) // one of the two groups has matched
@@ -190,6 +205,10 @@ func (t *Table) Mentions(author *Entity, text string) (found []*Entity) {
 		if e != nil && e != author && !slices.Contains(found, e) {
 			found = append(found, e)
 		}
+	}
+
+	if server := t.serverOf(author, protocolIn(text)); server != nil && len(found) == 0 && server != author {
+		return []*Entity{server}
 	}
 
 	return found

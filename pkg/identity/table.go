@@ -185,7 +185,7 @@ func (t *Table) callOf(k *summary.Key) call {
 		return call{}
 	case k.Peer != summary.Peer{}:
 		c.peer = k.Peer
-	case k.Role == summary.Call, k.Role == summary.Connect:
+	case k.Role == summary.Call, k.Role == summary.Connect, protocolOfSpan(k.Name) != "":
 		c.name = k.Name
 	default:
 		return call{}
