@@ -63,13 +63,16 @@ func (s scores) raise(id string, value float64, used ...*fact.Fact) {
 	}
 }
 
-// charges scores the part of the alerts' harm that arises in an entity. Work that waits or stops counts half.
+// charges scores the part of the alerts' harm that arises in an entity. Work that waits or stops counts half, and so do
+// errors that name an entity without spans.
 func charges(fs *facts, s scores) {
 	total := fs.shareOf((*fact.Fact).IsAlert)
 
 	for _, f := range fs.where((*fact.Fact).IsAlert) {
 		share := fs.shares[f] / total
-		if f.Symptom == fact.PoolWait || f.Symptom == fact.Unfinished || f.Symptom == fact.TrafficDown {
+		blamesUntraced := slices.ContainsFunc(f.Mentions, func(id string) bool { return !fs.Entities[id].IsTraced })
+
+		if f.Symptom == fact.PoolWait || f.Symptom == fact.Unfinished || f.Symptom == fact.TrafficDown || blamesUntraced {
 			share /= 2
 		}
 
@@ -81,10 +84,17 @@ func charges(fs *facts, s scores) {
 // crashed shows both, which counts once.
 func down(fs *facts, s scores) {
 	for _, f := range fs.Facts {
-		if f.Source == fact.State || f.Symptom == fact.Silence && !fs.answers(f) {
+		if f.Source == fact.State || f.Symptom == fact.Silence && !fs.answers(f) && !fs.hangsInStore(f) {
 			s.raise(f.Entity, f.Strength*fs.reach(f.Entity), f)
 		}
 	}
+}
+
+// hangsInStore reports whether the requests of a service may only seem to have stopped, because all of them wait for a store.
+func (fs *facts) hangsInStore(silence *fact.Fact) bool {
+	return silence.IsAlert() && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
+		return f.IsClear() && fs.isBlocked(f) && fs.mayWaitFor(silence, f.Entity)
+	})
 }
 
 // answers reports whether the callers of a silent entity still get responses from it. The silence of one replica says nothing
@@ -175,6 +185,9 @@ func (fs *facts) blamedBy(f *fact.Fact) (ids []string) {
 		}
 
 		isHarmed := slices.ContainsFunc(fs.Facts, func(own *fact.Fact) bool { return own.Entity == id && fs.shares[own] > 0 && own.IsClear() })
+		if len(targets) == 0 && fs.Entities[id].IsTraced && !fs.showsFault(id) {
+			continue
+		}
 		if isHarmed || len(targets) == 0 {
 			targets = []string{id}
 		}
@@ -183,6 +196,14 @@ func (fs *facts) blamedBy(f *fact.Fact) (ids []string) {
 	}
 
 	return ids
+}
+
+// showsFault reports whether an entity has harm, or is down or was changed. The spans of a traced entity would show its fault.
+func (fs *facts) showsFault(id string) bool {
+	return slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
+		isEvent := f.Source == fact.State || f.Source == fact.Change || f.Symptom == fact.Silence || f.Symptom == fact.Restart
+		return f.Entity == id && (isEvent || f.IsClear() && f.Source == fact.Spans && f.Symptom != fact.Working || f.Harm > 0)
+	})
 }
 
 // stoppedCalls scores a dependency that gets no more calls from a harmed service. A call that hangs, or that cannot connect,
@@ -195,7 +216,7 @@ func stoppedCalls(fs *facts, s scores) {
 
 		// A caller that is down calls nothing.
 		isOfCaller := func(harm *fact.Fact) bool {
-			return harm.Entity == f.Caller && harm.Symptom != fact.Unanswered && harm.Symptom != fact.Silence
+			return harm.Entity == f.Caller && (harm.Symptom != fact.Unanswered || harm.Hangs()) && harm.Symptom != fact.Silence
 		}
 
 		s.raise(f.Entity, f.Strength*fs.shareOf(isOfCaller), f)
@@ -234,7 +255,7 @@ func load(fs *facts, s scores) {
 		isMultiplied := func(other *fact.Fact) bool { return makesMoreCalls(other) && fs.dependsOn(other.Entity, f.Entity) }
 		addsLoad := makesMoreCalls(f) || f.Symptom == fact.TrafficUp && f.Caller == ""
 
-		if addsLoad && !slices.ContainsFunc(fs.Facts, isMultiplied) {
+		if addsLoad && f.IsClear() && !slices.ContainsFunc(fs.Facts, isMultiplied) {
 			s.raise(f.Entity, factor*f.Strength*fs.reach(f.Entity), f)
 		}
 	}

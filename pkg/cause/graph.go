@@ -92,7 +92,7 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case f.Entity == harm.Entity:
 			for _, id := range fs.blamedBy(f) {
-				causes[id] = max(causes[id], weakEdge*f.Strength)
+				causes[id] = max(causes[id], fs.mentionEdge(id)*f.Strength)
 			}
 
 			// The ledger does not know the replicas, so the spans of the same calls decide.
@@ -103,9 +103,13 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
 		case hasNoWork && f.Symptom == fact.TrafficDown && f.Caller != "" && fs.consumes(harm.Entity, f.Entity):
 			causes[f.Caller] = strongEdge
-		case f.Symptom == fact.HeldLocks && harm.Caller == "" && harm.IsWait() && fs.mayUse(harm.Entity, f.Entity):
-			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
-		case harm.Symptom == fact.Unfinished && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity,
+		case fs.isBlocked(f) && fs.mayWaitFor(harm, f.Entity):
+			causes[f.Entity] = max(causes[f.Entity], strongEdge*max(f.Strength, strongEdge))
+		case fs.isProxyLog(harm) && fs.Entities[f.Entity].IsTraced && (isDown || isHarmed || f.Source == fact.Change):
+			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
+		case harm.Symptom == fact.SelfTime && f.Symptom == fact.Lag && isHarmed && fs.dependsOn(harm.Entity, f.Entity):
+			causes[f.Entity] = max(causes[f.Entity], strongEdge) // a producer may wait for the result of its message
+		case harm.Hangs() && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity,
 			(isDown || isHarmed) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case fs.dependsOn(harm.Entity, f.Entity) && fs.mayUse(harm.Entity, f.Entity) && (isDown || isHarmed && harm.IsWait()):
@@ -116,6 +120,40 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 	}
 
 	return causes
+}
+
+// mentionEdge returns the strength of the edge to an entity that an error names. Without spans, it has no other way to show its fault.
+func (fs *facts) mentionEdge(id string) float64 {
+	if fs.Entities[id].IsTraced {
+		return weakEdge
+	}
+
+	return strongEdge
+}
+
+// isBlocked reports whether a fact shows that the statements of a store wait.
+func (fs *facts) isBlocked(f *fact.Fact) bool {
+	return f.Symptom == fact.HeldLocks || f.Symptom == fact.InProgress && fs.Entities[f.Entity].Kind == evidence.Database
+}
+
+// mayWaitFor reports whether a harm may be a wait for a store, directly or through one service. The calls that have finished say
+// nothing about the calls that wait.
+func (fs *facts) mayWaitFor(harm *fact.Fact, store string) bool {
+	uses := func(id string) bool { return fs.dependsOn(id, store) || fs.mayUse(id, store) }
+
+	switch {
+	case harm.Hangs(), harm.Symptom == fact.TrafficDown, harm.Symptom == fact.Silence && harm.Replica == "":
+		return uses(harm.Entity) || slices.ContainsFunc(fs.Entities[harm.Entity].Dependencies, func(id string) bool { return fs.dependsOn(id, store) })
+	case harm.Caller == "" && harm.IsWait():
+		return fs.mayUse(harm.Entity, store)
+	}
+
+	return false
+}
+
+// isProxyLog reports whether a harm is the access log of a proxy without spans, which repeats the responses of its backends.
+func (fs *facts) isProxyLog(harm *fact.Fact) bool {
+	return harm.Symptom == fact.ErrorLogs && !fs.Entities[harm.Entity].IsTraced && !fs.isUsed[harm.Entity] && fact.IsAccessLog(harm.Quote)
 }
 
 // mayBeSame reports whether a harm is in calls without an address, and another fact may be about their target: a store that

@@ -29,6 +29,8 @@ type Entity struct {
 	Namespace string `json:"namespace,omitempty"`
 	// IsTraced is true if the entity sends spans.
 	IsTraced bool `json:"isTraced,omitempty"`
+	// SendsMetrics is true if the entity has sent metrics in the period, so that its silence would show.
+	SendsMetrics bool `json:"sendsMetrics,omitempty"`
 	// IsUnnamed is true for the target of calls without an address. Another entity may be the same thing.
 	IsUnnamed bool `json:"isUnnamed,omitempty"`
 	// Dependencies lists the entities that it uses, including its hosts.

@@ -14,8 +14,9 @@ import (
 const (
 	// logOddsPerPoint converts points to evidence. An entity that has all harm and no rival then has a probability of 0.99.
 	logOddsPerPoint = 1.5
-	// ClearLead is the number of points by which the first candidate must exceed the second one to be the answer.
-	ClearLead = 0.5
+	// ClearLead is the number of points by which the first candidate must exceed the second one to be the answer. That is all
+	// the points of the charges, so that the charges alone never decide.
+	ClearLead = 1.0
 	// minPoints is the evidence below which an entity is no candidate.
 	minPoints = 0.3
 	// maxCandidates limits the result of Rank.
@@ -94,7 +95,7 @@ type Candidate struct {
 	Share float64
 	Label
 	// Control and OwnSignal are further witnesses, or nil. A control works although another cause would harm it. An own
-	// signal is a state or a metric of the entity itself that defines its fault type.
+	// signal is a state or a metric of the entity itself that defines its fault type, or its own log.
 	Control, OwnSignal *fact.Fact
 }
 
@@ -204,7 +205,7 @@ func (fs *facts) describe(c *Candidate, byFeature map[string]scores) {
 
 	c.Label = fs.label(c)
 	c.Control = fs.controlOf(c)
-	c.OwnSignal = ownSignalOf(c)
+	c.OwnSignal = fs.ownSignalOf(c)
 }
 
 // controlOf returns a fact that rules out the callers of a candidate, or its dependencies, or nil.
@@ -228,7 +229,7 @@ func (fs *facts) controlOf(c *Candidate) *fact.Fact {
 }
 
 // ownSignalOf returns a fact in which a candidate reports its fault itself, or nil.
-func ownSignalOf(c *Candidate) *fact.Fact {
+func (fs *facts) ownSignalOf(c *Candidate) *fact.Fact {
 	// The fault of a dependency causes these too.
 	passedOn := []fact.Symptom{fact.Lag, fact.Errors, fact.Latency, fact.TrafficUp, fact.PoolWait}
 
@@ -237,6 +238,16 @@ func ownSignalOf(c *Candidate) *fact.Fact {
 		isMeasured := f.Source == fact.Metrics && f.Series != nil && !slices.Contains(passedOn, f.Symptom)
 
 		if f.Entity == c.Entity && (f.Source == fact.State || isMeasured) {
+			return f
+		}
+	}
+
+	// An entity without spans may log the error that its callers report. A wrong statement or password is the fault of the caller.
+	for _, f := range c.Facts {
+		isOfCaller := fact.IsSchemaError(f.Quote) || fact.IsDenied(f.Quote) || fact.Specificity(f.Quote) < fact.ReasonText
+		isOwnLog := f.Source == fact.Logs && f.Entity == c.Entity && f.IsClear() && !f.IsMinor && len(f.Mentions) == 0
+
+		if isOwnLog && !isOfCaller && !fs.Entities[c.Entity].IsTraced && len(fs.harmedCallers(c.Entity)) > 0 {
 			return f
 		}
 	}

@@ -124,7 +124,7 @@ func TestEachFeatureDecidesACase(t *testing.T) {
 
 			m.Disabled = name
 			without := Rank(shop(c.facts...), m)
-			assert.True(t, len(without) == 0 || without[0].Entity != c.want || Lead(without) < ClearLead/10, "another feature decides this case")
+			assert.True(t, len(without) == 0 || without[0].Entity != c.want || Lead(without) < ClearLead/20, "another feature decides this case")
 		})
 	}
 }

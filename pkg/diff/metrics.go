@@ -57,7 +57,7 @@ func (c *comparison) compareMetrics() {
 		if !c.includes(e) {
 			continue
 		}
-		if isStartTime(m) {
+		if IsStartTime(m.Name) {
 			c.compareStartTime(m, e)
 			continue
 		}
@@ -130,8 +130,9 @@ func (c *comparison) baselineValues(m *Metric) (values []float64) {
 	return values
 }
 
-func isStartTime(m *Metric) bool {
-	return strings.HasPrefix(semantics.Normalize(m.Name), "process_start_time")
+// IsStartTime reports whether a metric is the start time of a process, which shows its restarts.
+func IsStartTime(name string) bool {
+	return strings.HasPrefix(semantics.Normalize(name), "process_start_time")
 }
 
 // compareStartTime reports the restart of a process whose resource attributes stay the same.

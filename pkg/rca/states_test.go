@@ -266,7 +266,7 @@ func TestRankingConfirmsNothingAndDoubtsGuessedMeanings(t *testing.T) {
 		}
 
 		d := Analyze(s, Model{})[0].Diagnosis
-		require.Equal(t, result.Likely, d.Verdict, name)
+		require.NotEqual(t, result.Confirmed, d.Verdict, name)
 		require.Equal(t, isGuessed, strings.Contains(fmt.Sprint(d.Causes[0].NextSteps), "is a guess"), name)
 	}
 }

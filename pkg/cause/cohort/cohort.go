@@ -21,6 +21,8 @@ import (
 )
 
 const (
+	// NearlyAll is the share of harmed requests from which too few others remain for a comparison.
+	NearlyAll = 0.9
 	// cohortSymptom is the symptom of the evidence for a cohort.
 	cohortSymptom fact.Symptom = "cohort"
 	// earlierSteps is the number of questions before this one in a why-chain.
@@ -116,15 +118,13 @@ func tellCohort(c *result.Cause, p *partition, h Harm) {
 
 // noCohortReason states in one sentence what a comparison without a cohort has shown.
 func (s *sample) noCohortReason() string {
-	const nearlyAll = 0.9
-
 	all := countOf(s.during)
 	unharmed := all.sampled - all.sampledHarmed
 
 	switch {
 	case s.isComparable():
 		return fmt.Sprintf("A comparison of %d harmed and %d other sampled requests found no attribute value that sets them apart.", all.sampledHarmed, unharmed)
-	case s.harm.Harmed >= nearlyAll*s.harm.Requests && all.sampledHarmed >= minSampled:
+	case s.harm.Harmed >= NearlyAll*s.harm.Requests && s.harm.Harmed >= minSampled:
 		return fmt.Sprintf("Nearly all requests to %s are harmed.", s.harm.Entry.Name())
 	}
 	return fmt.Sprintf("Too few traces are available for a comparison: %d of harmed and %d of other requests.", all.sampledHarmed, unharmed)

@@ -44,16 +44,21 @@ func (c *Case) addAlerts(i *Incident, compared *Comparison) {
 
 	for _, a := range distinct(i.Group) {
 		for _, next := range c.factsOf(a, compared) {
-			if !a.Pages() && i.Group.Pages() {
+			switch {
+			case a.Pages() || !i.Group.Pages():
+			case a.Kind == detect.HighCPU, a.Kind == detect.HighMemory: // these harm nobody by themselves
+				next.Harm = 0
+			default:
 				next.Harm *= noticeFactor
 			}
 
 			at := site{next.Symptom, next.Entity, next.Caller}
-			if known := bySite[at]; known != nil {
-				known.Harm += next.Harm
-			} else {
+			switch known := bySite[at]; {
+			case known == nil:
 				bySite[at] = next
 				c.Facts = append(c.Facts, next)
+			case a.Metric == "": // several metrics measure the same requests
+				known.Harm += next.Harm
 			}
 		}
 	}
@@ -145,6 +150,10 @@ func compareLevels(a, b []*alert.Alert) int {
 
 // harmOf returns fact.Fact.Harm for an alert.
 func harmOf(a *alert.Alert) float64 {
+	if a.Metric != "" {
+		return harmOfMetric(a)
+	}
+
 	// A second of delay harms as much as a failure, and a longer one little more.
 	if t := a.Total; a.Kind == detect.Slow && t.AddedSeconds > 0 && t.Harmed > 0 {
 		seconds := t.AddedSeconds / t.Harmed
@@ -152,6 +161,22 @@ func harmOf(a *alert.Alert) float64 {
 	}
 
 	return max(1, a.Total.Excess())
+}
+
+// harmOfMetric grows with the factor by which a metric has changed. That factor falls from a callee to its callers, whose usual
+// latency includes the latency of the callee.
+func harmOfMetric(a *alert.Alert) float64 {
+	// The usual errors can be almost zero, which gives any factor.
+	const maxFactor = 100
+
+	switch t := a.Total; {
+	case a.Kind == detect.Slow && t.UsualSeconds > 0:
+		return 1 + math.Log(max(1, t.Seconds/t.UsualSeconds))
+	case a.Kind == detect.Failed && t.Expected > 0:
+		return 1 + math.Log(min(max(1, t.Harmed/t.Expected), maxFactor))
+	}
+
+	return 1
 }
 
 // factsOf returns the facts of one alert.
@@ -163,6 +188,9 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 	f := &fact.Fact{
 		Source: fact.Detector, Entity: compared.Resolve(a.OwnerID, a.ClientID), Caller: compared.Resolve(a.ClientID, ""),
 		Harm: harmOf(a), Strength: 1, Text: a.Statement, Onset: evidence.Time(a.Start).Add(-a.Lag), Series: seriesOf(a),
+	}
+	if a.Metric != "" {
+		f.Caller = compared.Resolve(a.ServiceID, "")
 	}
 	if f.Caller == f.Entity {
 		f.Caller = ""
@@ -218,14 +246,11 @@ var symptoms = map[detect.Kind]fact.Symptom{
 	detect.NewErrorLog: fact.ErrorLogs,
 }
 
-// gaugeSymptoms has the kinds of alerts for a metric that has left its usual range.
-var gaugeSymptoms = []fact.Symptom{
-	fact.Latency, fact.Errors, fact.CallLatency, fact.CallErrors, fact.TrafficUp, fact.TrafficDown, fact.CPU, fact.Memory, fact.Disk,
-	fact.Lag, fact.PoolWait, fact.Network, fact.Metric,
-}
+// gaugeKinds has the kinds of alerts for a metric that has left its usual range.
+var gaugeKinds = []detect.Kind{detect.Backlog, detect.HighCPU, detect.HighMemory}
 
 func isState(a *alert.Alert) bool {
-	return symptoms[a.Kind] == "" && a.Kind != detect.LostTelemetry && !slices.Contains(gaugeSymptoms, fact.Symptom(a.Kind))
+	return symptoms[a.Kind] == "" && a.Kind != detect.LostTelemetry && !slices.Contains(gaugeKinds, a.Kind)
 }
 
 // setSymptom completes the fact of an alert that charges no entry.
@@ -374,7 +399,7 @@ func placeOf(f *fact.Fact) string {
 	return "the calls from " + client + " to " + owner
 }
 
-// seriesOf returns the mean duration in each point of a slow alert, or else the harmed share. It returns nil without points.
+// seriesOf returns the mean duration in each point of a slow alert, or else the harmed share. It returns nil for other kinds.
 func seriesOf(a *alert.Alert) *evidence.Series {
 	s := &evidence.Series{Entity: a.ServiceID, Operation: a.Name, Source: evidence.Spans, Signal: evidence.Errors}
 	if a.Kind == detect.Slow {
@@ -393,8 +418,13 @@ func seriesOf(a *alert.Alert) *evidence.Series {
 		}
 	}
 
-	if len(s.Times) == 0 || a.Class == detect.Entity && symptoms[a.Kind] != fact.Latency && symptoms[a.Kind] != fact.Errors {
+	if len(s.Times) == 0 || symptoms[a.Kind] != fact.Latency && symptoms[a.Kind] != fact.Errors {
 		return nil
+	}
+
+	if a.Metric != "" {
+		s.Source = evidence.Metrics
+		s.Name = a.Metric
 	}
 
 	return s

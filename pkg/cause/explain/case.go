@@ -80,7 +80,8 @@ func (c *Case) AddDependency(user, id string) {
 // addNamedDependencies adds the dependencies of its author that the quote of a fact names, unless they work. Package diff finds only
 // addresses, because the name of any entity would also match tables and users.
 func (c *Case) addNamedDependencies(f *fact.Fact) {
-	if f.Quote == "" {
+	// Each line of an access log names the backend.
+	if f.Quote == "" || fact.IsAccessLog(f.Quote) {
 		return
 	}
 
@@ -92,7 +93,11 @@ func (c *Case) addNamedDependencies(f *fact.Fact) {
 		system, host, _ := strings.Cut(entity.ServiceName(id), "@")
 		isNamed := wordmatch.ContainsName(f.Quote, system) || host != "" && wordmatch.ContainsName(f.Quote, host)
 
-		if isNamed && !works && id != f.Entity && system != entity.ServiceName(author) && c.Entities[id].Kind != evidence.Host && !slices.Contains(f.Mentions, id) {
+		// The error of a call names the product of its own target, and a broker is more than one of its queues.
+		isOfTarget := f.Caller != "" && strings.HasPrefix(entity.ServiceName(f.Entity), system+"@") && !wordmatch.ContainsName(f.Quote, host)
+		isOfBroker := c.Entities[id].Kind == evidence.Queue && !wordmatch.ContainsName(f.Quote, host) && slices.ContainsFunc(f.Mentions, func(other string) bool { return entity.ServiceName(other) == system })
+
+		if isNamed && !isOfTarget && !isOfBroker && !works && id != f.Entity && system != entity.ServiceName(author) && c.Entities[id].Kind != evidence.Host && !slices.Contains(f.Mentions, id) {
 			f.Mentions = append(f.Mentions, id)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/diff"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -34,6 +35,8 @@ type Comparison struct {
 	Query Query `json:"query"`
 	cause.Input
 	Aliases []Alias `json:"aliases,omitempty"`
+	// Measured has the entities whose requests have metrics.
+	Measured map[string]bool `json:"measured,omitempty"`
 	// Baseline is the time with which the period was compared. It may be empty.
 	Baseline []evidence.Range `json:"baseline,omitempty"`
 }
@@ -93,6 +96,8 @@ func NewComparison(q Query, in *diff.Input, facts []*diff.Fact, table *identity.
 		out.Entities[e.ID()] = described
 	}
 
+	addSenders(out, in, table)
+
 	for _, r := range in.Baseline {
 		out.Baseline = append(out.Baseline, evidence.Range{Start: evidence.Time(r.Start), End: evidence.Time(r.End)})
 	}
@@ -113,6 +118,25 @@ func NewComparison(q Query, in *diff.Input, facts []*diff.Fact, table *identity.
 	}
 
 	return out
+}
+
+// addSenders records which entities send metrics, and which of these measure their requests.
+func addSenders(out *Comparison, in *diff.Input, table *identity.Table) {
+	for _, s := range in.Senders {
+		if id := table.Sender(s.Service.ID(), s.Replica()).ID(); s.Signal == entity.Metrics && slices.ContainsFunc(s.Windows, in.Period.Contains) {
+			e := out.Entities[id]
+			e.SendsMetrics = true
+			out.Entities[id] = e
+		}
+	}
+
+	out.Measured = map[string]bool{}
+
+	for _, m := range in.Metrics {
+		if class := m.Meaning.Class; !m.Meaning.Client && (class == semantics.Latency || class == semantics.Errors || m.Meaning.HasOutcome) {
+			out.Measured[table.Sender(m.Service, m.Replica).ID()] = true
+		}
+	}
 }
 
 // storeAliases returns the entity that each service means by the peers of its calls.

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +28,25 @@ type Incident struct {
 	Time evidence.Time
 	// Impact is the sentence that states the harm.
 	Impact string
+	// Graph may be nil. It adds the calls that only metrics show.
+	Graph alert.Graph
+}
+
+// LatestEpisode omits the alerts that had all resolved before the harm of a group returned.
+func LatestEpisode(g incident.Group) incident.Group {
+	deciding := slices.SortedFunc(slices.Values(g.Deciding()), func(a, b *alert.Alert) int { return cmp.Compare(a.Start, b.Start) })
+
+	var returned, resolved int64
+
+	for _, a := range deciding {
+		if a.Start > resolved {
+			returned = a.Start
+		}
+
+		resolved = max(resolved, cmp.Or(a.Resolved, math.MaxInt64))
+	}
+
+	return slices.DeleteFunc(slices.Clone(g), func(a *alert.Alert) bool { return !a.IsFiring() && a.Resolved < returned })
 }
 
 // Lag returns the time by which the timestamps of the harm are behind the clock of the loop.
@@ -87,7 +107,7 @@ func (i *Incident) Query() Query {
 	// Only the routes separate two faults of one service.
 	if slices.ContainsFunc(others, q.Period.Overlaps) {
 		for _, a := range i.Group.Deciding() {
-			if a.Class == detect.Entry {
+			if a.Class == detect.Entry && a.Metric == "" {
 				q.Routes = append(q.Routes, a.Name)
 			}
 		}
@@ -110,7 +130,7 @@ func (i *Incident) WorstEntry() (worst *alert.Alert) {
 	}
 
 	for _, a := range i.Group {
-		if a.Class == detect.Entry && !a.IsSymptom() && (worst == nil || slices.Compare(size(a), size(worst)) > 0) {
+		if a.Class == detect.Entry && a.Metric == "" && !a.IsSymptom() && (worst == nil || slices.Compare(size(a), size(worst)) > 0) {
 			worst = a
 		}
 	}
@@ -118,7 +138,8 @@ func (i *Incident) WorstEntry() (worst *alert.Alert) {
 	return worst
 }
 
-// Explain finds the cause of an incident. compared is the result of its Query, and scene uses the same identity table.
+// Explain finds the cause of an incident. compared is the result of its Query, and scene is a result of change.WithEdits
+// with the same identity table.
 func Explain(i *Incident, compared *Comparison, scene *evidence.Snapshot, m cause.Model) result.Diagnosis {
 	story := Story{Window: evidence.Window{Fault: i.Fault(), Baseline: compared.Baseline}, Impact: i.Impact}
 	if !i.HasCause() {
@@ -129,11 +150,17 @@ func Explain(i *Incident, compared *Comparison, scene *evidence.Snapshot, m caus
 	story.Harmed = compared.Resolve(cmp.Or(worst, lead).ServiceID, "")
 
 	c := newCaseOf(compared, scene)
+	c.addMeasuredCalls(i.Graph)
 	c.addAlerts(i, compared)
+
+	if lead.Metric != "" {
+		c.Measured = compared.Measured
+	}
 
 	// Chronic failures have no healthy time to compare with.
 	if lead.Variant != detect.Chronic {
 		c.AddCompared(compared.Facts)
+		c.refineAlerts()
 	}
 
 	// Only spans show the start of the harm to the window.
@@ -182,6 +209,10 @@ func newCaseOf(compared *Comparison, scene *evidence.Snapshot) *Case {
 		c.AddEntity(e.ID, cause.Entity{Kind: e.Kind, Namespace: e.Namespace})
 
 		for _, i := range e.Instances {
+			if _, isKnown := c.Entities[i.Host]; !isKnown && i.Host != "" {
+				c.AddEntity(i.Host, cause.Entity{Kind: evidence.Host})
+			}
+
 			c.AddDependency(e.ID, i.Host)
 		}
 	}
@@ -201,6 +232,19 @@ func newCaseOf(compared *Comparison, scene *evidence.Snapshot) *Case {
 	return c
 }
 
+// addMeasuredCalls adds the dependencies of the entities without spans.
+func (c *Case) addMeasuredCalls(graph alert.Graph) {
+	for id, node := range graph {
+		if node.IsTraced {
+			continue
+		}
+
+		for _, used := range node.Uses {
+			c.AddDependency(id, used)
+		}
+	}
+}
+
 func resolveAll(compared *Comparison, ids []string) (resolved []string) {
 	for _, id := range ids {
 		resolved = append(resolved, compared.Resolve(id, ""))
@@ -209,10 +253,19 @@ func resolveAll(compared *Comparison, ids []string) (resolved []string) {
 	return resolved
 }
 
+// harmedShare returns the share of the requests that an alert harms. Its first window has healthy requests too.
+func harmedShare(a *alert.Alert) float64 { return max(a.Total.Share(), a.Recent.Share()) }
+
+// MayHaveCohort reports whether enough requests of WorstEntry are healthy for a comparison of traces.
+func (i *Incident) MayHaveCohort() bool {
+	worst := i.WorstEntry()
+	return worst != nil && harmedShare(worst) < cohort.NearlyAll
+}
+
 func cohortHarm(a *alert.Alert, story Story) cohort.Harm {
 	return cohort.Harm{
 		Entry: cohort.Entry{Entity: story.Harmed, Operation: a.Name}, Kind: a.Kind, Window: story.Window,
-		Requests: a.Total.Requests, Harmed: a.Total.Harmed, AddedSeconds: a.Total.AddedSeconds,
+		Requests: a.Total.Requests, Harmed: a.Total.Requests * harmedShare(a), AddedSeconds: a.Total.AddedSeconds,
 	}
 }
 

@@ -142,3 +142,38 @@ func TestRollbackDoesNotShiftTheBlame(t *testing.T) {
 		assert.Equal(t, "2", first.Version, name)
 	}
 }
+
+func TestChargeMovesToTheCallsThatHaveTheAddedTime(t *testing.T) {
+	slow := failures("GET /cart", "orders", 100)
+	slow.Kind = detect.Slow
+
+	s := newShop(slow)
+	s.Facts = []*fact.Fact{
+		{Source: fact.Spans, Symptom: fact.CallLatency, Entity: "db", Caller: "orders", Harm: 90, Strength: 1, Text: "Queries are slow."},
+		{Source: fact.Spans, Symptom: fact.SelfTime, Entity: "orders", Harm: 10, Strength: 1, Text: "orders is slower."},
+	}
+
+	assert.Equal(t, "Calls from orders to db are slow", s.explain().Causes[0].Title)
+}
+
+func TestRequestsThatHangWaitForAStoreWithLocks(t *testing.T) {
+	hanging := failures("", "orders", 20)
+	hanging.Class = detect.Request
+	hanging.Kind = detect.Unfinished
+
+	s := newShop(hanging)
+	s.Facts = []*fact.Fact{
+		{Source: fact.Spans, Symptom: fact.Working, Entity: "db", Caller: "orders", Strength: 1, Text: "Finished queries are fast."},
+		{Source: fact.Metrics, Symptom: fact.HeldLocks, Entity: "db", Strength: 0.8, Text: "A table is locked.", Series: &evidence.Series{}},
+	}
+
+	assert.Equal(t, "db", s.explain().Causes[0].Entity)
+}
+
+func TestEarlierEpisodeIsNoPartOfAReturn(t *testing.T) {
+	earlier, returned := failures("GET /cart", "orders", 100), failures("GET /cart", "orders", 50)
+	earlier.Resolved = int64(onset.Add(2 * time.Minute))
+	returned.Start = int64(onset.Add(10 * time.Minute))
+
+	assert.Equal(t, incident.Group{returned}, LatestEpisode(incident.Group{earlier, returned}))
+}

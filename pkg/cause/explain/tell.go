@@ -66,9 +66,10 @@ func (c *Case) tell(candidates []cause.Candidate, story Story, m cause.Model) re
 func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
 	d := result.Diagnosis{Window: t.Window, Facts: t.Input, Changes: reportChanges(t.changes, candidates[0].TriggerFact)}
 	lead := cause.Lead(candidates)
+	isUndecided := len(candidates) > 1 && (lead < cause.ClearLead || t.mayOnlyWait(&candidates[0], &candidates[1]))
 
 	for n, c := range candidates {
-		isTied := lead < cause.ClearLead && len(candidates) > 1 && n < 2
+		isTied := isUndecided && n < 2
 
 		if n == 0 || isTied || n < maxCauses && c.Probability >= minListedProbability {
 			d.Causes = append(d.Causes, t.causeOf(&c))
@@ -82,7 +83,7 @@ func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
 	first := &d.Causes[0]
 	t.addWitnesses(first, &candidates[0])
 
-	if len(candidates) > 1 && lead < confirmingLead {
+	if isUndecided || len(candidates) > 1 && lead < confirmingLead {
 		first.OtherSuspect = candidates[1].Entity
 		first.LacksWitness(t.separatingCheck(&candidates[0], &candidates[1]))
 	} else if check := t.missingWitness(first, &candidates[0]); check != "" {
@@ -90,6 +91,25 @@ func (t *teller) diagnosis(candidates []cause.Candidate) result.Diagnosis {
 	}
 
 	return d.Reassessed()
+}
+
+// mayOnlyWait reports whether all facts of a service would be the same if it waited for its rival. Work that stops or hangs,
+// and clients that disconnect, do not show where the wait is.
+func (t *teller) mayOnlyWait(c, rival *cause.Candidate) bool {
+	if !t.Entities[c.Entity].IsTraced || !slices.Contains(t.Entities[c.Entity].Dependencies, rival.Entity) {
+		return false
+	}
+
+	for _, f := range c.Facts {
+		isDisconnect := f.Symptom == fact.OwnErrors && fact.IsUnprocessed(f.Quote) && !fact.IsUnreachable(f.Quote)
+		isWait := f.Symptom == fact.TrafficDown || f.Symptom == fact.Unfinished || isDisconnect
+
+		if !isWait && f.Symptom != fact.Metric {
+			return false
+		}
+	}
+
+	return true
 }
 
 func (t *teller) causeOf(c *cause.Candidate) result.Cause {

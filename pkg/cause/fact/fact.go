@@ -34,6 +34,8 @@ const (
 	clearStrength = 0.5
 	// minWaitSeconds separates a timeout from an error that occurs at once.
 	minWaitSeconds = 1
+	// minHangSeconds is the time after which a request that fails has hung.
+	minHangSeconds = 5
 )
 
 // Fact is one symptom of one entity. Entities are identified by their IDs.
@@ -99,6 +101,12 @@ func (f *Fact) IsWait() bool {
 	}
 
 	return f.Symptom != SelfTime && f.Symptom != MoreCalls
+}
+
+// Hangs reports whether f is about requests that do not end, or that end only when somebody stops waiting.
+func (f *Fact) Hangs() bool {
+	isError := f.Symptom == OwnErrors || f.Symptom == CallErrors || f.Symptom == Unanswered
+	return f.Symptom == Unfinished || isError && (f.FailedSeconds >= minHangSeconds || Specificity(f.Quote) == TimeoutText)
 }
 
 // IsAnswered reports whether f is about calls that their target has processed, and has rejected with a reason.

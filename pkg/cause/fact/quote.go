@@ -20,6 +20,7 @@ var (
 	schemaText       = wordmatch.MustCompile(`(?i)unknown (column|table|(top level )?operator)|(column|relation|table|function) .{0,80}(does not|doesn.t) exist|no such (column|table)|syntax error|SQL syntax|invalid (column|object) name`)
 	resolverAddress  = regexp.MustCompile(` on (\S+:53)\b`)
 	addressText      = regexp.MustCompile(`(\b\d{1,3}(\.\d{1,3}){3}|\[[0-9a-fA-F:]+\]):\d{2,5}\b`)
+	accessLogText    = regexp.MustCompile(`"[A-Z]{3,7} /\S* HTTP/[\d.]+"`)
 	lockText         = regexp.MustCompile(`(?i)\block`)
 	statusText       = regexp.MustCompile(`(?i)^(HTTP \d+|gRPC status \w+|no response|(internal|server|unknown|error|[: ])+|.*\[object Object\]|\d+)$`)
 )
@@ -81,6 +82,9 @@ func IsServerError(text string) bool {
 func IsUndelivered(text string) bool {
 	return undeliveredText.MatchString(text) || IsFailedConnection(text)
 }
+
+// IsAccessLog reports whether a log line has the request line of an HTTP request, as the lines of a proxy do.
+func IsAccessLog(text string) bool { return accessLogText.MatchString(text) }
 
 // IsDenied reports whether an error is that of a server that refuses the credentials of its client.
 func IsDenied(text string) bool { return deniedText.MatchString(text) }

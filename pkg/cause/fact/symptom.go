@@ -56,6 +56,7 @@ const (
 	Restart       Symptom = "restart"
 	Working       Symptom = "working"
 	HeldLocks     Symptom = "held_locks"
+	InProgress    Symptom = "in_progress"
 	NewVersion    Symptom = "new_version"
 	NewConfig     Symptom = "new_config"
 	SomeInstances Symptom = "some_instances"

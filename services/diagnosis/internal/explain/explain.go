@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/fact"
@@ -44,6 +45,8 @@ type Request struct {
 	Time int64
 	// Impact is the sentence that states the harm.
 	Impact string
+	// Graph is the graph of the loop. It may be nil, which omits the healthy calls that only metrics show.
+	Graph alert.Graph
 	// Model has the feedback of users and the outcomes of plans.
 	Model cause.Model
 }
@@ -58,10 +61,11 @@ type Result struct {
 // Explain finds the cause of an incident of the context's tenant. It fails if the summaries cannot be read, and adds a warning
 // to the scene if other telemetry cannot.
 func (e *Explainer) Explain(ctx context.Context, req Request) (*Result, error) {
-	i := &explain.Incident{Group: req.Group, Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact}
+	i := &explain.Incident{Group: explain.LatestEpisode(req.Group), Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact, Graph: req.Graph}
 
 	compared, s, err := e.read(ctx, selection{
-		query: i.Query(), fault: i.Fault(), until: i.Until(), owners: i.Affected(), needsTraces: i.WorstEntry() != nil,
+		query: i.Query(), fault: i.Fault(), until: i.Until(), owners: i.Affected(),
+		needsExamples: i.WorstEntry() != nil, mayHaveCohort: i.MayHaveCohort(),
 	})
 	if err != nil {
 		return nil, err
@@ -72,7 +76,7 @@ func (e *Explainer) Explain(ctx context.Context, req Request) (*Result, error) {
 
 // ExplainRange ranks the facts of a range for which no alert has fired. services has names or IDs, and may be empty.
 func (e *Explainer) ExplainRange(ctx context.Context, r evidence.Range, services []string, m cause.Model) (*Result, error) {
-	compared, s, err := e.read(ctx, selection{query: explain.Query{Period: r, Services: services}, fault: r, until: r.End, needsTraces: true})
+	compared, s, err := e.read(ctx, selection{query: explain.Query{Period: r, Services: services}, fault: r, until: r.End, needsExamples: true})
 	if err != nil {
 		return nil, err
 	}

@@ -5,19 +5,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause/change"
 	"github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
 const (
-	// faultTraces and baselineTraces are the numbers of traces that are opened. A cohort needs about 20 of each side.
+	// exampleTraces is the number of traces that are opened for a frame. faultTraces and baselineTraces apply to a comparison of
+	// requests, which needs about 20 of each side.
+	exampleTraces  = 16
 	faultTraces    = 200
-	baselineTraces = 100
+	baselineTraces = 60
+	// maxChanges limits the reported changes. The latest are kept.
+	maxChanges = 500
 	// traceBaseline is the time before a fault whose traces are opened.
 	traceBaseline = 2 * time.Minute
 	// eventPeriod is the shortest time for which Kubernetes events are read.
@@ -32,8 +42,8 @@ type selection struct {
 	// until hides the later telemetry.
 	until evidence.Time
 	// owners has the entities of the alerts, which need not send telemetry.
-	owners      []string
-	needsTraces bool
+	owners                       []string
+	needsExamples, mayHaveCohort bool
 }
 
 // read returns the comparison and the scene of a selection.
@@ -51,12 +61,13 @@ func (e *Explainer) read(ctx context.Context, sel selection) (*explain.Compariso
 	s := scene.FromTable(in, found.Table, found.Senders, found.Rows, sel.owners)
 	s.Warnings = found.Warnings
 	warnOf(s, "Kubernetes events", eventsErr)
+	warnOf(s, "Reported changes", e.addReportedChanges(ctx, around, found.Table, s))
 
-	if sel.needsTraces || len(s.Edits) > 0 {
+	if sel.needsExamples || len(s.Edits) > 0 {
 		warnOf(s, "Traces", e.readTraces(ctx, sel, found.Comparison, s))
 	}
 
-	return found.Comparison, s, ctx.Err()
+	return found.Comparison, change.WithEdits(s), ctx.Err()
 }
 
 func warnOf(s *evidence.Snapshot, subject string, err error) {
@@ -97,29 +108,80 @@ func (e *Explainer) readEvents(ctx context.Context, r evidence.Range, in *scene.
 	return nil
 }
 
-// readTraces sets the traces of s: a sample from the period of the facts, and a sample from shortly before it.
+// readTraces sets the traces of s. Opening traces is the largest cost of an explanation, so it opens only a few examples unless
+// something calls for a comparison of requests.
 func (e *Explainer) readTraces(ctx context.Context, sel selection, compared *explain.Comparison, s *evidence.Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	start := sel.fault.Start
-
-	for _, req := range []*evidencev1.SampleTracesRequest{
-		{Range: toProto(evidence.Range{Start: start.Add(-traceBaseline), End: start}), Limit: baselineTraces},
-		{Range: toProto(evidence.Range{Start: start, End: max(start+1, min(sel.query.Period.End, sel.until))}), Limit: faultTraces},
-	} {
-		req.WithAttributes = true
-		req.Until = int64(sel.until)
-
-		out, err := e.deps.Clients.Traces.SampleTraces(ctx, req)
+	sample := func(r evidence.Range, limit int32) error {
+		out, err := e.deps.Clients.Traces.SampleTraces(ctx, &evidencev1.SampleTracesRequest{
+			Range: toProto(r), Limit: limit, WithAttributes: true, Until: int64(sel.until),
+		})
 		if err != nil {
 			return fmt.Errorf("sample traces: %w", err)
 		}
 
 		scene.AddTraces(s, out.GetTraces(), compared.Resolve)
+
+		return nil
 	}
 
-	return nil
+	start := sel.fault.Start
+	during := evidence.Range{Start: start, End: max(start+1, min(sel.query.Period.End, sel.until))}
+	hasAddedLoad := slices.ContainsFunc(compared.Facts, func(f *fact.Fact) bool { return f.Symptom == fact.TrafficUp && f.Caller == "" && !f.IsMinor })
+
+	if !sel.mayHaveCohort && !hasAddedLoad && len(s.Edits) == 0 {
+		if err := sample(during, exampleTraces); err != nil || !hasFlags(s.Traces) {
+			return err
+		}
+
+		s.Traces = nil // the weights of two samples do not add up
+	}
+
+	if err := sample(evidence.Range{Start: start.Add(-traceBaseline), End: start}, baselineTraces); err != nil {
+		return err
+	}
+
+	return sample(during, faultTraces)
+}
+
+// hasFlags reports whether any span has evaluated a feature flag.
+func hasFlags(traces []evidence.Trace) bool {
+	isFlag := func(a evidence.Attribute) bool { return strings.HasPrefix(a.Key, evidence.FlagPrefix) }
+
+	for _, t := range traces {
+		for i := range t.Spans {
+			if slices.ContainsFunc(t.Spans[i].Attributes, isFlag) {
+				return true
+			}
+		}
+	}
+
+	return false
+}
+
+// addReportedChanges adds the changes that users have reported in a range to the entities that they name.
+func (e *Explainer) addReportedChanges(ctx context.Context, r evidence.Range, table *identity.Table, s *evidence.Snapshot) error {
+	reported, err := e.deps.Store.ChangesUntil(tenant.FromContext(ctx), r.End, maxChanges)
+
+	for _, c := range reported {
+		at := evidence.TimeOf(c.GetTime().AsTime())
+		if !r.Contains(at) {
+			continue
+		}
+
+		for _, named := range table.Find(c.GetServiceId()) {
+			s.Changes = append(s.Changes, evidence.Change{
+				Time: at, Kind: report.ChangeType(c.GetKind()), Entity: named.ID(),
+				Version: c.GetVersion(), Previous: c.GetPreviousVersion(), Description: c.GetDescription(), Actor: c.GetActor(),
+			})
+		}
+	}
+
+	slices.SortStableFunc(s.Changes, func(a, b evidence.Change) int { return cmp.Compare(a.Time, b.Time) })
+
+	return err
 }
 
 func toProto(r evidence.Range) *evidencev1.Range {

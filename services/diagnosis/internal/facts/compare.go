@@ -19,18 +19,22 @@ import (
 // set, is the end of the telemetry to use.
 func (r *Reader) Compare(ctx context.Context, q explain.Query, until time.Time) (out *explain.Comparison, err error) {
 	err = r.run(ctx, func(ctx context.Context, in *reading) error {
-		out, _, err = in.compareForRanking(ctx, q, until)
+		out, _, err = in.compareForRanking(ctx, q, Request{until: until})
 		return err
 	})
 
 	return out, err
 }
 
-func (in *reading) compareForRanking(ctx context.Context, q explain.Query, until time.Time) (*explain.Comparison, *identity.Table, error) {
-	facts, table, err := in.compare(ctx, Request{
-		Start: q.Period.Start.UTC(), End: q.Period.End.UTC(), Scope: diff.Scope{Services: q.Services, Routes: q.Routes},
-		mayWiden: true, isForRanking: true, until: until,
-	})
+// compareForRanking completes a request that has only its end of telemetry.
+func (in *reading) compareForRanking(ctx context.Context, q explain.Query, req Request) (*explain.Comparison, *identity.Table, error) {
+	req.Start = q.Period.Start.UTC()
+	req.End = q.Period.End.UTC()
+	req.Scope = diff.Scope{Services: q.Services, Routes: q.Routes}
+	req.mayWiden = true
+	req.isForRanking = true
+
+	facts, table, err := in.compare(ctx, req)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -53,7 +57,7 @@ type Evidence struct {
 // no summaries, the comparison has no facts.
 func (r *Reader) Evidence(ctx context.Context, q explain.Query, around evidence.Range) (out *Evidence, err error) {
 	err = r.run(ctx, func(ctx context.Context, in *reading) error {
-		compared, table, err := in.compareForRanking(ctx, q, around.End.UTC())
+		compared, table, err := in.compareForRanking(ctx, q, Request{until: around.End.UTC(), isSettled: true})
 		isEmpty := status.Code(err) == codes.NotFound
 
 		if err != nil && !isEmpty {

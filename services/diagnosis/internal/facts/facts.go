@@ -86,6 +86,8 @@ type Request struct {
 	isForRanking bool
 	// until, if set, hides the later telemetry from a replay.
 	until time.Time
+	// isSettled is true if the watermark has passed until, so that no earlier telemetry is outstanding.
+	isSettled bool
 }
 
 // ListOf returns a list for diff.Scope with one name, or an empty list for "".
@@ -263,6 +265,10 @@ func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 
 	in.Period = align(summary.Range{Start: max(start.UnixMilli(), all.Start), End: min(end.UnixMilli(), all.End)})
 	in.Settled = all.End - settleTime.Milliseconds()
+
+	if req.isSettled {
+		in.Settled = all.End
+	}
 
 	if in.Period.Duration() <= 0 {
 		return in.noTelemetry(stored)

@@ -320,10 +320,15 @@ func (in *reading) rankedMetrics(all []*evidencev1.Metric) (names []string) {
 		return nil
 	}
 
+	// Spans show the harm, so metrics only need to show its mechanism.
+	hasSpans := slices.ContainsFunc(in.Senders, func(s diff.Sender) bool { return s.Signal == entity.Traces })
+
 	for _, m := range all {
 		meaning := in.Meanings.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()})
 
-		if meaning.Scope == "" || meaning.Exporter != "" {
+		isDetail := meaning.Class == semantics.Ignored && !diff.IsStartTime(m.GetName())
+
+		if (meaning.Scope == "" || meaning.Exporter != "") && (!hasSpans || !isDetail) {
 			names = append(names, m.GetName())
 		}
 	}
