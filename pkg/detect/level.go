@@ -39,7 +39,7 @@ const (
 	// No averaged spike explains an error ratio of outageRatio, or a latency of outageFactor times its median for stallTime.
 	outageRatio  = 0.05
 	outageFactor = 20
-	stallTime    = 30 * time.Second
+	stallTime    = time.Minute
 	// Below minGaugeRequests, one cold start dominates a gauge. Below minGaugeFailures, failures are chance.
 	minGaugeRequests = 40
 	minGaugeFailures = 5
