@@ -43,6 +43,8 @@ const (
 	// Below minGaugeRequests, one cold start dominates a gauge. Below minGaugeFailures, failures are chance.
 	minGaugeRequests = 40
 	minGaugeFailures = 5
+	// minOutageRequests replaces minGaugeRequests from outageFactor, because few such requests end.
+	minOutageRequests = 10
 
 	// gaugeEvidence is the evidence of one level for or against harm, in nats for each window.
 	gaugeEvidence = 3
@@ -240,7 +242,6 @@ func (g *gauge) tally(value, median float64, isBad bool) Tally {
 	if g.Unit == "s" {
 		t.Seconds = value
 		t.UsualSeconds = median
-		t.AddedSeconds = t.Harmed * (value - median)
 	}
 
 	return t
@@ -249,16 +250,21 @@ func (g *gauge) tally(value, median float64, isBad bool) Tally {
 // minDuration returns the time for which a level must be high. The harm has begun about half a period before its first level.
 func (g *gauge) minDuration(value, median float64) time.Duration {
 	kind := g.Subject.Kind
+	isStalled := kind == Slow && value >= outageFactor*median
 
+	minRequests := float64(minGaugeRequests)
+	if isStalled {
+		minRequests = minOutageRequests
+	}
+
+	// The requests are unknown for the gauges of resources.
 	switch {
-	case kind != Slow && kind != Failed:
-		return max(0, smoothingTime-g.Period.Interval/2)
-	case g.Run.Requests < minGaugeRequests, kind == Failed && g.Run.Failures < minGaugeFailures:
+	case g.Run.Requests < minRequests, kind == Failed && g.Run.Failures < minGaugeFailures:
 		return Never
+	case isStalled:
+		return stallTime
 	case g.IsRatio && value >= outageRatio:
 		return 0
-	case kind == Slow && value >= outageFactor*median:
-		return stallTime
 	}
 
 	return max(0, smoothingTime-g.Period.Interval/2)
