@@ -26,7 +26,7 @@ var recoveryStates = map[incident.RecoveryState]struct {
 // RecoveryOf converts the result of a recovery check.
 func RecoveryOf(r incident.Recovery) *diagnosisv1.CheckRecoveryResponse {
 	state, first := recoveryStates[r.State], r.Signals[0]
-	out := &diagnosisv1.CheckRecoveryResponse{Recovery: state.value, Improved: r.IsImproved}
+	out := &diagnosisv1.CheckRecoveryResponse{Recovery: state.value, Improved: r.IsImproved, Settling: r.State == incident.Unstable}
 
 	for _, s := range r.Signals {
 		// The harm of several owners is measured on one series.

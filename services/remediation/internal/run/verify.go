@@ -23,6 +23,9 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/store"
 )
 
+// maxSettlingTime is how long after its timeout a verification waits for alerts that resolve only after a quiet time.
+const maxSettlingTime = 15 * time.Minute
+
 // verify checks the signals of the incident once.
 func (e *execution) verify(ctx context.Context) error {
 	_ = e.acquire(ctx) // verification changes nothing, so it continues without the leases
@@ -81,6 +84,8 @@ func (e *execution) verify(ctx context.Context) error {
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
 		return e.revert(ctx, reason)
 	case overdue < v.GetStableFor().AsDuration(): // the signals may have just become normal
+		return errWaiting
+	case out.GetSettling() && overdue < maxSettlingTime:
 		return errWaiting
 	case progress != nil && !errors.Is(progress, errWaiting) && e.mayRetry():
 		return progress

@@ -6056,8 +6056,10 @@ type CheckRecoveryResponse struct {
 	// Set with RECOVERED or improved if the harm fell before effect_start_time or after effect_end_time,
 	// and therefore not because of the change. It is the time at which the harm fell.
 	UnrelatedFallTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=unrelated_fall_time,json=unrelatedFallTime,proto3" json:"unrelated_fall_time,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Set with UNKNOWN if the harm has stopped while traffic continues, but an alert still waits for its return.
+	Settling      bool `protobuf:"varint,7,opt,name=settling,proto3" json:"settling,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckRecoveryResponse) Reset() {
@@ -6130,6 +6132,13 @@ func (x *CheckRecoveryResponse) GetUnrelatedFallTime() *timestamppb.Timestamp {
 		return x.UnrelatedFallTime
 	}
 	return nil
+}
+
+func (x *CheckRecoveryResponse) GetSettling() bool {
+	if x != nil {
+		return x.Settling
+	}
+	return false
 }
 
 // ReportActionRequest describes a remediation that is starting.
@@ -8173,14 +8182,15 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"stable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\x12F\n" +
 	"\x11effect_start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0feffectStartTime\x12B\n" +
-	"\x0feffect_end_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\reffectEndTime\"\xaf\x02\n" +
+	"\x0feffect_end_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\reffectEndTime\"\xcb\x02\n" +
 	"\x15CheckRecoveryResponse\x12:\n" +
 	"\brecovery\x18\x01 \x01(\x0e2\x1e.triflow.diagnosis.v1.RecoveryR\brecovery\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12>\n" +
 	"\asignals\x18\x03 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\x12\x1a\n" +
 	"\bimproved\x18\x04 \x01(\bR\bimproved\x12\x1a\n" +
 	"\bworsened\x18\x05 \x01(\bR\bworsened\x12J\n" +
-	"\x13unrelated_fall_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x11unrelatedFallTime\"s\n" +
+	"\x13unrelated_fall_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x11unrelatedFallTime\x12\x1a\n" +
+	"\bsettling\x18\a \x01(\bR\bsettling\"s\n" +
 	"\x13ReportActionRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12%\n" +
