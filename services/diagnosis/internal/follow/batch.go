@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -245,9 +246,10 @@ func (s *step) dispatch(ctx context.Context) {
 		case c.isTouched:
 			s.conclude(c)
 
-			// A page has the facts of its own time, whatever was counted before.
+			// A page has the facts of its own time, whatever was counted before. A recurrence has other facts than the first harm.
 			if policy.NeedsFacts(c.record) {
-				c.record.Incident.Difference = s.readFacts(ctx, c.tracked, nil, s.Time)
+				previous := &diagnosisv1.Incident{EndTime: c.before.GetIncident().GetEndTime()}
+				c.record.Incident.Difference = s.readFacts(ctx, c.tracked, previous, s.Time)
 			}
 
 			policy.Dispatch(c.record, evidence.Time(s.Time), false)
@@ -299,9 +301,21 @@ func (b *batch) withDeadline(ctx context.Context, timeout time.Duration) (contex
 
 // readFacts returns the facts of an incident up to a time. previous is as in FactReader.ForIncident.
 func (b *batch) readFacts(ctx context.Context, t *tracked, previous *diagnosisv1.Incident, until int64) *diagnosisv1.Difference {
-	found := b.deps.Facts.ForIncident(ctx, previous, t.incident(), b.routesOf(t), time.UnixMilli(until))
+	i := t.incident()
+	if len(t.alerts) == 0 {
+		return i.GetDifference()
+	}
 
-	if old := t.incident().GetDifference(); found.GetPeriod() == nil && old != nil {
+	// The facts have the timestamps of the telemetry, whose sender may be late or have a wrong clock.
+	harm := explain.Incident{Group: t.alerts, Time: evidence.Time(until)}
+	next := &diagnosisv1.Incident{
+		StartTime: timestamppb.New(harm.Fault().Start.UTC()), LastTime: timestamppb.New(harm.Fault().End.UTC()), EndTime: i.GetEndTime(),
+		ServiceIds: i.GetServiceIds(), Environment: i.GetEnvironment(),
+	}
+
+	found := b.deps.Facts.ForIncident(ctx, previous, next, b.routesOf(t), harm.Until().UTC())
+
+	if old := i.GetDifference(); found.GetPeriod() == nil && old != nil {
 		return old
 	}
 

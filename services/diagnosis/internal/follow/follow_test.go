@@ -38,6 +38,10 @@ func TestMessagesOfFaults(t *testing.T) {
 			harms: []harm{checkout, {service: "web", owner: "payment", start: 2 * minute, end: 5 * minute}},
 			want:  []string{"1m30s opened warning payment", "6m0s resolved warning payment"},
 		},
+		"the error log of a failing service is no news": {
+			harms: []harm{checkout, {service: "web", owner: "web", kind: detect.NewErrorLog, start: 2 * minute, end: 5 * minute}},
+			want:  []string{"1m30s opened warning payment", "6m0s resolved warning payment"},
+		},
 		"another operation spreads": {
 			harms: []harm{checkout, {service: "web", route: "GET /cart", owner: "payment", start: 3 * minute, end: 5 * minute}},
 			want:  []string{"1m30s opened warning payment", "3m30s spread warning payment", "6m0s resolved warning payment"},

@@ -27,7 +27,7 @@ func (s *step) findUndone(c *change, scene *evidence.Snapshot) (*change, error) 
 			return slices.ContainsFunc(c.alerts, func(a *alert.Alert) bool { return a.Subject == old.Subject })
 		})
 
-		if lifecycle.FollowsUndo(earlier.record, c.incident(), hasSameHarm) {
+		if lifecycle.FollowsUndo(earlier.record, c.incident(), evidence.Time(s.Time), hasSameHarm) {
 			earlier.touch()
 			lifecycle.AddUndos(earlier.record, scene.Edits)
 

@@ -338,5 +338,5 @@ func (st *step) recursIn(old *diagnosisv1.IncidentRecord, added *group.Incident)
 		return slices.ContainsFunc(added.Members, func(m *group.Member) bool { return own.Key == m.Key })
 	})
 
-	return FollowsUndo(old, report.Diagnosis(st.Snapshot, found.Diagnosis), hasKey)
+	return FollowsUndo(old, report.Diagnosis(st.Snapshot, found.Diagnosis), found.Window.Fault.End, hasKey)
 }

@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -71,15 +70,13 @@ func AddUndos(record *diagnosisv1.IncidentRecord, edits []evidence.Edit) {
 	}
 }
 
-// FollowsUndo reports whether the harm of a later diagnosis has returned because an edit has undone a remediation of an
-// incident. Unless hasSameHarm is true, the diagnosis must implicate that edit.
-func FollowsUndo(record *diagnosisv1.IncidentRecord, later *diagnosisv1.Incident, hasSameHarm bool) bool {
+// FollowsUndo reports whether the harm of a later diagnosis, which lasts until end, has returned because an edit has undone
+// a remediation of an incident. Unless hasSameHarm is true, the diagnosis must implicate that edit.
+func FollowsUndo(record *diagnosisv1.IncidentRecord, later *diagnosisv1.Incident, end evidence.Time, hasSameHarm bool) bool {
 	// An incident that a user has closed would hide the harm.
 	if len(record.GetRemediations()) == 0 || record.GetManualEnd() != 0 || record.GetIncident().GetDisposition() != nil {
 		return false
 	}
-
-	end := cmp.Or(later.GetEndTime(), later.GetLastTime()).AsTime()
 
 	for _, c := range later.GetChanges() {
 		if !c.GetImplicated() && !hasSameHarm {
@@ -87,7 +84,7 @@ func FollowsUndo(record *diagnosisv1.IncidentRecord, later *diagnosisv1.Incident
 		}
 
 		for _, e := range incidentreport.Edits(c) {
-			if undoesRemediationOf(record, e) && e.GetTime().AsTime().Before(end) {
+			if undoesRemediationOf(record, e) && e.GetTime().AsTime().Before(end.UTC()) {
 				return true
 			}
 		}

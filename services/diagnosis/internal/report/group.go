@@ -112,10 +112,14 @@ func allowFeedback(record *diagnosisv1.IncidentRecord, id string) {
 	record.Symptoms[id] = &diagnosisv1.IncidentRecord_Symptoms{}
 }
 
-// servicesOf returns the IDs of the cause and of the harmed services. They may repeat.
+// servicesOf returns the IDs of the cause, of the harmed services and of the services between them. They may repeat.
 func servicesOf(i *diagnosisv1.Incident, g incident.Group) (ids []string) {
 	if c := FirstCause(i); c != nil {
 		ids = append(ids, c.GetServiceId())
+
+		for _, id := range c.GetPropagationPath() {
+			ids = append(ids, entity.Identified(id))
+		}
 	}
 
 	for _, a := range g.Deciding() {
@@ -228,12 +232,24 @@ func alertsOf(record *diagnosisv1.IncidentRecord, harms []*incident.Harm) (alert
 		old := cmp.Or(previous[key], previous[key.Whole()])
 		a.Announced = old.GetAnnounced() || a.GetOperation() == "" && hasAnnouncedPart[key]
 
+		// Services log the failures that a message has already reported.
+		if h.Kind == detect.NewErrorLog && h.Pages() && hasAnnouncedFailure(record.GetIncident(), h.ServiceID) {
+			a.Announced = true
+		}
+
 		setError(a, old, h)
 
 		alerts = append(alerts, a)
 	}
 
 	return alerts
+}
+
+// hasAnnouncedFailure reports whether a message has named failed requests of a service, or failures that it owns.
+func hasAnnouncedFailure(i *diagnosisv1.Incident, id string) bool {
+	return slices.ContainsFunc(i.GetAlerts(), func(a *diagnosisv1.IncidentAlert) bool {
+		return a.GetAnnounced() && detect.Kind(a.GetKind()) == detect.Failed && (a.GetServiceId() == id || a.GetOwnerId() == id)
+	})
 }
 
 func keyOf(a *diagnosisv1.IncidentAlert) incident.Key {

@@ -30,7 +30,7 @@ func impactOf(i *diagnosisv1.Incident, impact incident.Impact) *diagnosisv1.Impa
 	out := &diagnosisv1.Impact{
 		Summary: text(worst.String()), Requests: impact.Requests, FailedRequests: impact.Failed, SlowedRequests: impact.Slowed,
 		OtherOperations: text(impact.OtherOperations()), Errors: groupErrors(impact.Errors(), FirstCause(i).GetErrorText()),
-		Chart: cmp.Or(harmChart(impact.Chart()), evidenceChart(i)),
+		Chart: cmp.Or(chartOf(impact.Chart()), evidenceChart(i)),
 	}
 
 	// The failures of background calls are not the failures of an entry.
@@ -51,8 +51,8 @@ func impactOf(i *diagnosisv1.Incident, impact incident.Impact) *diagnosisv1.Impa
 	return out
 }
 
-// harmChart returns nil if c is nil or has no points.
-func harmChart(c *incident.Chart) *diagnosisv1.Chart {
+// chartOf returns nil if c is nil or has no points.
+func chartOf(c *incident.Chart) *diagnosisv1.Chart {
 	if c == nil || len(c.Points) == 0 {
 		return nil
 	}
