@@ -41,3 +41,17 @@ func TestOnlyAnUncommonPortJoinsAnAddressWithAName(t *testing.T) {
 		require.Equal(t, want, table.Callee(&proxied.Key).ID())
 	}
 }
+
+func TestStoreWithoutAnAddress(t *testing.T) {
+	unaddressed := summary.Peer{ID: "postgresql", Kind: entity.Database}
+	addressed := summary.Peer{ID: "postgresql@db", Kind: entity.Database, Address: "db:5432"}
+
+	for errorText, want := range map[string]string{"too many connections": "postgresql@db", "": "the postgresql database of web"} {
+		rows := []*summary.Row{rowOf("web", "SELECT", summary.Call, unaddressed, errorText), rowOf("web", "SELECT", summary.Call, addressed, "")}
+		for _, r := range rows {
+			r.Detail = "SELECT 1"
+		}
+
+		require.Equal(t, want, New(nil, rows, nil).Callee(&rows[0].Key).ID())
+	}
+}

@@ -15,6 +15,11 @@ import (
 
 // identifyStores merges the stores without an address into those that have one.
 func (t *Table) identifyStores(rows []*summary.Row, links []Link) {
+	isAddressed := map[*Entity]bool{}
+	for _, e := range t.all {
+		isAddressed[e] = e.IsUsed
+	}
+
 	for _, store := range t.unnamedStores() {
 		if target, evidence := t.declaredStore(store, links); target != nil {
 			store.mergeInto(target, evidence)
@@ -24,8 +29,21 @@ func (t *Table) identifyStores(rows []*summary.Row, links []Link) {
 	t.learnFromErrors(rows)
 
 	for _, store := range t.unnamedStores() {
+		if target := t.addressedStoreOf(store, rows); target != nil {
+			store.mergeInto(target, "Only calls without a connection lack an address, and the other queries of the same service go to this store.")
+		}
+	}
+
+	for _, store := range t.unnamedStores() {
 		if target := t.only(store.Service, func(e *Entity) bool { return !e.IsUsed && store.mayBe(e) && e.isNamedAfter(store.user) }); target != nil {
 			store.mergeInto(target, "This store has no known callers, and is named after the caller.")
+		}
+	}
+
+	// Several services may share a store.
+	for _, store := range t.unnamedStores() {
+		if target := t.only(store.Service, store.mayBe); target != nil && !isAddressed[target] && spanclass.DefaultPort(store.system) != 0 {
+			store.mergeInto(target, "It is the only known store of this system, and no span has its address.")
 		}
 	}
 
@@ -40,6 +58,25 @@ func (t *Table) identifyStores(rows []*summary.Row, links []Link) {
 			store.mergeInto(target, "It is the only store without an address, and this is the only such store without callers.")
 		}
 	}
+}
+
+// addressedStoreOf returns the only store that the user of an unnamed store queries, if no query of the unnamed one
+// succeeds. Otherwise it returns nil. A query that gets no connection has no address.
+func (t *Table) addressedStoreOf(unnamed *Entity, rows []*summary.Row) *Entity {
+	isQueried := map[*Entity]bool{}
+
+	for _, r := range rows {
+		if r.Role == summary.Call && r.Outcome == summary.OK && r.Detail != "" && r.Service == unnamed.user.ID() {
+			isQueried[t.Callee(&r.Key)] = true
+		}
+	}
+
+	// The commands of a key-value store often have no statement.
+	if isQueried[unnamed] || spanclass.IsKeyValueSystem(unnamed.system) {
+		return nil
+	}
+
+	return t.only(unnamed.Service, func(e *Entity) bool { return isQueried[e] && unnamed.mayBe(e) })
 }
 
 // isNamedAfter reports whether the name of a store has the name of a service as one of its parts, as hydra-db has hydra.
