@@ -123,7 +123,7 @@ func (fs *facts) ownSignal(f *fact.Fact) float64 {
 func logs(fs *facts, s scores) {
 	for _, f := range fs.Facts {
 		blamesOther := func(other *fact.Fact) bool {
-			return other.Entity == f.Entity && other.IsClear() && len(other.Mentions) > 0
+			return other.Entity == f.Entity && other.IsClear() && (len(other.Mentions) > 0 || other.IsRefused() && fs.reportsOthers(other))
 		}
 		if f.Source != fact.Logs || slices.ContainsFunc(fs.Facts, blamesOther) {
 			continue
@@ -202,7 +202,9 @@ func (fs *facts) blamedBy(f *fact.Fact) (ids []string) {
 func (fs *facts) showsFault(id string) bool {
 	return slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
 		isEvent := f.Source == fact.State || f.Source == fact.Change || f.Symptom == fact.Silence || f.Symptom == fact.Restart
-		return f.Entity == id && (isEvent || f.IsClear() && f.Source == fact.Spans && f.Symptom != fact.Working || f.Harm > 0)
+		isHarmed := f.IsClear() && (f.Harm > 0 || f.Source == fact.Spans && f.Symptom == fact.Errors)
+
+		return f.Entity == id && (isEvent || isHarmed)
 	})
 }
 

@@ -75,6 +75,9 @@ func (fs *facts) causalGraph() *causalGraph {
 // causesOf returns the entities that may directly cause the harm of a fact, each with a strength.
 func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 	causes := map[string]float64{}
+	isReport := harm.Symptom == fact.ErrorLogs && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
+		return f.Entity == harm.Entity && f.IsClear() && fs.reportsOthers(f)
+	})
 	hasNoWork := harm.Symptom == fact.TrafficDown || harm.Symptom == fact.Silence
 
 	for _, f := range fs.Facts {
@@ -105,7 +108,7 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 			causes[f.Caller] = strongEdge
 		case fs.isBlocked(f) && fs.mayWaitFor(harm, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*max(f.Strength, strongEdge))
-		case fs.isProxyLog(harm) && fs.Entities[f.Entity].IsTraced && (isDown || isHarmed || f.Source == fact.Change):
+		case isReport && fs.Entities[f.Entity].IsTraced && (isDown || isHarmed || f.Source == fact.Change):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
 		case harm.Symptom == fact.SelfTime && f.Symptom == fact.Lag && isHarmed && fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge) // a producer may wait for the result of its message
@@ -151,9 +154,11 @@ func (fs *facts) mayWaitFor(harm *fact.Fact, store string) bool {
 	return false
 }
 
-// isProxyLog reports whether a harm is the access log of a proxy without spans, which repeats the responses of its backends.
-func (fs *facts) isProxyLog(harm *fact.Fact) bool {
-	return harm.Symptom == fact.ErrorLogs && !fs.Entities[harm.Entity].IsTraced && !fs.isUsed[harm.Entity] && fact.IsAccessLog(harm.Quote)
+// reportsOthers reports whether a fact is a log in which a sender without spans and callers repeats the faults of others. A proxy logs
+// the responses of its backends, and a health checker the connections that they refuse.
+func (fs *facts) reportsOthers(f *fact.Fact) bool {
+	isUnplaced := !fs.Entities[f.Entity].IsTraced && !fs.isUsed[f.Entity] && fs.Entities[f.Entity].Kind != evidence.Database
+	return f.Symptom == fact.ErrorLogs && isUnplaced && (fact.IsAccessLog(f.Quote) || f.IsRefused())
 }
 
 // mayBeSame reports whether a harm is in calls without an address, and another fact may be about their target: a store that

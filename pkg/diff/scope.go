@@ -39,6 +39,9 @@ type Scope struct {
 	Routes []string
 	// Environment excludes the entities of other environments.
 	Environment string
+	// IncludesBackends adds the traced services that the selected ones may use, if none of these has spans or a known user.
+	// That describes a proxy with only logs.
+	IncludesBackends bool
 }
 
 func (c *comparison) includes(e *identity.Entity) bool { return c.inScope == nil || c.inScope[e] }
@@ -94,6 +97,7 @@ func (c *comparison) applyScope(rows []*row) ([]*row, error) {
 		}
 
 		c.includeStoppedProducers(rows, roots)
+		c.includeBackends(roots)
 	} else if rows, err = c.applyRoute(rows, roots); err != nil {
 		return nil, err
 	}
@@ -169,6 +173,25 @@ func (c *comparison) includeStoppedProducers(rows []*row, roots map[*identity.En
 	for producer, g := range groupBy(consumed, func(r *row) *identity.Entity { return r.sender }).all {
 		if expected := g.before.Count * c.scale() * c.settledShare(); expected >= minNotableCount && countFactor*g.now.Count < expected {
 			c.includeWithDependencies(producer)
+		}
+	}
+}
+
+// includeBackends implements Scope.IncludesBackends.
+func (c *comparison) includeBackends(roots map[*identity.Entity]bool) {
+	for root := range roots {
+		if !c.Scope.IncludesBackends || root.IsTraced || root.IsUsed || root.Kind != "" {
+			return
+		}
+	}
+
+	mayEqual := func(a, b string) bool { return a == b || a == "" || b == "" }
+
+	for _, e := range c.table.Entities() {
+		for root := range roots {
+			if e.IsTraced && mayEqual(e.Namespace, root.Namespace) && mayEqual(e.Environment, root.Environment) {
+				c.includeWithDependencies(e)
+			}
 		}
 	}
 }

@@ -16,6 +16,8 @@ func (c *Case) refineAlerts() {
 		case f.Source == fact.Ledger && (f.Symptom == fact.SelfTime || f.Symptom == fact.OwnErrors):
 			refined = append(refined, c.divideCharge(f)...)
 			continue
+		case f.Source == fact.Ledger && f.Symptom == fact.CallLatency && c.onlyFails(f.Caller, f.Entity):
+			f.Symptom = fact.CallErrors
 		case f.Source == fact.Detector && f.Symptom == fact.Silence && f.Replica == "" && !c.hasStoppedSending(f.Entity):
 			// The requests of a running service hang, or its callers have stopped.
 			f.Symptom = fact.TrafficDown
@@ -26,6 +28,22 @@ func (c *Case) refineAlerts() {
 	}
 
 	c.Facts = refined
+}
+
+// onlyFails reports whether some calls fail at once, and are not slow otherwise. Their retries then delay the requests.
+func (c *Case) onlyFails(caller, callee string) (fails bool) {
+	for _, f := range c.Facts {
+		if f.Source != fact.Spans || f.Caller != caller || f.Entity != callee || f.Harm == 0 || !f.IsClear() {
+			continue
+		}
+		if f.IsDelay() || f.Hangs() {
+			return false
+		}
+
+		fails = true
+	}
+
+	return fails
 }
 
 // hasStoppedSending reports whether the comparison finds that an entity is silent, or nothing shows that it runs.

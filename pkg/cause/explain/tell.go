@@ -469,6 +469,8 @@ func (t *teller) missingWitness(out *result.Cause, c *cause.Candidate) string {
 		return "Only timing connects the change with the fault. Check whether the symptoms end when it is undone."
 	case isState:
 		return ""
+	case t.Entities[c.Entity].IsUnnamed:
+		return "The calls have no address. Set server.address in their spans, or declare the store in the knowledge base."
 	case !isCharged && t.hasCharges():
 		return "The spans do not show that most of the harm arises in " + name + ". Trace the calls to it, or check whether its other clients are harmed too."
 	case !isCharged:

@@ -26,11 +26,12 @@ func (r *Reader) Compare(ctx context.Context, q explain.Query, until time.Time) 
 	return out, err
 }
 
-// compareForRanking completes a request that has only its end of telemetry.
+// compareForRanking completes a request with a query.
 func (in *reading) compareForRanking(ctx context.Context, q explain.Query, req Request) (*explain.Comparison, *identity.Table, error) {
 	req.Start = q.Period.Start.UTC()
 	req.End = q.Period.End.UTC()
-	req.Scope = diff.Scope{Services: q.Services, Routes: q.Routes}
+	req.Scope.Services = q.Services
+	req.Scope.Routes = q.Routes
 	req.mayWiden = true
 	req.isForRanking = true
 
@@ -57,7 +58,7 @@ type Evidence struct {
 // no summaries, the comparison has no facts.
 func (r *Reader) Evidence(ctx context.Context, q explain.Query, around evidence.Range) (out *Evidence, err error) {
 	err = r.run(ctx, func(ctx context.Context, in *reading) error {
-		compared, table, err := in.compareForRanking(ctx, q, Request{until: around.End.UTC(), isSettled: true})
+		compared, table, err := in.compareForRanking(ctx, q, Request{until: around.End.UTC(), isSettled: true, Scope: diff.Scope{IncludesBackends: true}})
 		isEmpty := status.Code(err) == codes.NotFound
 
 		if err != nil && !isEmpty {
