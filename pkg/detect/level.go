@@ -48,8 +48,6 @@ const (
 
 	// gaugeEvidence is the evidence of one level for or against harm, in nats for each window.
 	gaugeEvidence = 3
-	// marginalEvidence limits the evidence of a level that is close to its limit, so that two of them are not enough.
-	marginalEvidence = Threshold / 3
 )
 
 // Quantity describes the values of a gauge.
@@ -133,10 +131,10 @@ func (g *gauge) effect() (factor, margin float64) {
 	return grossFactor, backlogMargin
 }
 
-// latencyEffect allows for the scheduling delays that upper quantiles collect. In a mean, these average out over minutes.
+// latencyEffect allows for the scheduling delays that upper quantiles collect.
 func (g *gauge) latencyEffect() (factor, marginSeconds float64) {
 	factor = latencyFactor
-	marginSeconds = latencyMarginSeconds / math.Sqrt(max(1, g.Period.Interval.Minutes()))
+	marginSeconds = latencyMarginSeconds
 
 	if g.Quantile > 0.5 {
 		if factor = bucketFactor; g.Quantile > 0.95 {
@@ -180,8 +178,7 @@ func (g *gauge) test(now int64, e *measured) *Observation {
 	}
 
 	median := g.Usual.quantile(0.5)
-	limit := g.limit(median)
-	isBad := value > limit
+	isBad := value > g.limit(median)
 
 	if isBad && !g.IsWatched && elapsed(e.Started, now) < startTime {
 		return nil
@@ -206,10 +203,6 @@ func (g *gauge) test(now int64, e *measured) *Observation {
 	g.Run.Failures += failures
 
 	o.Evidence[0] = gaugeEvidence * o.Windows
-	if value < tolerance*limit && !g.IsRatio {
-		o.Evidence[0] = min(o.Evidence[0], marginalEvidence)
-	}
-
 	o.For = g.minDuration(value, median)
 	o.Statement = g.statement(value, median)
 
