@@ -103,8 +103,8 @@ func (a *Alert) Duration() time.Duration { return time.Duration(a.Last-a.Start) 
 
 // IsSymptom reports whether the alert only shows that its service is affected, and charges nobody.
 func (a *Alert) IsSymptom() bool {
-	// The metrics of a server do not show whether it waits for another entity.
-	if a.Metric != "" && a.Owner == a.Service {
+	// The metrics of a server do not show whether it waits for another entity, and a gauge counts no requests.
+	if a.Metric != "" && (a.Owner == a.Service || a.Class == detect.Entity) {
 		return true
 	}
 
