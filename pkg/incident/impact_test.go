@@ -72,18 +72,20 @@ func TestRecovery(t *testing.T) {
 	for name, tc := range map[string]struct {
 		after               detect.Tally
 		hasResolved         bool
-		newOwner            string
+		newOwner, logger    string
 		want                RecoveryState
 		isImproved, isWorse bool
 	}{
-		"the alert has resolved":     {after: detect.Tally{Requests: 100}, hasResolved: true, want: Recovered},
-		"the alert has not resolved": {after: detect.Tally{Requests: 100}, want: Unstable},
-		"the traffic has stopped":    {after: detect.Tally{Requests: 1}, hasResolved: true, want: NoTraffic},
-		"the harm continues":         {after: detect.Tally{Requests: 100, Harmed: 50}, want: NotRecovered},
-		"the harm has fallen":        {after: detect.Tally{Requests: 100, Harmed: 10}, want: NotRecovered, isImproved: true},
-		"the harm has risen":         {after: detect.Tally{Requests: 100, Harmed: 100}, want: NotRecovered, isWorse: true},
-		"a new alert fires":          {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "payment", want: NotRecovered},
-		"a caller has another fault": {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "search", want: Recovered},
+		"the alert has resolved":      {after: detect.Tally{Requests: 100}, hasResolved: true, want: Recovered},
+		"the alert has not resolved":  {after: detect.Tally{Requests: 100}, want: Unstable},
+		"the traffic has stopped":     {after: detect.Tally{Requests: 1}, hasResolved: true, want: NoTraffic},
+		"the harm continues":          {after: detect.Tally{Requests: 100, Harmed: 50}, want: NotRecovered},
+		"the harm has fallen":         {after: detect.Tally{Requests: 100, Harmed: 10}, want: NotRecovered, isImproved: true},
+		"the harm has risen":          {after: detect.Tally{Requests: 100, Harmed: 100}, want: NotRecovered, isWorse: true},
+		"the cause still logs errors": {after: detect.Tally{Requests: 100}, hasResolved: true, logger: "payment", want: NotRecovered, isImproved: true},
+		"another service logs errors": {after: detect.Tally{Requests: 100}, hasResolved: true, logger: "search", want: Recovered},
+		"a new alert fires":           {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "payment", want: NotRecovered},
+		"a caller has another fault":  {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "search", want: Recovered},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := webAlert("GET /", "", detect.Harm{Kind: detect.Failed}, detect.Tally{Requests: 1200, Harmed: 600, UsualRequests: 1200})
@@ -111,6 +113,13 @@ func TestRecovery(t *testing.T) {
 				other.Start = 150 * second
 				other.Last = check.Now
 				check.Others = Group{other}
+			}
+
+			if tc.logger != "" {
+				logs := webAlert("", "", detect.Harm{Kind: detect.NewErrorLog}, detect.Tally{})
+				logs.Blame = alert.Blame{ServiceID: tc.logger, OwnerID: tc.logger}
+				logs.Last = check.Now
+				check.Group = append(check.Group, logs)
 			}
 
 			r := check.Run()

@@ -70,7 +70,9 @@ type Signal struct {
 
 // Run returns the result of the check.
 func (c RecoveryCheck) Run() (r Recovery) {
-	harms := c.Group.Deciding().Harms()
+	c.Group = c.Group.addressed()
+
+	harms := c.Group.Harms()
 	slices.SortStableFunc(harms, func(a, b *Harm) int { return compareHarms(b, a) })
 
 	for _, h := range harms {
@@ -96,12 +98,24 @@ func (c RecoveryCheck) Run() (r Recovery) {
 	return r
 }
 
-// newAlerts returns the alerts of other incidents that page for harm to the same entities, which began after the fix.
-func (c RecoveryCheck) newAlerts() (found Group) {
-	isParty := func(id string) bool {
-		return slices.ContainsFunc(c.Group, func(own *alert.Alert) bool { return slices.Contains(own.Parties(), id) })
+// addressed returns the deciding alerts that a fix must end. An error log of another service may only have begun at the same time.
+func (g Group) addressed() Group {
+	isLog := func(a *alert.Alert) bool { return a.Kind == detect.NewErrorLog }
+
+	others := slices.DeleteFunc(slices.Clone(g.Deciding()), isLog)
+	if len(others) == 0 {
+		return g.Deciding()
 	}
 
+	return slices.DeleteFunc(slices.Clone(g.Deciding()), func(a *alert.Alert) bool { return isLog(a) && !others.hasParty(a.ServiceID) })
+}
+
+func (g Group) hasParty(id string) bool {
+	return slices.ContainsFunc(g, func(a *alert.Alert) bool { return slices.Contains(a.Parties(), id) })
+}
+
+// newAlerts returns the alerts of other incidents that page for harm to the same entities, which began after the fix.
+func (c RecoveryCheck) newAlerts() (found Group) {
 	// Without a fix, only the return of the harm counts.
 	_, since := c.Group.Range()
 	if c.Since != 0 {
@@ -110,7 +124,7 @@ func (c RecoveryCheck) newAlerts() (found Group) {
 
 	for _, a := range c.Others {
 		// A shared caller may wait for another fault.
-		isRelated := isParty(a.OwnerID) || a.IsSymptom() && isParty(a.ServiceID)
+		isRelated := c.Group.hasParty(a.OwnerID) || a.IsSymptom() && c.Group.hasParty(a.ServiceID)
 
 		if a.Pages() && a.IsFiring() && a.Start >= since && isRelated {
 			found = append(found, a)
@@ -232,10 +246,10 @@ func (h *Harm) between(from, to int64) (total detect.Tally) {
 	return total
 }
 
-// EndedOutside reports whether the harm of a group has ended outside the time in which a fix can have ended it.
-func (g Group) EndedOutside(start, end int64) bool {
-	_, last := g.Range()
+// EndedOutside returns the end of the harm of a group, and whether that is outside the time in which a fix can have ended it.
+func (g Group) EndedOutside(start, end int64) (last int64, isOutside bool) {
+	_, last = g.addressed().Range()
 	pause := g.Impact().Worst.longestPause()
 
-	return last < start-pause.Milliseconds() || last > end
+	return last, last < start-pause.Milliseconds() || last > end
 }

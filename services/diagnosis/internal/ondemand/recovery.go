@@ -47,8 +47,8 @@ func (a *Analyzer) CheckRecovery(ctx context.Context, record *diagnosisv1.Incide
 
 	effectStart, effectEnd := in.GetEffectStartTime().AsTime().UnixMilli(), in.GetEffectEndTime().AsTime().UnixMilli()
 
-	if found.State == incident.Recovered && effectEnd != 0 && check.Group.EndedOutside(effectStart, effectEnd) {
-		_, last := check.Group.Range()
+	last, isUnrelated := check.Group.EndedOutside(effectStart, effectEnd)
+	if found.State == incident.Recovered && effectEnd != 0 && isUnrelated {
 		out.UnrelatedFallTime = timestamppb.New(time.UnixMilli(last))
 	}
 
