@@ -6,6 +6,9 @@
 // changed an incident. While series are unavailable, incidents do not change and no service is reported as healthy.
 //
 // This package wires together the following internal packages:
+//   - follow: groups, explains and dispatches the alerts of the anomaly service, if Config.Loop is set
+//   - ondemand: answers diagnoses, recovery checks and exports from those incidents
+//   - bundle: encodes incidents with their evidence
 //   - monitor: runs the analyses that schedule selects and stores the result of lifecycle
 //   - checkpoint: the state of detection at several times
 //   - lifecycle: applies alerts, their links, the diagnosis and the dispatcher to stored incidents

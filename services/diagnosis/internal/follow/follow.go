@@ -131,6 +131,9 @@ func (f *Follower) Step(ctx context.Context) (hasAdvanced bool) {
 
 	for _, loop := range loops {
 		name := loop.GetTenant()
+		if f.awaitsRetry(name) {
+			continue
+		}
 
 		hasMoved, err := f.follow(tenant.NewContext(ctx, name), loop)
 		hasAdvanced = hasAdvanced || hasMoved

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 const (
 	// warnInterval is the time between two warnings that detection is behind.
 	warnInterval = time.Minute
+	// retryDelay follows a failed turn, whose repetition repeats its explanations.
+	retryDelay = 2 * time.Second
 	// maxIdleTime limits the reported time without telemetry.
 	maxIdleTime = 24 * time.Hour
 )
@@ -30,8 +33,8 @@ type tenantState struct {
 	// has reached the event time pendingEnd.
 	analyzed, pending time.Time
 	pendingEnd        int64
-	// failingSince is zero unless the last turn has failed.
-	failingSince time.Time
+	// failingSince is zero unless the last turn has failed. failed is the time of the latest failure.
+	failingSince, failed time.Time
 	// changes has the event times of the reported changes that no explanation has seen.
 	changes []evidence.Time
 	// services caches the IDs of the entities that had telemetry at the time listed.
@@ -101,11 +104,21 @@ func (f *Follower) noteTurn(name string, err error) (wasFailing bool) {
 
 	if err == nil {
 		s.failingSince = time.Time{}
-	} else if !wasFailing {
-		s.failingSince = f.deps.Now()
+		return wasFailing
 	}
 
+	s.failed = f.deps.Now()
+	s.failingSince = cmp.Or(s.failingSince, s.failed)
+
 	return wasFailing
+}
+
+// awaitsRetry reports whether the turn of a tenant has just failed.
+func (f *Follower) awaitsRetry(name string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	return f.deps.Now().Sub(f.tenants[name].failed) < retryDelay
 }
 
 // reportDelay logs when detection falls behind and when it has caught up.
