@@ -183,8 +183,11 @@ func (e *measured) isSilent(gap time.Duration) bool {
 
 // test completes the observations of the request metrics, and runs the other tests of metrics.
 func (m *metrics) test(w *window, states *state.Tracker, watched []Subject) {
+	// Successful spans say nothing about the harm that only a metric shows.
+	w.observations = slices.DeleteFunc(w.observations, func(o Observation) bool { return o.Metric != "" && o.IsIndirect })
+
 	for i := range w.observations {
-		if o := &w.observations[i]; o.Metric != "" {
+		if o := &w.observations[i]; o.Metric != "" && m.Meters[o.widest()] != nil {
 			o.Windows = m.Meters[o.widest()].Period.windows()
 		}
 	}
