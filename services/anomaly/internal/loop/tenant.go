@@ -148,9 +148,7 @@ func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest,
 	isApplied := func(u update) bool { return u.Time <= in.GetAfter() }
 
 	if s.Outbox = slices.DeleteFunc(s.Outbox, isApplied); len(s.Outbox) == 0 {
-		// A canceled call must not leave a window half read.
-		if err := l.advance(context.WithoutCancel(ctx), p); err != nil {
-			l.state = nil
+		if err := l.advanceOrReset(ctx, p); err != nil {
 			return nil, err
 		}
 
@@ -180,6 +178,22 @@ func linksOf(in *evidencev1.ReadAlertsRequest) (links []identity.Link) {
 	}
 
 	return links
+}
+
+// advanceOrReset never leaves a window half read: it ignores a cancellation, and drops the state after an error or a panic.
+func (l *tenantLoop) advanceOrReset(ctx context.Context, p progress) error {
+	isComplete := false
+
+	defer func() {
+		if !isComplete {
+			l.state = nil
+		}
+	}()
+
+	err := l.advance(context.WithoutCancel(ctx), p)
+	isComplete = err == nil
+
+	return err
 }
 
 // advance judges the next windows, if any are complete.
