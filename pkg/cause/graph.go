@@ -112,7 +112,7 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
 		case harm.Symptom == fact.SelfTime && f.Symptom == fact.Lag && isHarmed && fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge) // a producer may wait for the result of its message
-		case harm.Hangs() && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity,
+		case harm.Hangs() && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity && !fs.lacksConnections(harm),
 			(isDown || isHarmed) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case fs.dependsOn(harm.Entity, f.Entity) && fs.mayUse(harm.Entity, f.Entity) && (isDown || isHarmed && harm.IsWait()):
@@ -123,6 +123,14 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 	}
 
 	return causes
+}
+
+// lacksConnections reports whether some requests fail while their service waits for connections. Its calls then stop, whatever
+// the state of their target.
+func (fs *facts) lacksConnections(harm *fact.Fact) bool {
+	return harm.Symptom == fact.OwnErrors && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
+		return f.Symptom == fact.PoolWait && f.Entity == harm.Entity && f.IsClear()
+	})
 }
 
 // mentionEdge returns the strength of the edge to an entity that an error names. Without spans, it has no other way to show its fault.

@@ -472,3 +472,13 @@ func TestValidateRejectsFactsThatCannotBeRanked(t *testing.T) {
 		assert.ErrorContains(t, Input{Facts: []*fact.Fact{f}}.Validate(), want)
 	}
 }
+
+func TestExhaustedPoolExplainsTheCallsThatStop(t *testing.T) {
+	in := shop(
+		newFact(fact.Ledger, fact.OwnErrors, "orders", 100, quoting("request timed out after 30000ms")),
+		newFact(fact.Spans, fact.TrafficDown, "db", 0, from("orders")),
+		newFact(fact.Metrics, fact.PoolWait, "orders", 0, withSeries),
+	)
+
+	assert.Equal(t, "orders", firstOf(t, in, Model{}).Entity)
+}
