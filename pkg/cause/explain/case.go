@@ -90,17 +90,29 @@ func (c *Case) addNamedDependencies(f *fact.Fact) {
 	for _, id := range c.Entities[author].Dependencies {
 		works := slices.ContainsFunc(c.Facts, func(w *fact.Fact) bool { return w.Symptom == fact.Working && w.Caller == author && w.Entity == id })
 
-		system, host, _ := strings.Cut(entity.ServiceName(id), "@")
-		isNamed := wordmatch.ContainsName(f.Quote, system) || host != "" && wordmatch.ContainsName(f.Quote, host)
-
-		// The error of a call names the product of its own target, and a broker is more than one of its queues.
-		isOfTarget := f.Caller != "" && strings.HasPrefix(entity.ServiceName(f.Entity), system+"@") && !wordmatch.ContainsName(f.Quote, host)
-		isOfBroker := c.Entities[id].Kind == evidence.Queue && !wordmatch.ContainsName(f.Quote, host) && slices.ContainsFunc(f.Mentions, func(other string) bool { return entity.ServiceName(other) == system })
-
-		if isNamed && !isOfTarget && !isOfBroker && !works && id != f.Entity && system != entity.ServiceName(author) && c.Entities[id].Kind != evidence.Host && !slices.Contains(f.Mentions, id) {
+		if !works && id != f.Entity && !slices.Contains(f.Mentions, id) && c.names(f, id) {
 			f.Mentions = append(f.Mentions, id)
 		}
 	}
+}
+
+// names reports whether the quote of a fact has the host or the product of an entity.
+func (c *Case) names(f *fact.Fact, id string) bool {
+	system, host, _ := strings.Cut(entity.ServiceName(id), "@")
+	isBroker := func(other string) bool { return entity.ServiceName(other) == system }
+
+	switch {
+	case c.Entities[id].Kind == evidence.Host, system == entity.ServiceName(cmp.Or(f.Caller, f.Entity)):
+		return false
+	case host != "" && wordmatch.ContainsName(f.Quote, host):
+		return true
+	case f.Caller != "" && strings.HasPrefix(entity.ServiceName(f.Entity), system+"@"):
+		return false // the error of a call names the product of its own target
+	case c.Entities[id].Kind == evidence.Queue && slices.ContainsFunc(f.Mentions, isBroker):
+		return false // the error is about the broker, and not about one of its queues
+	}
+
+	return wordmatch.ContainsName(f.Quote, system)
 }
 
 // assignUnnamedCall gives a call whose spans name no target to the entity that the ledger charges for it, or else to the caller.
