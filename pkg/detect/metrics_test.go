@@ -104,7 +104,9 @@ func TestGauges(t *testing.T) {
 			minutes: 15, requests: steps(0, 12, 20), metrics: []metric{{from: web, name: "request_latency", unit: "ms", value: steps(20, 10, 200)}},
 			want: []string{"web slow warning 11-"},
 		},
-		"a backlog pages": {minutes: 15, metrics: []metric{gauge("queue_depth", "", steps(2, 10, 500))}, want: []string{"api lag warning 11-"}},
+		"a backlog pages": {
+			minutes: 15, metrics: []metric{gauge("queue_depth", "", steps(2, 10, 500))}, want: []string{"api lag warning 11-"},
+		},
 		"memory usage is a notice": {
 			minutes: 15, metrics: []metric{gauge("process.memory.usage", "By", steps(1e8, 10, 9e8))}, want: []string{"api memory notice 11-"},
 		},
