@@ -96,9 +96,11 @@ func TestGauges(t *testing.T) {
 		"a wide range is usual": {
 			minutes: 60, metrics: []metric{latency(func(minute float64) float64 { return 20 + 200*math.Floor(math.Mod(minute, 5)/4) })},
 		},
-		"few requests say nothing":                {minutes: 15, metrics: []metric{latency(steps(20, 10, 200)), gauge("request_rate", "", steps(0.05))}},
-		"a new instance may start slowly":         {minutes: 20, metrics: []metric{latency(steps(20, 10, absent)), successor}},
-		"availability falls":                      {minutes: 12, metrics: []metric{gauge("availability", "%", steps(100, 10, 60))}, want: []string{"api failed warning 10-"}},
+		"few requests say nothing":        {minutes: 15, metrics: []metric{latency(steps(20, 10, 200)), gauge("request_rate", "", steps(0.05))}},
+		"a new instance may start slowly": {minutes: 20, metrics: []metric{latency(steps(20, 10, absent)), successor}},
+		"availability falls": {
+			minutes: 12, metrics: []metric{gauge("availability", "%", steps(100, 10, 60))}, want: []string{"api failed warning 10-"},
+		},
 		"an availability of 0 was never measured": {minutes: 15, metrics: []metric{gauge("availability", "%", steps(0))}},
 		"spans begin while a gauge is high": {
 			minutes: 15, requests: steps(0, 12, 20), metrics: []metric{{from: web, name: "request_latency", unit: "ms", value: steps(20, 10, 200)}},
