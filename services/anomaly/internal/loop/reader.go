@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/detect"
@@ -135,7 +136,7 @@ func (r *reader) scan(ctx context.Context, ranges summary.Ranges, accept func(so
 // readSenders returns the windows of a range in which any resource has sent a signal, by their end.
 func (r *reader) readSenders(ctx context.Context, period summary.Range) (map[int64]*detect.Window, error) {
 	all, err := r.store.ReadIncrements(ctx, metricstore.IncrementQuery{
-		Matchers: [][]*labels.Matcher{{labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, entity.ItemsSeries)}},
+		Matchers: [][]*labels.Matcher{{labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, entity.ItemsSeries)}},
 		Start:    time.UnixMilli(period.Start), End: time.UnixMilli(period.End), Step: eventtime.Step,
 	})
 	if err != nil {
