@@ -169,8 +169,8 @@ test-race: $(BIN)/gotestsum ## Run the short unit tests of concurrent packages u
 
 # The priority does not affect a virtual clock, so tests on the real clock can run beside a replay.
 .PHONY: replay
-replay: build-virtualclock ## Replay the reports, recordings and scenarios, and print what changed (CASES=regexp; UPDATE=1 accepts it)
-	GOGC=400 go -C test run -exec 'nice -n 19' ./replay -cases '$(value CASES)' $(if $(UPDATE),-update)
+replay: build-virtualclock ## Replay the reports, recordings and scenarios, and print what changed (CASES=regexp; UPDATE=1 accepts it; LOOP=1 uses the alert loop)
+	GOGC=400 go -C test run -exec 'nice -n 19' ./replay -cases '$(value CASES)' $(if $(UPDATE),-update) $(if $(LOOP),-loop)
 
 .PHONY: test-system
 test-system: conda-packages chserver build $(BIN)/gotestsum ## Run the short tests of real processes, including isolation, masking and the safety of plans

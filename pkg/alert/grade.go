@@ -8,7 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/summary"
 )
 
-// docs/how-to/incidents.md#harm-and-severity states these numbers.
+// The limits of the severities. They are policy, not measurements.
 const (
 	// Failures are a warning from warningShare, or from lowShare once there are manyRequests.
 	warningShare = 0.02

@@ -6,7 +6,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 )
 
-// These numbers were set on the recordings of the lab and on generated weeks. See docs/design.md#profiles-and-sequential-tests.
+// These numbers were set on the recordings of the lab and on generated weeks. See docs/design.md#the-alert-loop.
 
 // Threshold is the evidence, in nats, at which a test fires. A test at the limit of normal then has at least 9 days between false alarms.
 const Threshold = 12
