@@ -3,6 +3,7 @@ package detect
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/stats/exphist"
 	"github.com/triflow/triflow/pkg/summary"
@@ -449,13 +450,23 @@ func (w *window) countCall(s *summary.Sample, charged map[Operation]bool) {
 
 	// The tests of the entries cover the errors that reach them.
 	isOrigin := s.Outcome >= summary.Rejected && s.Flags&summary.Origin != 0
-	if isOrigin && !charged[Operation{Service: s.Service, Peer: s.Peer}] {
+	if isOrigin && !isExpectedRejection(s) && !charged[Operation{Service: s.Service, Peer: s.Peer}] {
 		w.addHarm(op, Harm{Kind: FailingWork, Variant: s.Status}, s, s.Count, 0)
 	}
 
 	if s.Role == summary.Call && s.Outcome == summary.OK && s.Callee.Service == "" {
 		w.countUnanswered(widest, s)
 	}
+}
+
+// isExpectedRejection reports whether the rejection of a call may be a normal answer to a user's request, such as a missing
+// object or a duplicate key. Refused credentials and rate limits are not.
+func isExpectedRejection(s *summary.Sample) bool {
+	if s.Outcome != summary.Rejected || s.Flags&summary.Background != 0 {
+		return false
+	}
+
+	return !slices.Contains([]string{"401", "403", "429", "UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED"}, s.Status)
 }
 
 // requestOf returns the counts of the requests to which the spans of a sample belong, or nil if none has ended in the window.
