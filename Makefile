@@ -169,8 +169,8 @@ test-race: $(BIN)/gotestsum ## Run the short unit tests of concurrent packages u
 
 # The priority does not affect a virtual clock, so tests on the real clock can run beside a replay.
 .PHONY: replay
-replay: build-virtualclock ## Replay the reports, recordings and scenarios, and print what changed (CASES=regexp; UPDATE=1 accepts it; LOOP=1 uses the alert loop)
-	GOGC=400 go -C test run -exec 'nice -n 19' ./replay -cases '$(value CASES)' $(if $(UPDATE),-update) $(if $(LOOP),-loop)
+replay: build-virtualclock ## Replay the reports, recordings and scenarios, and print what changed (CASES=regexp; UPDATE=1 accepts it)
+	GOGC=400 go -C test run -exec 'nice -n 19' ./replay -cases '$(value CASES)' $(if $(UPDATE),-update)
 
 .PHONY: test-system
 test-system: conda-packages chserver build $(BIN)/gotestsum ## Run the short tests of real processes, including isolation, masking and the safety of plans
@@ -256,7 +256,7 @@ bench-compare: build ## Compare CPU per span with another triflow binary (BASELI
 	go -C test run ./bench -baseline "$(abspath $(BASELINE))" -duration 5s -rate 100000
 
 .PHONY: eval
-eval: build build-virtualclock ## Compare diagnosis with baselines on the recordings of the testbed (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md)
+eval: build build-virtualclock ## Score diagnosis on the recordings of the testbed (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md)
 	go -C test run ./eval -binary $(BIN)/triflow -virtual-binary $(BIN)/triflow-virtualclock $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
 
 RECORDINGS := $(wildcard test/lab/recordings/*)

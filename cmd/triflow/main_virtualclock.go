@@ -56,7 +56,6 @@ func main() {
 // "clock".
 type stdioCmd struct {
 	NoAnalysis bool `help:"Store the telemetry, but do not look for incidents."`
-	Loop       bool `env:"TRIFLOW_DIAGNOSIS_LOOP" help:"Take incidents from the alert loop."`
 }
 
 // Run serves until standard input ends.
@@ -67,7 +66,6 @@ func (c stdioCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error
 	}
 
 	all := settings.Defaults[allCmd]()
-	all.Diagnosis.Loop = c.Loop
 
 	return runInMemory(ctx, all, inputEnd, k.Stderr, func(_ context.Context, client *http.Client) error {
 		return serveStream(bufio.NewReader(os.Stdin), out, client.Transport)

@@ -166,7 +166,7 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
 	return p.addSingleton("diagnosis", diagnosis.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
 		return diagnosis.New(cfg, diagnosis.Deps{
-			Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Memory: p.memory.Budget, Now: now, Dir: dir, Shared: shared,
+			Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir, Shared: shared,
 			Stores:   diagnosis.NewStores(p.conn("anomaly"), p.conn("assembly"), p.conn("logs")),
 			Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 			OnChange: p.publishChange, InputEnd: p.inputEnd,

@@ -34,6 +34,7 @@ var serviceImports = map[string]map[string][]string{
 		"monitor":      {"anomalystore", "otlpseries"},
 		"replication":  {"sharedlog", "ingest", "monitor"},
 		"migrate":      nil,
+		"loop":         nil,
 		"sharedlog":    nil,
 		"anomalystore": nil,
 		"otlpseries":   nil,
@@ -84,17 +85,16 @@ var serviceImports = map[string]map[string][]string{
 		"raftlog":   nil,
 	},
 	"diagnosis": {
-		"collect":    nil,
-		"migrate":    nil,
-		"facts":      nil,
-		"checkpoint": nil,
-		"anomalies":  nil,
-		"store":      nil,
-		"source":     {"anomalies", "checkpoint", "collect", "store"},
-		"monitor":    {"anomalies", "checkpoint", "collect", "source", "store"},
-		"alerts":     {"facts", "source", "store"},
-		"opinions":   {"store"},
-		"api":        {"alerts", "anomalies", "facts", "monitor", "opinions", "source", "store"},
+		"api":       {"alerts", "anomalies", "facts", "opinions", "store"},
+		"ondemand":  {"explain", "facts", "store"},
+		"follow":    {"anomalies", "explain", "store"},
+		"explain":   {"facts", "store"},
+		"alerts":    {"facts", "store"},
+		"opinions":  {"store"},
+		"anomalies": nil,
+		"facts":     nil,
+		"migrate":   nil,
+		"store":     nil,
 	},
 	"remediation": {
 		"api":             {"planner", "store"},
@@ -130,7 +130,7 @@ var serviceImports = map[string]map[string][]string{
 }
 
 // algorithmDirs lists the directories of pkg that contain only algorithm packages.
-var algorithmDirs = []string{"pkg/trace", "pkg/facts", "pkg/summary", "pkg/identity", "pkg/diff", "pkg/detect", "pkg/alert", "pkg/incident", "pkg/notification", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/rules", "pkg/instrumentation", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
+var algorithmDirs = []string{"pkg/trace", "pkg/summary", "pkg/identity", "pkg/diff", "pkg/detect", "pkg/alert", "pkg/incident", "pkg/notification", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/rules", "pkg/instrumentation", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
 
 // ioPackages lists the import path prefixes that algorithm packages must not use.
 var ioPackages = []string{

@@ -39,7 +39,7 @@ func TestMessagePatternsDoNotMatchInsideWord(t *testing.T) {
 		return err
 	}
 
-	for _, dir := range []string{"pkg/rca", "pkg/trace/spanclass", "services/diagnosis"} {
+	for _, dir := range []string{"pkg/cause", "pkg/detect", "pkg/trace/spanclass", "services/diagnosis"} {
 		require.NoError(t, fs.WalkDir(root, dir, checkFile))
 	}
 }

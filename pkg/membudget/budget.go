@@ -21,8 +21,6 @@ type Holder string
 
 // The holders that have a share.
 const (
-	// Evidence has the traces that diagnosis has opened, and its checkpoints.
-	Evidence Holder = "evidence_cache"
 	// PendingSpans are the spans that wait for a sampling decision.
 	PendingSpans Holder = "pending_spans"
 	// Queries is the memory that the queries of users have reserved. See Budget.RunQuery.
@@ -60,7 +58,6 @@ func shareOf(h Holder) (s share, ok bool) {
 	const mib = 1 << 20
 
 	s, ok = map[Holder]share{
-		Evidence:     {percent: 6, minBytes: 4 * mib, maxBytes: 128 * mib, dedicatedMaxBytes: 128 * mib},
 		PendingSpans: {percent: 25, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},
 		Queries:      {percent: 25, minBytes: 8 * mib, maxBytes: 2048 * mib, dedicatedMaxBytes: 2048 * mib},
 		Requests:     {percent: 15, minBytes: 8 * mib, maxBytes: 256 * mib, dedicatedMaxBytes: 256 * mib},

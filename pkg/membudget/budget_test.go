@@ -32,7 +32,7 @@ func TestUsageSumsTrackedGauges(t *testing.T) {
 	b.Track(Requests, func() int64 { return 1 })
 	b.Track(LogStores, func() int64 { return 2 })
 	b.Track(LogStores, func() int64 { return 3 })
-	untrack := b.Track(Evidence, func() int64 { return 4 })
+	untrack := b.Track(WALCache, func() int64 { return 4 })
 	untrack()
 
 	require.Equal(t, []Usage{

@@ -21,10 +21,12 @@ func firing(name, service string, minute float64) *alertEntry {
 	return &alertEntry{Status: "firing", Labels: map[string]string{"alertname": name, "service": service}, StartsAt: timestamppb.New(at(minute).UTC())}
 }
 
-// newAlertHarness has 7 minutes of telemetry, which the monitor has not analyzed. cart is slow from minute 5.
+// newAlertHarness has 7 minutes of telemetry, whose alerts the service has not read. cart is slow from minute 5.
 func newAlertHarness(t *testing.T) *harness {
 	h := newHarness(t, faults{"cart": minutes(5, 99)})
-	h.now, h.written = at(7).UTC(), append(h.written, minutes(0, 7))
+	h.now = at(7).UTC()
+	h.write(t, minutes(0, 7), h.now)
+
 	return h
 }
 
@@ -103,7 +105,7 @@ func TestRepeatedAndResolvedAlertsKeepTheirDiagnosis(t *testing.T) {
 		require.NotNil(t, got.GetDiagnosis())
 		require.Equal(t, alert.GetStatus() == "resolved", got.GetEndTime() != nil)
 	}
-	require.Equal(t, 1, h.collected)
+	require.Equal(t, 1, h.rangeCalls)
 }
 
 func TestAlertStormIsAnalyzedTwice(t *testing.T) {
@@ -114,13 +116,13 @@ func TestAlertStormIsAnalyzedTwice(t *testing.T) {
 		storm = append(storm, firing(fmt.Sprint("New", i), "cart", 7-float64(i)/500))
 	}
 	h.receive(storm...)
-	require.Zero(t, h.collected)
+	require.Zero(t, h.rangeCalls)
 
 	for _, want := range []int{1, 2, 2} {
 		for range 3 {
 			h.diagnoser.Step(t.Context())
 		}
-		require.Equal(t, want, h.collected)
+		require.Equal(t, want, h.rangeCalls)
 		h.now = h.now.Add(time.Hour)
 		h.crash()
 	}
@@ -147,10 +149,10 @@ func TestAlertThatPredatesTheFaultHasNoDiagnosis(t *testing.T) {
 func TestFailedAlertAnalysisIsRepeated(t *testing.T) {
 	h := newAlertHarness(t)
 	h.receive(firing("Slow", "cart", 7))
-	h.collectErr = errors.New("unavailable")
+	h.rangeErr = errors.New("unavailable")
 	h.diagnoser.Step(t.Context())
 	require.Contains(t, h.alertsByName()["Slow"].GetReason(), "pending")
-	h.collectErr = nil
+	h.rangeErr = nil
 	h.diagnoser.Step(t.Context())
 	require.NotNil(t, h.alertsByName()["Slow"].GetDiagnosis())
 }

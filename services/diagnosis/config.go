@@ -8,9 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/opinion/chat"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rules"
-	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -24,15 +22,12 @@ type Config struct {
 	Model              chat.Config `embed:"" prefix:"model-"`
 	ModelDailyRequests int         `name:"model-daily-requests" default:"100" help:"Maximum number of requests to the model in any 24 hours, for each tenant."`
 
-	// Loop selects package follow instead of package monitor.
-	Loop bool `name:"loop" hidden:"" help:"Take incidents from the alert loop of the anomaly service."`
-
 	// RulesFile has the rules of the tenants that have stored none. Only "triflow diagnose" sets it.
 	RulesFile string `kong:"-"`
 
 	// Tests replace the defaults of these.
 	maxIncidents int
-	explain      monitor.Explainer
+	explainer    explainer
 }
 
 // Validate returns an error that names the invalid setting. It reads no file.
@@ -79,12 +74,4 @@ func (c Config) readRules() (rules.List, error) {
 		return nil, fmt.Errorf("diagnosis.rules-file: %s: %w", c.RulesFile, err)
 	}
 	return list, nil
-}
-
-func (c Config) explainer() monitor.Explainer {
-	if c.explain == nil {
-		return (*rca.Detection).Explain
-	}
-
-	return c.explain
 }

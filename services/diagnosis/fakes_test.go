@@ -6,10 +6,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,17 +15,25 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/change"
+	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/summary"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
-	"github.com/triflow/triflow/services/diagnosis/internal/source"
 )
 
 var origin = time.Date(2023, 3, 1, 9, 0, 0, 0, time.UTC)
@@ -39,168 +45,149 @@ func at(minute float64) evidence.Time {
 
 func minutes(from, to float64) evidence.Range { return evidence.Range{Start: at(from), End: at(to)} }
 
-// fakeCollector generates the telemetry of two unconnected services of the default tenant.
-type fakeCollector struct {
-	written []evidence.Range
-	// otherWritten is reported by each poll as new telemetry of the tenant "other".
-	otherWritten []evidence.Range
-	// slow has the time in which each service is slow, and slowAgain a later one.
-	slow, slowAgain map[string]evidence.Range
-	// addedSeconds, if set, replaces the default delay of a slow service.
+const (
+	// maxLiveAge is the age up to which a window is live.
+	maxLiveAge = 90 * time.Second
+
+	requestsPerWindow   = 100
+	usualSeconds        = 0.02
+	defaultAddedSeconds = 0.5
+)
+
+var services = []string{"cart", "mail"}
+
+// fakeStores runs the alert loop on the requests of two unconnected services of the default tenant, and explains its alerts
+// without further facts.
+type fakeStores struct {
+	evidencev1.AlertEvidenceServiceClient
+	evidencev1.SeriesEvidenceServiceClient
+
+	// slow has the time in which each service is slow.
+	slow map[string]evidence.Range
+	// addedSeconds, if set, replaces defaultAddedSeconds.
 	addedSeconds float64
-	expired      evidence.Time
-	err          error
-	// collectErr fails only Collect, and collected counts its calls.
-	collectErr error
-	collected  int
-	// emptySeries is the number of further series in a snapshot.
-	emptySeries int
-	// generated, if not nil, replaces the default system.
-	generated *week
-	// hasLedger adds the request ledger, in which each service is an entry.
-	hasLedger bool
-	// spanDelay is the age up to which a window lacks the spans of a service, so that it has only the calls to it.
-	spanDelay time.Duration
-	// lacksWatermark makes all of a range incomplete, as just after a restart.
-	lacksWatermark bool
-	// beforeCollect, if set, runs at the start of each call of Collect, and can fail it.
-	beforeCollect func(context.Context, collect.Request) error
+	// err fails the calls of the anomaly service, and rangeErr those of ExplainRange, which rangeCalls counts.
+	err, rangeErr error
+	rangeCalls    int
 	// anomalies, if not nil, replaces the default ones.
 	anomalies []*anomalyv1.Anomaly
+
+	loop    alert.Loop
+	updates []*evidencev1.ReadAlertsResponse_Update
+	// alerts has the latest version of each alert, and acknowledged is the time of the latest update that has been applied.
+	alerts       []*alert.Alert
+	acknowledged int64
 }
 
-func (f *fakeCollector) Forget(string) {}
+// write judges the windows of a range at a wall-clock time.
+func (f *fakeStores) write(t *testing.T, r evidence.Range, now time.Time) {
+	for end := r.Start.Add(eventtime.Step); end <= r.End; end = end.Add(eventtime.Step) {
+		u := f.loop.Step(f.window(end))
+		if u == nil {
+			continue
+		}
 
-func (f *fakeCollector) Extent(context.Context) (extent evidence.Range, err error) {
-	for _, r := range f.written {
-		extent = evidence.Range{Start: min(cmp.Or(extent.Start, r.Start), r.Start), End: max(extent.End, r.End)}
+		data, err := u.Encode()
+		require.NoError(t, err)
+
+		f.updates = append(f.updates, &evidencev1.ReadAlertsResponse_Update{Time: u.Time, Data: data, Live: now.Sub(end.UTC()) < maxLiveAge})
+
+		for _, a := range u.Alerts {
+			f.alerts = append(slices.DeleteFunc(f.alerts, func(old *alert.Alert) bool { return old.ID == a.ID }), a)
+		}
 	}
-	return extent, f.err
 }
 
-func (f *fakeCollector) Updates(ctx context.Context, cursor uint64) (map[string][]evidence.Range, uint64, error) {
-	ranges := f.written[cursor:]
-	extent, err := f.Extent(ctx)
-	if cursor == 0 && len(ranges) > 0 {
-		ranges = []evidence.Range{extent}
+func (f *fakeStores) window(end evidence.Time) *detect.Window {
+	w := &detect.Window{End: int64(end)}
+
+	for _, service := range services {
+		seconds := usualSeconds
+		if f.slow[service].Contains(end) {
+			seconds += cmp.Or(f.addedSeconds, defaultAddedSeconds)
+		}
+
+		key := &summary.Key{Step: summary.Step{Service: service}, Charge: summary.Charge{Owner: service}, Role: summary.Request, Measure: summary.Charged}
+
+		s := &summary.Sample{Key: key, Window: w.End, Count: requestsPerWindow, Seconds: requestsPerWindow * seconds}
+		s.Histogram.Scale = summary.Scale
+		s.Histogram.Add(uint64(seconds*float64(time.Second)), requestsPerWindow)
+
+		w.Samples = append(w.Samples, s)
+		w.Senders = append(w.Senders, identity.Sender{Resource: entity.Resource{Service: entity.Service{Name: service}}, Signal: entity.Traces})
 	}
 
-	byTenant := map[string][]evidence.Range{tenant.Default: ranges}
-	if f.otherWritten != nil {
-		byTenant["other"] = f.otherWritten
-	}
-
-	return byTenant, uint64(len(f.written)), err
+	return w
 }
 
-func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {
-	if f.beforeCollect != nil {
-		if err := f.beforeCollect(ctx, req); err != nil {
-			return nil, err
+func (f *fakeStores) unread() []*evidencev1.ReadAlertsResponse_Update {
+	return slices.DeleteFunc(slices.Clone(f.updates), func(u *evidencev1.ReadAlertsResponse_Update) bool { return u.GetTime() <= f.acknowledged })
+}
+
+func (f *fakeStores) position() *evidencev1.LoopPosition {
+	return &evidencev1.LoopPosition{Tenant: tenant.Default, Judged: f.loop.Time, Stored: f.loop.Time, Due: len(f.unread()) > 0}
+}
+
+func (f *fakeStores) ListLoops(context.Context, *evidencev1.ListLoopsRequest, ...grpc.CallOption) (*evidencev1.ListLoopsResponse, error) {
+	return &evidencev1.ListLoopsResponse{Loops: []*evidencev1.LoopPosition{f.position()}}, f.err
+}
+
+func (f *fakeStores) ReadAlerts(_ context.Context, in *evidencev1.ReadAlertsRequest, _ ...grpc.CallOption) (*evidencev1.ReadAlertsResponse, error) {
+	f.acknowledged = in.GetAfter()
+	return &evidencev1.ReadAlertsResponse{Updates: f.unread(), Position: f.position()}, f.err
+}
+
+func (f *fakeStores) ListUpdates(context.Context, *evidencev1.ListUpdatesRequest, ...grpc.CallOption) (*evidencev1.ListUpdatesResponse, error) {
+	stored := &evidencev1.Update{Range: &evidencev1.Range{Start: int64(at(0)), End: f.loop.Time}}
+	return &evidencev1.ListUpdatesResponse{Updates: []*evidencev1.Update{stored}}, f.err
+}
+
+func (*fakeStores) Explain(_ context.Context, req explain.Request) (*explain.Result, error) {
+	i := causeexplain.Incident{Group: req.Group, Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact}
+	a := &causeexplain.Arguments{Incident: i, Examples: req.Model.Examples, Outcomes: req.Model.Outcomes}
+	a.Comparison.Baseline = []evidence.Range{minutes(0, 1)}
+
+	scene := sceneOf(i.Fault())
+
+	return &explain.Result{Diagnosis: causeexplain.Explain(&a.Incident, &a.Comparison, scene, req.Model), Scene: scene, Arguments: a}, nil
+}
+
+// ExplainRange explains the alerts of a range.
+func (f *fakeStores) ExplainRange(ctx context.Context, r evidence.Range, _ []string, m cause.Model) (*explain.Result, error) {
+	if f.rangeCalls++; f.rangeErr != nil {
+		return nil, f.rangeErr
+	}
+
+	var g incident.Group
+
+	for _, a := range f.alerts {
+		if r.Overlaps(evidence.Range{Start: evidence.Time(a.Start), End: evidence.Time(a.Last)}) {
+			g = append(g, a)
 		}
 	}
 
-	f.collected++
-
-	s, err := f.snapshot(req, true)
-	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
-
-	return s, err
-}
-
-func (f *fakeCollector) Ledger(_ context.Context, req collect.Request) (*evidence.Snapshot, error) {
-	return f.snapshot(req, true)
-}
-
-func (f *fakeCollector) Series(_ context.Context, req collect.Request) (*evidence.Snapshot, error) {
-	return f.snapshot(req, false)
-}
-
-func (f *fakeCollector) snapshot(req collect.Request, withHistory bool) (*evidence.Snapshot, error) {
-	if f.generated != nil {
-		isWritten := func(t evidence.Time) bool {
-			return slices.ContainsFunc(f.written, func(r evidence.Range) bool { return r.Contains(t) })
-		}
-
-		return f.generated.snapshot(req, withHistory, isWritten), f.err
+	if len(g) == 0 {
+		return &explain.Result{Diagnosis: result.Diagnosis{Window: evidence.Window{Fault: r}}, Scene: sceneOf(r)}, nil
 	}
 
-	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
-	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End, Checkpoint: req.Checkpoint}
-	if f.lacksWatermark {
-		s.Complete = req.Range.Start
-	}
+	return f.Explain(ctx, explain.Request{Group: g, Time: int64(r.End), Model: m})
+}
 
-	for n, service := range []string{"cart", "mail"} {
+func sceneOf(r evidence.Range) *evidence.Snapshot {
+	s := &evidence.Snapshot{Range: r, Complete: r.End}
+	for _, service := range services {
 		s.Entities = append(s.Entities, evidence.Entity{ID: service, Kind: evidence.Service})
-		series := evidence.Series{Entity: service, Source: evidence.Spans}
-		for t := max(at(0), f.expired); t <= req.Range.End; t = t.Add(eventtime.Step) {
-			contains := func(r evidence.Range) bool { return r.Contains(t) }
-			if !slices.ContainsFunc(requested, contains) || !slices.ContainsFunc(f.written, contains) {
-				continue
-			}
-
-			seconds := 0.02 + 0.001*rand.New(rand.NewPCG(uint64(n), uint64(t))).Float64()
-			if contains(f.slow[service]) || contains(f.slowAgain[service]) {
-				seconds += cmp.Or(f.addedSeconds, 0.5)
-			}
-
-			series.Times, series.Values, series.Counts = append(series.Times, t), append(series.Values, seconds), append(series.Counts, 100)
-		}
-
-		if f.hasLedger {
-			s.Entries = append(s.Entries, entryOf(series, req.Range.End.Add(-f.spanDelay)))
-			s.Series = append(s.Series, evidence.Series{Entity: service, Source: evidence.Spans, Signal: evidence.Items, Times: series.Times, Values: series.Counts})
-		}
-
-		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
-			s.Series = append(s.Series, series)
-		}
 	}
 
-	s.AttributesSince = req.AttributesSince
-
-	return s, cmp.Or(f.err, f.collectErr)
+	return change.WithEdits(s)
 }
 
-// entryOf returns an entry whose requests spend the given mean time in its own service. After exported, that service
-// is a dependency without spans.
-func entryOf(latency evidence.Series, exported evidence.Time) evidence.Entry {
-	e := evidence.Entry{Entity: latency.Entity, Times: latency.Times, Requests: latency.Counts, Timed: latency.Counts}
-
-	for i, seconds := range latency.Values {
-		part := evidence.PartSelf
-		if latency.Times[i] > exported {
-			part = evidence.PartDependency
-		}
-
-		// The charges are sorted by part.
-		if len(e.Charges) == 0 || e.Charges[0].Part != part {
-			e.Charges = slices.Insert(e.Charges, 0, emptyCharge(latency.Entity, part, len(latency.Times)))
-		}
-
-		e.Charges[0].Calls[i] = latency.Counts[i]
-		e.Charges[0].Seconds[i] = seconds * latency.Counts[i]
-	}
-
-	return e
-}
-
-func emptyCharge(service string, part evidence.Part, windows int) evidence.Charge {
-	c := evidence.Charge{Owner: service, OwnerKind: evidence.Service, Part: part}
-	for _, column := range c.Columns() {
-		*column = make([]float64, windows)
-	}
-
-	return c
-}
-
-func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {
+func (f *fakeStores) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {
 	if f.anomalies != nil {
 		return &anomalyv1.ListAnomaliesResponse{Anomalies: f.anomalies}, f.err
 	}
 
-	series := &anomalyv1.Series{Name: "service.latency.p90"}
+	series := &anomalyv1.Series{Name: "service.self_time.p90"}
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: []*anomalyv1.Anomaly{
 		{Id: "a1", ServiceId: "cart", Series: series}, {Id: "a2", ServiceId: "other", Series: series},
 	}}, f.err
@@ -209,7 +196,7 @@ func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesR
 // harness runs a Service on a fake clock.
 type harness struct {
 	*Service
-	fakeCollector
+	fakeStores
 	t   *testing.T
 	cfg Config
 	dir string
@@ -217,36 +204,17 @@ type harness struct {
 	shared *table.Shared
 	now    time.Time
 	log    bytes.Buffer
-	// memory has a limit of 1,000 bytes.
-	memory *membudget.Budget
-	// inputEnd is Deps.InputEnd.
-	inputEnd chan struct{}
-
-	clockMu sync.Mutex // guards now while the monitor runs concurrently
 }
 
 func newHarness(t *testing.T, slow map[string]evidence.Range, knowledgeFiles ...string) *harness {
-	h := &harness{t: t, cfg: Config{maxIncidents: 10, KnowledgeFiles: knowledgeFiles}, dir: t.TempDir(), now: origin.AddDate(1, 0, 0)}
+	h := &harness{t: t, dir: t.TempDir(), now: origin.AddDate(1, 0, 0)}
+	h.cfg = Config{KnowledgeFiles: knowledgeFiles, maxIncidents: 10, explainer: &h.fakeStores}
 	h.slow = slow
-	h.memory = membudget.New(1000)
+
 	h.open()
 	t.Cleanup(func() { require.NoError(t, h.store.Close()) })
+
 	return h
-}
-
-func (h *harness) readClock() time.Time {
-	h.clockMu.Lock()
-	defer h.clockMu.Unlock()
-
-	return h.now
-}
-
-// advanceClock also publishes the earlier changes of the fakes to a waiting monitor, which reads the clock first.
-func (h *harness) advanceClock(d time.Duration) {
-	h.clockMu.Lock()
-	defer h.clockMu.Unlock()
-
-	h.now = h.now.Add(d)
 }
 
 // emptyStore answers each call with an empty response.
@@ -255,15 +223,22 @@ type emptyStore struct{ grpc.ClientConnInterface }
 func (emptyStore) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }
 
 func (h *harness) open() {
+	stores := NewStores(emptyStore{}, emptyStore{}, emptyStore{})
+
+	h.SeriesEvidenceServiceClient = stores.Series
+	stores.Loops = &h.fakeStores
+	stores.Series = &h.fakeStores
+
 	var err error
-	h.Service, err = newService(h.cfg, Deps{
-		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: h.readClock, Dir: h.dir, Anomaly: h,
-		Memory: h.memory, Shared: h.shared, InputEnd: h.inputEnd, Stores: NewStores(emptyStore{}, emptyStore{}, emptyStore{}),
-	}, func(*knowledge.Base) source.Collector { return h })
+
+	h.Service, err = New(h.cfg, Deps{
+		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir,
+		Anomaly: &h.fakeStores, Shared: h.shared, Stores: stores,
+	})
 	require.NoError(h.t, err)
 }
 
-// crash restarts the service without a final checkpoint.
+// crash restarts the service with only its stored data.
 func (h *harness) crash() {
 	require.NoError(h.t, h.store.Close())
 	h.open()
@@ -271,15 +246,23 @@ func (h *harness) crash() {
 
 func (h *harness) run(d time.Duration) {
 	for end := h.now.Add(d); h.now.Before(end); h.now = h.now.Add(time.Second) {
-		for h.monitor.Step(h.t.Context()) {
+		for h.follower.Step(h.t.Context()) {
 		}
 	}
 }
 
 // send writes a range and lets the service analyze it.
 func (h *harness) send(from, to float64) {
-	h.written = append(h.written, minutes(from, to))
+	h.write(h.t, minutes(from, to), h.now)
 	h.run(5 * time.Second)
+}
+
+// stream sends each half minute of a range when it ends.
+func (h *harness) stream(from, to float64) {
+	for minute := from; minute < to; minute += 0.5 {
+		h.now = at(minute + 0.5).UTC()
+		h.send(minute, minute+0.5)
+	}
 }
 
 func (h *harness) list() *diagnosisv1.ListIncidentsResponse {
@@ -306,18 +289,4 @@ func (h *harness) expect(want ...string) {
 			strings.TrimPrefix(i.GetState().String(), "INCIDENT_STATE_")))
 	}
 	require.Equal(h.t, want, got, h.log.String())
-}
-
-func (h *harness) expectStates(cart, mail string) {
-	h.t.Helper()
-	out, err := h.server.ListServiceStates(h.t.Context(), &diagnosisv1.ListServiceStatesRequest{})
-	require.NoError(h.t, err)
-	var got []string
-	for _, s := range out.GetStates() {
-		p := s.GetPosterior()
-		require.InDelta(h.t, 1, p.GetHealthy()+p.GetDegraded()+p.GetFailing()+p.GetUnknown(), 1e-9)
-
-		got = append(got, strings.TrimPrefix(s.GetState().String(), "HEALTH_STATE_"))
-	}
-	require.Equal(h.t, []string{cart, mail}, got)
 }

@@ -27,7 +27,7 @@ func (h *harness) mark(req *diagnosisv1.SetDispositionRequest) {
 
 func TestNotesSurviveRevisionsAndAppearInTheNextIncident(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(3, 6)})
-	h.stream(0, 4, 0)
+	h.stream(0, 4)
 	id, ctx := h.latest().GetId(), auth.WithActor(t.Context(), "ann")
 
 	for _, comment := range []string{"checking", "checking", "it is the cache", "it is the cache"} {
@@ -35,7 +35,7 @@ func TestNotesSurviveRevisionsAndAppearInTheNextIncident(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	h.stream(4, 20, 0)
+	h.stream(4, 20)
 	_, err := h.server.AddNote(ctx, &diagnosisv1.AddNoteRequest{Id: id, Comment: "Flush the cache"})
 	require.NoError(t, err)
 	require.Len(t, h.latest().GetNotes(), 2)
@@ -43,7 +43,7 @@ func TestNotesSurviveRevisionsAndAppearInTheNextIncident(t *testing.T) {
 
 	h.crash()
 	h.slow["cart"] = minutes(21, 99)
-	h.stream(20, 23, 0)
+	h.stream(20, 23)
 	require.Equal(t, "Seen once before. Last note: Flush the cache.", h.list().GetIncidents()[0].GetHistory().GetSummary())
 
 	earlier := h.latest().GetHistory().GetIncidents()
@@ -73,18 +73,18 @@ func TestNotesAreValidatedAndBounded(t *testing.T) {
 
 func TestFalseAlarmLowersTheNextIncidentReversibly(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(3, 7)})
-	h.stream(0, 5, 0)
+	h.stream(0, 5)
 	first := h.latest()
 	require.Equal(t, diagnosisv1.Severity_SEVERITY_WARNING, first.GetSeverity())
 
 	h.mark(&diagnosisv1.SetDispositionRequest{Id: first.GetId(), Kind: falseAlarm, Comment: "Load test"})
-	h.stream(5, 6, 0)
+	h.stream(5, 6)
 	h.expect("cart 3-5 RESOLVED")
 
-	h.stream(6, 9, 0)
+	h.stream(6, 9)
 	h.crash()
 	h.slow["cart"] = minutes(9, 99)
-	h.stream(9, 11, 0)
+	h.stream(9, 11)
 	require.Len(t, h.list().GetIncidents(), 2)
 	require.Equal(t, diagnosisv1.Severity_SEVERITY_INFO, h.list().GetIncidents()[0].GetSeverity())
 	require.Equal(t, first.GetId(), h.latest().GetDowngrade().GetFalseAlarmId())
@@ -96,7 +96,7 @@ func TestFalseAlarmLowersTheNextIncidentReversibly(t *testing.T) {
 
 func TestMarkedIncidentReopens(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(3, 99)})
-	h.stream(0, 3.5, 0)
+	h.stream(0, 4)
 	id := h.latest().GetId()
 
 	h.mark(&diagnosisv1.SetDispositionRequest{Id: id, Kind: falseAlarm})
@@ -105,11 +105,11 @@ func TestMarkedIncidentReopens(t *testing.T) {
 
 	h.mark(&diagnosisv1.SetDispositionRequest{Id: id, Kind: falseAlarm})
 	h.addedSeconds = 4
-	h.stream(4, 6, 0)
+	h.stream(4, 6)
 	h.expect("cart 3-6 OPEN")
 	require.Nil(t, h.latest().GetDisposition())
 
-	h.stream(6, 7, 0)
+	h.stream(6, 7)
 	require.Contains(t, fmt.Sprint(h.latest().GetTimeline()), "No longer marked as a false alarm, because its ")
 	require.Contains(t, h.list().GetIncidents()[0].GetReopenReason(), "It was marked as a false alarm, but its delay")
 }
@@ -139,13 +139,13 @@ func TestDuplicateNeedsAnotherIncident(t *testing.T) {
 
 func TestDiagnosisOfAnOpenIncidentHasItsLoweredVerdict(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(3, 6)})
-	h.stream(0, 20, 0)
+	h.stream(0, 20)
 
 	_, err := h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: h.latest().GetId(), Service: "nas-1", FaultType: "disk"})
 	require.NoError(t, err)
 
 	h.slow["cart"] = minutes(21, 99)
-	h.stream(20, 23, 0)
+	h.stream(20, 23)
 
 	confirm := func(r *diagnosisv1.IncidentRecord) error {
 		r.Incident.Verdict = diagnosisv1.Verdict_VERDICT_CONFIRMED

@@ -11,26 +11,19 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/cause/knowledge"
-	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
-	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/alerts"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
-	"github.com/triflow/triflow/services/diagnosis/internal/checkpoint"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/follow"
-	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
 	"github.com/triflow/triflow/services/diagnosis/internal/ondemand"
 	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
-	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -38,9 +31,7 @@ import (
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	// Memory is the memory budget of the process. It may be nil.
-	Memory *membudget.Budget
-	Now    func() time.Time
+	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// Shared, if set, holds the stored data instead of Dir.
@@ -59,63 +50,41 @@ type Deps struct {
 
 // Stores holds the clients of the services that store telemetry.
 type Stores struct {
-	collect.Clients
-	Increments anomalyv1.SeriesServiceClient
 	Loops      evidencev1.AlertEvidenceServiceClient
+	Series     evidencev1.SeriesEvidenceServiceClient
+	Increments anomalyv1.SeriesServiceClient
+	Traces     evidencev1.TraceEvidenceServiceClient
+	Logs       evidencev1.LogEvidenceServiceClient
 }
 
 // NewStores returns the clients for the given connections.
 func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
-	clients := collect.Clients{
-		Series: evidencev1.NewSeriesEvidenceServiceClient(anomaly), Traces: evidencev1.NewTraceEvidenceServiceClient(assembly),
-		Logs: evidencev1.NewLogEvidenceServiceClient(logs), Templates: logsv1.NewLogsServiceClient(logs),
+	return Stores{
+		Loops:      evidencev1.NewAlertEvidenceServiceClient(anomaly),
+		Series:     evidencev1.NewSeriesEvidenceServiceClient(anomaly),
+		Increments: anomalyv1.NewSeriesServiceClient(anomaly),
+		Traces:     evidencev1.NewTraceEvidenceServiceClient(assembly),
+		Logs:       evidencev1.NewLogEvidenceServiceClient(logs),
 	}
-
-	return Stores{Clients: clients, Increments: anomalyv1.NewSeriesServiceClient(anomaly), Loops: evidencev1.NewAlertEvidenceServiceClient(anomaly)}
 }
 
-// incidentMonitor keeps the incidents up to date.
-type incidentMonitor interface {
-	api.Monitor
-	Run(context.Context)
-	Step(context.Context) bool
-	ObserveIdleTime() (metric.Registration, error)
-}
-
-// analyzer answers the requests that need telemetry.
-type analyzer interface {
-	api.Analyzer
-	alerts.Analyzer
+type explainer interface {
+	follow.Explainer
+	ondemand.Explainer
 }
 
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
-	store       *store.Store
-	checkpoints *checkpoint.Store
-	monitor     incidentMonitor
-	server      api.Server
-	diagnoser   *alerts.Diagnoser
-	opinions    *opinions.Requester
-	gauges      metric.Registration
-	untrack     func() // removes the opened traces from the memory budget
+	store     *store.Store
+	follower  *follow.Follower
+	server    api.Server
+	diagnoser *alerts.Diagnoser
+	opinions  *opinions.Requester
+	gauges    metric.Registration
 }
 
-// New opens the store. Call Run to start the analysis.
+// New opens the store. Call Run to follow the alerts.
 func New(cfg Config, deps Deps) (*Service, error) {
-	var collector *collect.Collector
-	s, err := newService(cfg, deps, func(base *knowledge.Base) source.Collector {
-		collector = collect.New(deps.Stores.Clients, base, deps.Now, int(deps.Memory.Share(membudget.Evidence)))
-		return collector
-	})
-	if err != nil {
-		return nil, err
-	}
-
-	s.untrack = deps.Memory.Track(membudget.Evidence, func() int64 { return collector.OpenedBytes() + s.checkpoints.Bytes() })
-	return s, nil
-}
-
-func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source.Collector) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -154,60 +123,35 @@ func newService(cfg Config, deps Deps, newCollector func(*knowledge.Base) source
 		Now: deps.Now, Series: deps.Stores.Series, Increments: deps.Stores.Increments, Logs: deps.Stores.Logs, Store: db,
 		Meanings: base.Metrics, Aliases: base.Aliases,
 	})
-	checkpoints := checkpoint.New(deps.Log, db)
-	inputs := source.New(source.Deps{
-		Collector: newCollector(base), Store: db, Checkpoints: checkpoints, Facts: reader, Knowledge: base, Files: files,
-	})
 
-	var (
-		m incidentMonitor
-		a analyzer
-	)
-
-	if cfg.Loop {
-		m, a, err = newFollower(deps, db, reader, base, files)
-	} else {
-		var old *monitor.Monitor
-
-		old, err = monitor.New(monitor.Deps{
-			Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Facts: reader, Store: db, Checkpoints: checkpoints,
-			Anomaly: deps.Anomaly, Knowledge: base, Memory: deps.Memory, InputEnd: deps.InputEnd, Explain: cfg.explainer(),
-		})
-		m = old
-		a = source.Analyzer{Source: inputs, Now: deps.Now, IdleTime: old.IdleTime}
+	explainer := cfg.explainer
+	if explainer == nil {
+		explainer = explain.New(explain.Deps{Traces: deps.Stores.Traces, Logs: deps.Stores.Logs, Facts: reader, Store: db, Knowledge: base})
 	}
-
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-
-	gauges, err := m.ObserveIdleTime()
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-
-	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Analyzer: a, Facts: reader, Store: db}
-	server := api.NewServer(api.Deps{
-		Now: deps.Now, Analyzer: a, Facts: reader, Store: db, Monitor: m, Opinions: requester,
-		Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base,
-	})
-
-	return &Service{
-		store: db, checkpoints: checkpoints, monitor: m, server: server, diagnoser: diagnoser, opinions: requester, gauges: gauges, untrack: func() {},
-	}, nil
-}
-
-func newFollower(deps Deps, db *store.Store, reader *facts.Reader, base *knowledge.Base, files []knowledge.File) (*follow.Follower, *ondemand.Analyzer, error) {
-	explainer := explain.New(explain.Deps{Clients: deps.Stores.Clients, Facts: reader, Store: db, Knowledge: base})
 
 	follower, err := follow.New(follow.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Loops: deps.Stores.Loops, Series: deps.Stores.Series, Anomaly: deps.Anomaly,
 		Explainer: explainer, Facts: reader, Store: db, Knowledge: base, Files: files, InputEnd: deps.InputEnd,
 	})
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
 
-	return follower, ondemand.New(ondemand.Deps{
+	gauges, err := follower.ObserveIdleTime()
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+
+	analyzer := ondemand.New(ondemand.Deps{
 		Series: deps.Stores.Series, Traces: deps.Stores.Traces, Explainer: explainer, Progress: follower, Store: db, Knowledge: base,
-	}), err
+	})
+	diagnoser := &alerts.Diagnoser{Log: deps.Log, Now: deps.Now, Analyzer: analyzer, Facts: reader, Store: db}
+	server := api.NewServer(api.Deps{
+		Now: deps.Now, Analyzer: analyzer, Facts: reader, Store: db, Follower: follower, Opinions: requester,
+		Anomaly: deps.Anomaly, Metrics: deps.Stores.Series, Knowledge: base,
+	})
+
+	return &Service{store: db, follower: follower, server: server, diagnoser: diagnoser, opinions: requester, gauges: gauges}, nil
 }
 
 // APIs returns the gRPC services that Register registers.
@@ -224,15 +168,15 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterAlertServiceServer(masked, s.server)
 }
 
-// Run analyzes telemetry and alerts until ctx is canceled, then closes the store.
+// Run maintains the incidents and diagnoses received alerts until ctx is canceled, then closes the store.
 func (s *Service) Run(ctx context.Context) error {
 	defer func() { _ = s.gauges.Unregister() }() // it fails only if it is repeated
 
 	var workers sync.WaitGroup
 	workers.Go(func() { s.diagnoser.Run(ctx) })
 	workers.Go(func() { s.opinions.Run(ctx) })
-	s.monitor.Run(ctx)
+	s.follower.Run(ctx)
 	workers.Wait()
-	s.untrack()
+
 	return s.store.Close()
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +20,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
-	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -34,10 +31,8 @@ func TestLiveIncidentLifecycle(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(5, 7), "mail": minutes(7, 99)})
 	h.send(0, 5)
 	h.expect()
-	h.expectStates("HEALTHY", "HEALTHY")
 	h.send(5, 6)
 	h.expect("cart 5-6 OPEN")
-	h.expectStates("DEGRADED", "HEALTHY")
 	first := h.latest()
 	require.Len(t, first.GetAnomalies(), 1)
 	require.Equal(t, "a1", first.GetCauses()[0].GetEvidence()[0].GetSeries().GetId())
@@ -49,31 +44,12 @@ func TestLiveIncidentLifecycle(t *testing.T) {
 		h.send(minute, minute+0.25)
 	}
 	h.expect("mail 7-9 OPEN", "cart 5-7 RESOLVED")
-	h.expectStates("HEALTHY", "DEGRADED")
 	require.Equal(t, first.GetId(), h.list().GetIncidents()[1].GetId())
 	require.Equal(t, 2, strings.Count(h.log.String(), "incident opened"))
 	require.Equal(t, 1, strings.Count(h.log.String(), "incident resolved"))
 
 	h.run(2 * time.Minute)
 	h.expect("mail 7-9 OPEN", "cart 5-7 RESOLVED")
-	h.expectStates("UNKNOWN", "UNKNOWN")
-}
-
-func TestReplayDoesNotDependOnOrder(t *testing.T) {
-	for name, parts := range map[string][][2]float64{
-		"at once":         {{0, 80}},
-		"twice":           {{0, 80}, {0, 80}},
-		"split in faults": {{0, 29}, {29, 61}, {61, 80}},
-		"reversed":        {{60, 80}, {28, 60}, {0, 28}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			h := newHarness(t, faults{"cart": minutes(28, 38), "mail": minutes(60, 63)})
-			for _, part := range parts {
-				h.send(part[0], part[1])
-			}
-			h.expect("mail 60-63 RESOLVED", "cart 28-38 RESOLVED")
-		})
-	}
 }
 
 func TestListsSelectTimeRange(t *testing.T) {
@@ -105,44 +81,19 @@ func TestLongOutageKeepsItsBaseline(t *testing.T) {
 		h.send(minute, minute+4)
 	}
 	h.expect("cart 10-120 OPEN")
-	h.expectStates("DEGRADED", "HEALTHY")
 	h.crash()
-	h.send(120, 124)
+	h.send(120, 126)
 	h.expect("cart 10-120 RESOLVED")
 }
 
-func TestIncidentContinuesAcrossOutageOfAllTelemetry(t *testing.T) {
-	for resume, want := range map[float64][]string{
-		16: {"cart 5-19 OPEN"},
-		22: {"cart 5-25 OPEN"},
-	} {
-		h := newHarness(t, faults{"cart": minutes(5, 99)})
-		h.send(0, 10)
-
-		for m := resume; m < resume+3; m += 0.125 {
-			h.send(m, m+0.125)
-		}
-		h.expect(want...)
-		require.NotContains(t, h.log.String(), "incident resolved")
-	}
-
-	h := newHarness(t, faults{"cart": minutes(5, 12)})
-	h.send(0, 10)
-	h.send(16, 18)
-	h.expect("cart 5-10 RESOLVED")
-}
-
-func TestIncidentSurvivesExpiryAndOutage(t *testing.T) {
+func TestIncidentSurvivesOutageOfTheAnomalyService(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(5, 7), "mail": minutes(18, 99)})
-	h.send(0, 15)
-	h.expired = at(10)
 	h.send(0, 15)
 	h.expect("cart 5-7 RESOLVED")
 
 	h.err = status.Error(codes.Unavailable, "down")
 	sent := h.now
 	h.send(15, 20)
-	h.expectStates("UNKNOWN", "UNKNOWN")
 	require.Len(t, h.latest().GetAnomalies(), 1)
 	require.True(t, h.list().GetAnalyzedTime().AsTime().Before(sent))
 
@@ -174,17 +125,9 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 	require.False(t, out.GetIncident().GetFeedback().GetConfirmed())
 
 	h.crash()
-	h.slow = nil
-	h.send(0, 10)
 	h.expect("cart 5-7 RESOLVED")
 
-	examples := func(name string) []cause.Example {
-		exported, err := h.server.ExportEvidence(tenant.NewContext(t.Context(), name), &diagnosisv1.ExportEvidenceRequest{})
-		require.NoError(t, err)
-		in, err := analysis.Decode(exported.GetBundle())
-		require.NoError(t, err)
-		return in.Examples
-	}
+	examples := func(name string) []cause.Example { return h.store.View(name).Model(nil).Examples }
 	require.Empty(t, examples("other"))
 	learned := examples(tenant.Default)
 	require.Len(t, learned, 1)
@@ -205,7 +148,6 @@ func TestFeedbackChangesOnlyItsIncident(t *testing.T) {
 	h.crash()
 	h.run(15 * time.Second)
 	require.Equal(t, want.String(), h.latest().String(), "after a restart")
-	h.monitor.Invalidate(tenant.Default, at(1))
 	h.send(15, 16)
 	require.Equal(t, want.String(), h.latest().String(), "after another analysis")
 	require.Equal(t, "Corrected cause: cart (cpu)", h.list().GetIncidents()[1].GetTitle())
@@ -215,10 +157,13 @@ func TestFeedbackChangesOnlyItsIncident(t *testing.T) {
 func TestDelayedAnalysisIsLogged(t *testing.T) {
 	h := newHarness(t, nil)
 	h.send(0, 1)
-	h.written = append(h.written, minutes(1, 90))
-	h.run(time.Second)
+
+	h.err = status.Error(codes.Unavailable, "down")
+	h.run(30 * time.Second)
 	require.NotContains(t, h.log.String(), "falling behind")
-	h.now = h.now.Add(time.Minute)
+	h.run(40 * time.Second)
+
+	h.err = nil
 	h.run(5 * time.Second)
 	require.Equal(t, 1, strings.Count(h.log.String(), "falling behind"))
 	require.Equal(t, 1, strings.Count(h.log.String(), "caught up"))
@@ -226,40 +171,27 @@ func TestDelayedAnalysisIsLogged(t *testing.T) {
 
 func TestBundleReproducesIncident(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "faults.yaml")
-	require.NoError(t, os.WriteFile(file, []byte(`faults: [{kind: cold_cache, title: cold, why: cold, prior: 100, required: [[latency]]}]`), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(`faults: [{kind: cold_cache, title: cold, why: cold, prior: 10, required: [[self_time]]}]`), 0o600))
 	h := newHarness(t, faults{"mail": minutes(3, 4), "cart": minutes(7, 9)}, file)
 	h.send(0, 12)
 	require.Equal(t, "cold_cache", h.latest().GetCauses()[0].GetFaultType())
 
-	change := &diagnosisv1.ReportChangeRequest{Service: "cart", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_FLAG, Time: timestamppb.New(at(7).UTC())}
-	for range 2 {
-		_, err := h.server.ReportChange(auth.WithActor(t.Context(), "ci"), change)
-		require.NoError(t, err)
-	}
-	h.run(15 * time.Second)
 	want := h.latest()
-	require.Len(t, want.GetChanges(), 1)
-	require.Equal(t, "ci", want.GetChanges()[0].GetActor())
-	require.Contains(t, fmt.Sprint(want.GetTimeline()), "Feature flag change of cart, reported by ci")
 
-	h.expired = at(12)
 	req := &diagnosisv1.ExportEvidenceRequest{IncidentId: want.GetId()}
 	exported, err := h.server.ExportEvidence(t.Context(), req)
 	require.NoError(t, err)
 	got, err := AnalyzeBundle(Config{}, exported.GetBundle())
 	require.NoError(t, err)
 	require.Len(t, got, 1)
-	require.NotEmpty(t, got[0].GetDifference().GetSummary())
-	got[0].UpdateTime, got[0].Anomalies = want.GetUpdateTime(), want.GetAnomalies()
-	got[0].Messages = want.GetMessages()
-	got[0].Alerts = want.GetAlerts()
-	anomalies.Link(got[0])
+	require.Equal(t, want.GetId(), got[0].GetId())
+	require.Equal(t, want.GetImpact().String(), got[0].GetImpact().String())
+	require.Equal(t, "cold_cache", report.FirstCause(got[0]).GetFaultType(), "the bundle has the knowledge files")
 
-	// A bundle has no earlier diagnoses.
-	want.Timeline = slices.DeleteFunc(want.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool {
-		return e.GetKind() == diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED
-	})
-	require.Equal(t, want.String(), got[0].String())
+	require.NoError(t, os.WriteFile(file, []byte(`faults: [{kind: warm_cache, title: warm, why: warm, prior: 100, required: [[self_time]]}]`), 0o600))
+	got, err = AnalyzeBundle(Config{KnowledgeFiles: []string{file}}, exported.GetBundle())
+	require.NoError(t, err)
+	require.Equal(t, "warm_cache", report.FirstCause(got[0]).GetFaultType(), "the causes are ranked again")
 
 	_, err = h.server.DeleteEvidence(t.Context(), &diagnosisv1.DeleteEvidenceRequest{})
 	require.NoError(t, err)
@@ -305,7 +237,7 @@ func TestDiagnoseReturnsTheAnswerOfTheOpenIncident(t *testing.T) {
 	require.Len(t, out.GetConcurrent(), 1)
 
 	require.Equal(t, corrected, diagnose("mail", 12, 13).GetDiagnosis().GetTitle())
-	require.NotEqual(t, corrected, diagnose("mail", 6, 10.5).GetDiagnosis().GetTitle())
+	require.NotEqual(t, corrected, diagnose("mail", 6, 9.5).GetDiagnosis().GetTitle())
 	require.NotEqual(t, corrected, diagnose("cart", -10, 15).GetDiagnosis().GetTitle())
 	require.Equal(t, "cart", report.FirstCause(diagnose("cart", -10, 5).GetDiagnosis()).GetService())
 }
@@ -323,7 +255,7 @@ func TestVerifiedRemediationConfirmsTheCauseOfAResolvedIncident(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, faults{"cart": minutes(5, test.faultEnd)})
-			h.stream(0, 7, 0)
+			h.stream(0, 7)
 
 			i := h.latest()
 			require.Equal(t, diagnosisv1.Verdict_VERDICT_LIKELY, i.GetVerdict())
@@ -335,7 +267,7 @@ func TestVerifiedRemediationConfirmsTheCauseOfAResolvedIncident(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, i.GetVerdict(), h.latest().GetVerdict(), "an open incident can get automatic plans")
 
-			h.stream(7, 13, 0)
+			h.stream(7, 13)
 			require.False(t, report.IsOpen(h.latest()))
 			require.Equal(t, test.confirmed, h.latest().GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED)
 		})

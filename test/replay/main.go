@@ -44,7 +44,6 @@ func main() {
 	flag.StringVar(&c.runner.Binary, "binary", "../.bin/triflow-virtualclock", "triflow binary that was built with the tag virtualclock")
 	flag.TextVar(&c.selection, "cases", regexp.MustCompile(""), "regular expression for the names of the cases to run")
 	flag.BoolVar(&c.updates, "update", false, "write the results to "+c.goldenPath)
-	flag.BoolVar(&c.runner.Loop, "loop", false, "take the incidents from the alert loop")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

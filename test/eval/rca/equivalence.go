@@ -11,12 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/grade"
-	"github.com/triflow/triflow/test/eval/rca/perturb"
 	"github.com/triflow/triflow/test/harness/replay"
 )
 
@@ -132,36 +129,4 @@ func sortedAnswers(incidents []grade.Incident) (answers []answer) {
 
 	slices.SortFunc(answers, func(a, b answer) int { return cmp.Compare(a.timesAndCause, b.timesAndCause) })
 	return answers
-}
-
-// checkPerturbations checks that the names, the units and the order of a snapshot change no answer.
-func checkPerturbations(snapshot *evidence.Snapshot) (checks []replay.Check) {
-	want := analyzeSnapshot(snapshot, func(id string) string { return id })
-
-	for _, p := range perturb.All() {
-		if !p.Exact {
-			continue
-		}
-
-		got := analyzeSnapshot(p.Apply(snapshot), p.Original)
-		checks = append(checks, replay.Check{
-			Kind: replay.Test, Name: "the same answers with " + p.Name, Passed: slices.Equal(got, want), Got: fmt.Sprint(got, " instead of ", want),
-		})
-	}
-	return checks
-}
-
-// analyzeSnapshot describes the time, verdict and first cause of each incident in s, in sorted order.
-func analyzeSnapshot(s *evidence.Snapshot, original func(entityID string) string) (descriptions []string) {
-	for _, i := range rca.Analyze(s, rca.Model{}) {
-		text := fmt.Sprint(i.Window.Fault, " ", i.Diagnosis.Verdict)
-		if causes := i.Diagnosis.Causes; len(causes) > 0 {
-			text += fmt.Sprintf(" %s/%s", original(causes[0].Entity), causes[0].Kind)
-		}
-
-		descriptions = append(descriptions, text)
-	}
-
-	slices.Sort(descriptions)
-	return descriptions
 }

@@ -2,8 +2,9 @@
 package rca
 
 import (
-	"cmp"
+	"bytes"
 	"context"
+	"encoding/gob"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -11,8 +12,8 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
@@ -20,14 +21,12 @@ import (
 	"github.com/triflow/triflow/test/harness/replay"
 )
 
-// maxSnapshot is the longest case that is also analyzed in one piece.
-const maxSnapshot = 72 * time.Hour
+// maxDiagnosed is the longest case that is also diagnosed on demand.
+const maxDiagnosed = 72 * time.Hour
 
-// Methods that are told the time of the fault. The ablation adds one for each of cause.Features.
+// Methods other than the incidents. The ablation adds one for each of cause.Features.
 const (
 	onDemand   = "on demand"
-	nSigma     = "n-sigma"
-	robust     = "median/IQR"
 	allMethods = "all methods"
 )
 
@@ -40,8 +39,8 @@ type caseResult struct {
 	grade.Result
 	pages    grade.Pages
 	duration time.Duration
-	// told holds the outcomes of the methods that are told the time.
-	told map[string][]grade.Outcome
+	// byMethod holds the outcomes of the other methods.
+	byMethod map[string][]grade.Outcome
 }
 
 // Run returns the report for the recordings of the testbed and, unless dataDir is empty, the
@@ -101,71 +100,65 @@ func (r *caseResult) run(server *replay.Server, set dataset.Set, c dataset.Case)
 	r.Result = data.Truth.Match(incidents)
 	r.pages = data.Truth.MatchPages(incidents)
 	r.duration = data.Truth.End.Sub(data.Truth.Start)
-	if set.Variant || r.duration > maxSnapshot {
+	if set.Variant || r.duration > maxDiagnosed {
 		return nil
 	}
 
-	return r.diagnose(server, data.Truth)
+	return r.diagnose(server, incidents)
 }
 
-// diagnose runs the methods that are told the time of each fault.
-func (r *caseResult) diagnose(server *replay.Server, truth grade.Truth) error {
-	snapshot, err := client.Evidence(server, truth.Start, truth.End)
-	if err != nil {
-		return err
-	}
+// diagnose runs the other methods for each fault.
+func (r *caseResult) diagnose(server *replay.Server, incidents []grade.Incident) (err error) {
+	r.byMethod = make(map[string][]grade.Outcome)
 
-	r.told = make(map[string][]grade.Outcome)
-	for _, f := range truth.Faults {
-		during := evidence.Range{Start: evidence.TimeOf(f.Start), End: evidence.TimeOf(f.End)}
+	for _, o := range r.Outcomes {
+		answers := map[string][]grade.Cause{}
 
-		answers, err := ablate(snapshot, during)
-		if err != nil {
+		if o.Incident >= 0 {
+			if answers, err = ablate(server, incidents[o.Incident].ID); err != nil {
+				return err
+			}
+		}
+
+		if answers[onDemand], err = client.Diagnose(server, o.Fault.Start, o.Fault.End); err != nil {
 			return err
 		}
 
-		answers[nSigma] = largestIncrease(snapshot, during, meanAndDeviation)
-		answers[robust] = largestIncrease(snapshot, during, medianAndIQR)
-		if answers[onDemand], err = client.Diagnose(server, f.Start, f.End); err != nil {
-			return err
-		}
-
-		for method, causes := range answers {
-			r.told[method] = append(r.told[method], grade.Outcome{Fault: f, Causes: causes})
+		for _, method := range append(cause.Features(), allMethods, onDemand) {
+			r.byMethod[method] = append(r.byMethod[method], grade.Outcome{Fault: o.Fault, Causes: answers[method]})
 		}
 	}
+
 	return nil
 }
 
-// ablate returns the causes by omitted feature, and the causes of allMethods. It repeats the ranking of the facts that the
-// server has compared for the incident that overlaps the fault most.
-func ablate(s *evidence.Snapshot, fault evidence.Range) (map[string][]grade.Cause, error) {
-	var parameters struct{ Facts []*rca.Comparison }
-	if err := json.Unmarshal(s.Parameters, &parameters); err != nil {
-		return nil, fmt.Errorf("parameters of the bundle: %w", err)
+// ablate repeats the latest explanation of an incident. It returns the causes by omitted feature, and the causes of allMethods.
+func ablate(server *replay.Server, incidentID string) (map[string][]grade.Cause, error) {
+	bundle, err := client.Bundle(server, incidentID)
+	if err != nil {
+		return nil, err
 	}
 
-	source := func(q rca.Query) (nearest *rca.Comparison) {
-		distance := func(c *rca.Comparison) time.Duration { return c.Query.Period.Start.Sub(q.Period.Start).Abs() }
-
-		for _, c := range parameters.Facts {
-			if c.Query.Period.Overlaps(q.Period) && (nearest == nil || distance(c) < distance(nearest)) {
-				nearest = c
-			}
-		}
-		return nearest
+	scene, err := evidence.Read(bytes.NewReader(bundle))
+	if err != nil {
+		return nil, err
 	}
 
-	facts := rca.Diagnose(s, fault, "", rca.Model{Facts: source}).Facts
 	answers := map[string][]grade.Cause{}
 
-	for _, omitted := range append(cause.Features(), allMethods) {
-		answers[omitted] = nil
+	var parameters struct{ Arguments []byte }
+	if err := json.Unmarshal(scene.Parameters, &parameters); err != nil || len(parameters.Arguments) == 0 {
+		return answers, err
+	}
 
-		for _, c := range cause.Rank(facts, cause.Model{Disabled: omitted}) {
-			answers[omitted] = append(answers[omitted], grade.Cause{
-				Service: entity.ServiceName(c.Entity), Kind: string(cmp.Or(c.Trigger, c.Mechanism).Kind), Confidence: c.Probability,
-			})
+	var a explain.Arguments
+	if err := gob.NewDecoder(bytes.NewReader(parameters.Arguments)).Decode(&a); err != nil {
+		return nil, fmt.Errorf("arguments of the bundle: %w", err)
+	}
+
+	for _, omitted := range append(cause.Features(), allMethods) {
+		for _, c := range explain.Explain(&a.Incident, &a.Comparison, scene, cause.Model{Disabled: omitted}).Causes {
+			answers[omitted] = append(answers[omitted], grade.Cause{Service: entity.ServiceName(c.Entity), Kind: string(c.Kind), Confidence: c.Confidence})
 		}
 	}
 

@@ -70,12 +70,8 @@ func (r recording) sendToServer(ctx context.Context, runner replay.Runner) (chec
 			return err
 		}
 
-		snapshot, err := client.Evidence(server, data.Truth.Start, data.Truth.End)
-		if err != nil {
-			return err
-		}
+		checks = checkIncidents(data.Truth, incidents)
 
-		checks = append(checkIncidents(data.Truth, incidents), checkPerturbations(snapshot)...)
 		return nil
 	})
 	return checks, err

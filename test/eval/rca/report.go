@@ -101,12 +101,10 @@ func kindsTable(sets []setResult) string {
 
 func toldTable(sets []setResult) string {
 	t := newTable("With the fault time given",
-		"First entity right. The baselines name the entity whose series rises most, among the same series that\n"+
-			"Triflow analyzes. Only one of two simultaneous faults can be first.",
-		"Set", "Faults", "On-demand diagnosis", "N-sigma", "Median/IQR")
+		"First entity right. Only one of two simultaneous faults can be first.", "Set", "Faults", "On-demand diagnosis")
 	for _, s := range sets {
-		n := toldTotals(onDemand, s)
-		t.row(s.Name, n.Faults, share(n.First, n.Faults), share(toldTotals(nSigma, s).First, n.Faults), share(toldTotals(robust, s).First, n.Faults))
+		n := totalsOf(onDemand, s)
+		t.row(s.Name, n.Faults, share(n.First, n.Faults))
 	}
 	return t.String()
 }
@@ -141,14 +139,14 @@ func ablationTable(sets []setResult) string {
 		header = append(header, s.Name)
 	}
 
-	t := newTable("Ablation", "Faults whose first candidate is the right entity, with the fault time given.", header...)
+	t := newTable("Ablation", "Faults whose first candidate is the right entity in the latest explanation of their incident.", header...)
 
 	for _, omitted := range append([]string{allMethods}, cause.Features()...) {
-		all := toldTotals(omitted, sets...)
+		all := totalsOf(omitted, sets...)
 
 		cells := []any{strings.Replace(omitted, allMethods, "none", 1), fmt.Sprintf("%.3f", all.Brier()), all.First}
 		for _, s := range sets {
-			cells = append(cells, toldTotals(omitted, s).First)
+			cells = append(cells, totalsOf(omitted, s).First)
 		}
 
 		t.row(cells...)
@@ -218,10 +216,10 @@ func outcomes(sets ...setResult) (all []grade.Outcome) {
 	return all
 }
 
-func toldTotals(method string, sets ...setResult) (n grade.Totals) {
+func totalsOf(method string, sets ...setResult) (n grade.Totals) {
 	for _, s := range sets {
 		for _, r := range s.results {
-			n.Add(r.told[method]...)
+			n.Add(r.byMethod[method]...)
 		}
 	}
 	return n

@@ -28,8 +28,6 @@ type Runner struct {
 	Binary string
 	// NoAnalysis keeps the servers from looking for incidents.
 	NoAnalysis bool
-	// Loop takes the incidents from the alert loop.
-	Loop bool
 }
 
 // Diagnose returns the output of "triflow diagnose -o json" with further arguments. An error includes
@@ -101,10 +99,6 @@ func (r Runner) newProcess(ctx context.Context, args ...string) (*process, error
 		if isSetting := strings.HasPrefix(variable, "TRIFLOW_"); !isSetting {
 			p.cmd.Env = append(p.cmd.Env, variable)
 		}
-	}
-
-	if r.Loop {
-		p.cmd.Env = append(p.cmd.Env, "TRIFLOW_DIAGNOSIS_LOOP=true")
 	}
 
 	// The sizes of caches follow the memory limit, so the limit is the same on every machine.

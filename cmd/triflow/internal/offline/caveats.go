@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -95,23 +96,35 @@ func FindCaveats(ctx context.Context, client *http.Client, service string, incid
 		return Caveats{}, err
 	}
 
-	// The metrics of a service would repeat the failures of its spans.
-	for _, f := range c.Failures {
-		explained[f.ServiceID] = true
-	}
+	if len(c.Failures) > 0 {
+		traces, err := sampleTraces(ctx, diagnosisv1connect.NewEvidenceServiceClient(client, GatewayURL), start, end)
+		if err != nil {
+			return Caveats{}, err
+		}
 
-	snapshot, err := readEvidence(ctx, diagnosisv1connect.NewEvidenceServiceClient(client, GatewayURL), start, end)
-	if err != nil {
-		return Caveats{}, err
-	}
-
-	if snapshot != nil {
-		addErrorTexts(c.Failures, snapshot.Traces)
-		c.Failures = append(c.Failures, failingOperations(countRequests(snapshot), include)...)
+		addErrorTexts(c.Failures, traces)
 	}
 
 	slices.SortStableFunc(c.Failures, func(a, b Failure) int { return cmp.Compare(b.Failed, a.Failed) })
 	return c, nil
+}
+
+// sampleTraces returns a sample of the stored traces of a range.
+func sampleTraces(ctx context.Context, client diagnosisv1connect.EvidenceServiceClient, start, end time.Time) ([]evidence.Trace, error) {
+	resp, err := client.ExportEvidence(ctx, connect.NewRequest(&diagnosisv1.ExportEvidenceRequest{
+		StartTime: timestamppb.New(start),
+		EndTime:   timestamppb.New(end),
+	}))
+	if err != nil {
+		return nil, fmt.Errorf("export evidence: %w", err)
+	}
+
+	snapshot, err := evidence.Read(bytes.NewReader(resp.Msg.GetBundle()))
+	if err != nil {
+		return nil, fmt.Errorf("read evidence: %w", err)
+	}
+
+	return snapshot.Traces, nil
 }
 
 // recordedRange returns the time that the telemetry covers. It prefers that of the spans, because a

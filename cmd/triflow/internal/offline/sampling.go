@@ -51,6 +51,8 @@ type samplingCheck struct {
 	counters map[uint64]float64
 }
 
+type requestCounts struct{ failed, total float64 }
+
 // countKey has no metric for spans.
 type countKey struct {
 	service, metric string

@@ -10,7 +10,6 @@ const holderLabels: Record<string, [name: string, description: string]> = {
   active_series: ["Active series", "Labels, index and recent samples of stored metrics"],
   detectors: ["Detectors", "Baselines of anomaly detection"],
   dropped_traces: ["Dropped traces", "A sample for diagnosis of the traces that sampling dropped"],
-  evidence_cache: ["Evidence cache", "Series and traces that diagnosis has read"],
   journal_index: ["Journal index", "Matches late and repeated spans in span metrics"],
   log_fingerprints: ["Log fingerprints", "Detects repeated log records"],
   log_stores: ["Log stores", "Indexes and write buffers of stored logs"],

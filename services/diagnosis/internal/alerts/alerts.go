@@ -245,7 +245,7 @@ func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
 	focus := evidence.TimeOf(a.GetFocusTime().AsTime())
 	nearest := 2 * maxIncidentGap
 	for _, e := range view.Entries {
-		fault := e.Window.Fault
+		fault := e.Fault
 		if e.Dismissed != 0 {
 			fault.End = e.Dismissed
 		} else if e.Ongoing {

@@ -74,7 +74,7 @@ func startOf(a *diagnosisv1.Alert, view store.View) time.Time {
 	id := MatchIncident(view, a)
 
 	for _, e := range view.Entries {
-		if start := e.Window.Fault.Start.UTC(); e.ID == id && start.Before(focus) && focus.Sub(start) <= 2*maxIncidentGap {
+		if start := e.Fault.Start.UTC(); e.ID == id && start.Before(focus) && focus.Sub(start) <= 2*maxIncidentGap {
 			return start
 		}
 	}

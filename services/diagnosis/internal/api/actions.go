@@ -175,7 +175,7 @@ func (srv *server) edit(ctx context.Context, id string, apply func(*diagnosisv1.
 		return err
 	})
 	if err == nil {
-		srv.Monitor.Announce(ctx, before, after)
+		srv.Follower.Announce(ctx, before, after)
 	} else if !errors.Is(err, errUnchanged) {
 		return incidentError(id, err)
 	}

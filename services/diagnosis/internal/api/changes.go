@@ -35,7 +35,7 @@ func (srv *server) ReportChange(ctx context.Context, in *diagnosisv1.ReportChang
 	if err := srv.Store.PutChange(name, c); err != nil {
 		return nil, writeError(err)
 	}
-	srv.Monitor.Invalidate(name, evidence.TimeOf(c.GetTime().AsTime()))
+	srv.Follower.Invalidate(name, evidence.TimeOf(c.GetTime().AsTime()))
 	return &diagnosisv1.ReportChangeResponse{Change: c}, nil
 }
 

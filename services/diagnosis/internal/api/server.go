@@ -39,8 +39,8 @@ const (
 	recentlyResolved = 24 * time.Hour
 )
 
-// Monitor is the component that keeps the incidents up to date. It is implemented by follow.Follower.
-type Monitor interface {
+// Follower is the component that keeps the incidents up to date. It is implemented by follow.Follower.
+type Follower interface {
 	AnalyzedTime(tenant string) time.Time
 	AnalyzedUntil(tenant string) (evidence.Time, bool)
 	Delay() time.Duration
@@ -66,7 +66,7 @@ type Deps struct {
 	Analyzer  Analyzer
 	Facts     *facts.Reader
 	Store     *store.Store
-	Monitor   Monitor
+	Follower  Follower
 	Opinions  *opinions.Requester
 	Anomaly   anomalies.Client
 	Metrics   MetricClient
@@ -104,11 +104,11 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 
 	name := tenant.FromContext(ctx)
 	out := new(diagnosisv1.ListIncidentsResponse)
-	if t := srv.Monitor.AnalyzedTime(name); !t.IsZero() { // read first, so that the incidents are no older
+	if t := srv.Follower.AnalyzedTime(name); !t.IsZero() { // read first, so that the incidents are no older
 		out.AnalyzedTime = timestamppb.New(t)
 	}
 
-	if t, ok := srv.Monitor.AnalyzedUntil(name); ok {
+	if t, ok := srv.Follower.AnalyzedUntil(name); ok {
 		out.AnalyzedUntil = timestamppb.New(t.UTC())
 	}
 
@@ -117,8 +117,8 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 			return false
 		}
 
-		startedBeforeEnd := e.Window.Fault.Start < during.end
-		lastedUntilStart := isOpen(e) || e.Window.Fault.End >= during.start
+		startedBeforeEnd := e.Fault.Start < during.end
+		lastedUntilStart := isOpen(e) || e.Fault.End >= during.start
 		return startedBeforeEnd && lastedUntilStart && matches(in, e)
 	})
 	if err != nil {
@@ -235,7 +235,7 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 
-	states, err := srv.Monitor.ServiceStates(ctx, records)
+	states, err := srv.Follower.ServiceStates(ctx, records)
 	if err != nil {
 		return nil, rpc.Unavailable(time.Second, err.Error())
 	}
@@ -257,7 +257,7 @@ func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest)
 	}
 	return &diagnosisv1.ListTenantsResponse{
 		Tenants: tenants, Revisions: revisions,
-		AnalysisDelay: durationpb.New(srv.Monitor.Delay()), IdleTime: durationpb.New(srv.Monitor.ShortestIdleTime()),
+		AnalysisDelay: durationpb.New(srv.Follower.Delay()), IdleTime: durationpb.New(srv.Follower.ShortestIdleTime()),
 	}, nil
 }
 

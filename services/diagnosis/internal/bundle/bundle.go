@@ -3,37 +3,52 @@ package bundle
 
 import (
 	"bytes"
+	"encoding/gob"
 	"encoding/json"
 	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
 // Bundle is the content of a bundle.
 type Bundle struct {
 	// Scene has the entities, changes and sampled traces.
 	Scene *evidence.Snapshot
-	// Records has the incidents, latest first. Its elements have only the fields to which rules apply.
+	// Records has the incidents, latest first. Only the fields to which rules apply are encoded.
 	Records []*diagnosisv1.IncidentRecord
-	// HasRecords is false for the bundle of an earlier version, which has only telemetry.
-	HasRecords bool
+	// Knowledge has the files of the server that has made the bundle.
+	Knowledge []knowledge.File
+	// Arguments is the input of the latest explanation in the bundle of an incident. It may be nil.
+	Arguments *explain.Arguments
+
+	// earlier is set for a bundle of format 9 or earlier, which has telemetry instead of records.
+	earlier *earlierParameters
 }
 
-// parameters is the form of evidence.Snapshot.Parameters.
+// parameters is the JSON form of evidence.Snapshot.Parameters.
 type parameters struct {
-	// Records is not nil.
-	Records [][]byte `json:"records"`
+	// Records is nil up to format 9.
+	Records   [][]byte         `json:"records"`
+	Knowledge []knowledge.File `json:"knowledge,omitempty"`
+	// Arguments is a gob stream.
+	Arguments []byte `json:"arguments,omitempty"`
+
+	earlierParameters
 }
 
-// Encode returns the bundle of a scene and some incidents.
-func Encode(scene *evidence.Snapshot, records ...*diagnosisv1.IncidentRecord) (_ []byte, err error) {
-	p := parameters{Records: [][]byte{}}
+// Encode returns the file of a bundle.
+func (b *Bundle) Encode() (_ []byte, err error) {
+	p := parameters{Records: [][]byte{}, Knowledge: b.Knowledge}
 
-	for _, r := range records {
+	for _, r := range b.Records {
 		encoded, err := proto.Marshal(&diagnosisv1.IncidentRecord{Incident: r.GetIncident(), Operations: r.GetOperations(), Resources: r.GetResources()})
 		if err != nil {
 			return nil, fmt.Errorf("encode incident %s: %w", r.GetIncident().GetId(), err)
@@ -42,41 +57,94 @@ func Encode(scene *evidence.Snapshot, records ...*diagnosisv1.IncidentRecord) (_
 		p.Records = append(p.Records, encoded)
 	}
 
-	s := *scene
+	if b.Arguments != nil {
+		var encoded bytes.Buffer
+		if err := gob.NewEncoder(&encoded).Encode(b.Arguments); err != nil {
+			return nil, fmt.Errorf("encode alerts and facts: %w", err)
+		}
+
+		p.Arguments = encoded.Bytes()
+	}
+
+	s := *b.Scene
 	if s.Parameters, err = json.Marshal(p); err != nil {
 		return nil, fmt.Errorf("encode parameters: %w", err)
 	}
 
-	var b bytes.Buffer
-	err = evidence.Write(&b, &s)
+	var file bytes.Buffer
+	err = evidence.Write(&file, &s)
 
-	return b.Bytes(), err
+	return file.Bytes(), err
 }
 
-// Decode reverses Encode.
-func Decode(data []byte) (b Bundle, err error) {
-	if b.Scene, err = evidence.Read(bytes.NewReader(data)); err != nil || len(b.Scene.Parameters) == 0 {
-		return b, err
+// Decode reverses Encode. It also reads the bundles of all earlier formats.
+func Decode(data []byte) (*Bundle, error) {
+	scene, err := evidence.Read(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
 	}
 
+	b := &Bundle{Scene: scene}
+	if err := b.decodeParameters(); err != nil {
+		return nil, fmt.Errorf("bundle is invalid: %w", err)
+	}
+
+	return b, nil
+}
+
+func (b *Bundle) decodeParameters() error {
 	var p parameters
-	if err := json.Unmarshal(b.Scene.Parameters, &p); err != nil {
-		return b, fmt.Errorf("bundle is invalid: parameters: %w", err)
+
+	if len(b.Scene.Parameters) > 0 {
+		if err := json.Unmarshal(b.Scene.Parameters, &p); err != nil {
+			return fmt.Errorf("parameters: %w", err)
+		}
 	}
 
-	b.HasRecords = p.Records != nil
+	b.Knowledge = p.Knowledge
+
+	if p.Records == nil {
+		b.earlier = &p.earlierParameters
+		return b.earlier.validate()
+	}
 
 	for _, encoded := range p.Records {
 		record := new(diagnosisv1.IncidentRecord)
 		if err := proto.Unmarshal(encoded, record); err != nil {
-			return b, fmt.Errorf("bundle is invalid: incident: %w", err)
+			return fmt.Errorf("incident: %w", err)
 		}
 		if record.GetIncident() == nil {
-			return b, errors.New("bundle is invalid: an incident is empty")
+			return errors.New("an incident is empty")
 		}
 
 		b.Records = append(b.Records, record)
 	}
 
-	return b, nil
+	if len(p.Arguments) == 0 {
+		return nil
+	}
+
+	if err := gob.NewDecoder(bytes.NewReader(p.Arguments)).Decode(&b.Arguments); err != nil {
+		return fmt.Errorf("alerts and facts: %w", err)
+	}
+
+	return b.Arguments.Validate()
+}
+
+// Diagnose returns the incidents of a bundle, latest first. It ranks the causes of the bundle of an incident again, with a
+// knowledge base that should include b.Knowledge. It modifies b.Records.
+func (b *Bundle) Diagnose(base *knowledge.Base) ([]*diagnosisv1.IncidentRecord, error) {
+	if b.earlier != nil {
+		return b.earlier.diagnose(b.Scene, base)
+	}
+
+	if a := b.Arguments; a != nil && len(b.Records) == 1 {
+		d := explain.Explain(&a.Incident, &a.Comparison, b.Scene, cause.Model{Knowledge: base, Examples: a.Examples, Outcomes: a.Outcomes})
+
+		if len(d.Causes) > 0 {
+			report.SetDiagnosis(b.Records[0], b.Scene, d)
+		}
+	}
+
+	return b.Records, nil
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -13,22 +16,46 @@ import (
 func TestBundleKeepsIncidentWithoutItsAlertState(t *testing.T) {
 	record := &diagnosisv1.IncidentRecord{Incident: &diagnosisv1.Incident{Id: "1"}, Group: &diagnosisv1.IncidentRecord_Group{Alerts: []byte("raw")}}
 
-	data, err := Encode(&evidence.Snapshot{Entities: []evidence.Entity{{ID: "web"}}}, record)
+	data, err := (&Bundle{Scene: &evidence.Snapshot{Entities: []evidence.Entity{{ID: "web"}}}, Records: []*diagnosisv1.IncidentRecord{record}}).Encode()
 	require.NoError(t, err)
 
 	b, err := Decode(data)
 	require.NoError(t, err)
-	require.True(t, b.HasRecords)
 	require.Equal(t, "web", b.Scene.Entities[0].ID)
 	require.Equal(t, "1", b.Records[0].GetIncident().GetId())
 	require.Nil(t, b.Records[0].GetGroup(), "the stored alerts are not masked")
 }
 
-func TestBundleOfEarlierVersionHasNoRecords(t *testing.T) {
-	var data bytes.Buffer
-	require.NoError(t, evidence.Write(&data, &evidence.Snapshot{Parameters: []byte(`{"subject":{"id":"1"}}`)}))
+func TestMaskCoversTheAlerts(t *testing.T) {
+	a := &alert.Alert{Statement: "login failed: password=hunter2", Parts: []alert.Part{{}}}
+	a.Parts[0].Text = "dial postgres://app:hunter2@db/shop"
 
-	b, err := Decode(data.Bytes())
+	b := &Bundle{Scene: &evidence.Snapshot{}, Arguments: &explain.Arguments{Incident: explain.Incident{Group: incident.Group{a}}}}
+	b.Mask()
+
+	data, err := b.Encode()
 	require.NoError(t, err)
-	require.False(t, b.HasRecords)
+
+	decoded, err := Decode(data)
+	require.NoError(t, err)
+
+	masked := decoded.Arguments.Incident.Group[0]
+	require.Contains(t, masked.Statement, "login failed")
+	require.NotContains(t, masked.Statement+masked.Parts[0].Text, "hunter2")
+}
+
+func TestInvalidParametersAreRejected(t *testing.T) {
+	for parameters, want := range map[string]string{
+		`[`:                                  "parameters",
+		`{"records":[""]}`:                   "an incident is empty",
+		`{"records":[],"arguments":"AAAA"}`:  "alerts and facts",
+		`{"facts":[{"facts":[{"harm":1}]}]}`: "has no entity",
+	} {
+		var data bytes.Buffer
+		require.NoError(t, evidence.Write(&data, &evidence.Snapshot{Parameters: []byte(parameters)}))
+
+		_, err := Decode(data.Bytes())
+		require.ErrorContains(t, err, "bundle is invalid", parameters)
+		require.ErrorContains(t, err, want, parameters)
+	}
 }

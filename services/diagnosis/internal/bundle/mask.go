@@ -4,14 +4,48 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/explain"
+	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/redact"
+	"github.com/triflow/triflow/pkg/security/redact/response"
 )
 
-// Masked returns a copy of a snapshot with its credentials masked. It keeps the names of entities and operations, which link
-// the parts of a snapshot.
-func Masked(original *evidence.Snapshot) *evidence.Snapshot {
+// Mask masks the credentials in a bundle. It keeps the names of entities and operations, which link its parts.
+func (b *Bundle) Mask() {
 	m := masker{}
+	b.Scene = m.snapshot(b.Scene)
+
+	for n, record := range b.Records {
+		b.Records[n] = response.Mask(record)
+	}
+
+	if b.Arguments != nil {
+		m.arguments(b.Arguments)
+	}
+}
+
+// arguments omits the texts of facts, which explain.NewComparison has masked.
+func (m masker) arguments(a *explain.Arguments) {
+	a.Incident.Impact = m.text(a.Incident.Impact)
+
+	for _, found := range slices.Concat(append([]incident.Group{a.Incident.Group}, a.Incident.Others...)...) {
+		found.Statement = m.text(found.Statement)
+
+		for i := range found.Parts {
+			found.Parts[i].Template = m.text(found.Parts[i].Template)
+			found.Parts[i].Text = m.text(found.Parts[i].Text)
+		}
+	}
+
+	for _, f := range a.Comparison.Facts {
+		if f.Series != nil {
+			*f.Series = m.series(*f.Series)
+		}
+	}
+}
+
+func (m masker) snapshot(original *evidence.Snapshot) *evidence.Snapshot {
 	s := *original
 	s.Series = maskEach(s.Series, m.series)
 	s.Traces = maskEach(s.Traces, m.trace)

@@ -17,14 +17,15 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
 // Deps holds the dependencies of an Explainer.
 type Deps struct {
-	Clients   collect.Clients
+	Traces    evidencev1.TraceEvidenceServiceClient
+	Logs      evidencev1.LogEvidenceServiceClient
 	Facts     *facts.Reader
 	Store     *store.Store
 	Knowledge *knowledge.Base
@@ -56,6 +57,8 @@ type Result struct {
 	Diagnosis result.Diagnosis
 	// Scene has the entities, edges, changes, example traces and warnings to which the diagnosis refers.
 	Scene *evidence.Snapshot
+	// Arguments is the remaining input of the diagnosis. It is nil for a range.
+	Arguments *explain.Arguments
 }
 
 // Explain finds the cause of an incident of the context's tenant. It fails if the summaries cannot be read, and adds a warning
@@ -71,7 +74,10 @@ func (e *Explainer) Explain(ctx context.Context, req Request) (*Result, error) {
 		return nil, err
 	}
 
-	return &Result{Diagnosis: explain.Explain(i, compared, s, e.complete(ctx, req.Model, compared)), Scene: s}, nil
+	m := e.complete(ctx, req.Model, compared)
+	arguments := &explain.Arguments{Incident: *i, Comparison: *compared, Examples: m.Examples, Outcomes: m.Outcomes}
+
+	return &Result{Diagnosis: explain.Explain(i, compared, s, m), Scene: s, Arguments: arguments}, nil
 }
 
 // ExplainRange ranks the facts of a range for which no alert has fired. services has names or IDs, and may be empty.

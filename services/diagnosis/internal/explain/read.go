@@ -82,7 +82,7 @@ func (e *Explainer) readEvents(ctx context.Context, r evidence.Range, in *scene.
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	out, err := e.deps.Clients.Logs.ListKubernetesEvents(ctx, &evidencev1.ListKubernetesEventsRequest{Range: toProto(r)})
+	out, err := e.deps.Logs.ListKubernetesEvents(ctx, &evidencev1.ListKubernetesEventsRequest{Range: toProto(r)})
 	if err != nil {
 		return fmt.Errorf("list events: %w", err)
 	}
@@ -115,7 +115,7 @@ func (e *Explainer) readTraces(ctx context.Context, sel selection, compared *exp
 	defer cancel()
 
 	sample := func(r evidence.Range, limit int32) error {
-		out, err := e.deps.Clients.Traces.SampleTraces(ctx, &evidencev1.SampleTracesRequest{
+		out, err := e.deps.Traces.SampleTraces(ctx, &evidencev1.SampleTracesRequest{
 			Range: toProto(r), Limit: limit, WithAttributes: true, Until: int64(sel.until),
 		})
 		if err != nil {

@@ -56,8 +56,8 @@ type tracked struct {
 	// alerts may be empty. Its elements are replaced instead of modified.
 	alerts    incident.Group
 	isRemoved bool
-	// scene is the evidence of the latest explanation, if the batch has made one.
-	scene *evidence.Snapshot
+	// bundle has the input of the latest explanation, if the batch has made one.
+	bundle *bundle.Bundle
 }
 
 func (t *tracked) incident() *diagnosisv1.Incident { return t.record.GetIncident() }
@@ -330,7 +330,7 @@ func (b *batch) routesOf(t *tracked) (routes []string) {
 
 	isShared := slices.ContainsFunc(b.view.Entries, func(e store.Entry) bool {
 		isRival := e.ID != i.GetId() && e.Severity >= min(i.GetSeverity(), diagnosisv1.Severity_SEVERITY_WARNING) && !e.IsChronic
-		return isRival && e.Window.Fault.Overlaps(report.Fault(i)) && slices.ContainsFunc(e.Services, isAffected)
+		return isRival && e.Fault.Overlaps(report.Fault(i)) && slices.ContainsFunc(e.Services, isAffected)
 	})
 
 	for _, a := range t.alerts.Deciding() {
@@ -408,11 +408,11 @@ func (b *batch) complete(ctx context.Context, t *tracked) (err error) {
 
 // storeBundle stores the evidence of a new explanation. An incident that opens without one gets an empty bundle.
 func (b *batch) storeBundle(t *tracked) error {
-	if t.scene == nil && t.stored != nil {
+	if t.bundle == nil && t.stored != nil {
 		return nil
 	}
 
-	encoded, err := bundle.Encode(cmp.Or(t.scene, &evidence.Snapshot{Range: report.Fault(t.incident())}))
+	encoded, err := cmp.Or(t.bundle, &bundle.Bundle{Scene: &evidence.Snapshot{Range: report.Fault(t.incident())}}).Encode()
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
+	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -126,7 +127,7 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 		report.SetDiagnosis(c.record, found.Scene, found.Diagnosis)
 		s.describe(c)
 
-		c.scene = found.Scene
+		c.bundle = &bundle.Bundle{Scene: found.Scene, Knowledge: s.deps.Files, Arguments: found.Arguments}
 	}
 
 	return found

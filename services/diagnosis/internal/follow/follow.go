@@ -24,7 +24,6 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/announce"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -72,11 +71,11 @@ type Deps struct {
 // Follower maintains the incidents of all tenants. Calls to Step and Run must be serialized; the other methods are safe for
 // concurrent use.
 type Follower struct {
-	*announce.Announcer
-	deps     Deps
-	started  time.Time
-	failures metric.Int64Counter
-	duration metric.Float64Histogram
+	deps        Deps
+	started     time.Time
+	failures    metric.Int64Counter
+	transitions metric.Int64Counter
+	duration    metric.Float64Histogram
 
 	input    input
 	warnedAt time.Time // zero unless detection is behind
@@ -99,7 +98,8 @@ type input struct {
 func New(deps Deps) (*Follower, error) {
 	instruments := instrument.NewSet(deps.Meter, "triflow.diagnosis.")
 
-	f := &Follower{Announcer: announce.New(deps.Log, instruments), deps: deps, started: deps.Now(), tenants: map[string]*tenantState{}}
+	f := &Follower{deps: deps, started: deps.Now(), tenants: map[string]*tenantState{}}
+	f.transitions = instruments.Counter("incidents", "{incident}", "Incidents opened or resolved.")
 	f.failures = instruments.Counter("polls.failed", "{poll}", "Polls that failed to update incidents.")
 	f.duration = instruments.FloatHistogram("analysis.duration", "s", "Time to read and analyze one range of a tenant.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
 

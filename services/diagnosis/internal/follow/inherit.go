@@ -33,7 +33,7 @@ func (b *batch) loadPosition(loop *evidencev1.LoopPosition) (err error) {
 
 	for _, e := range b.view.Entries {
 		if e.Ongoing {
-			start = min(start, int64(e.Window.Fault.Start))
+			start = min(start, int64(e.Fault.Start))
 		}
 	}
 

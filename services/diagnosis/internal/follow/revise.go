@@ -63,7 +63,7 @@ func (f *Follower) revise(ctx context.Context, loop *evidencev1.LoopPosition) er
 // resolveStale resolves the alerts that the loop does not know, as after an upgrade, a restore or the loss of its checkpoint.
 func (f *Follower) resolveStale(ctx context.Context, loop *evidencev1.LoopPosition) error {
 	isStale := func(e store.Entry) bool {
-		return (e.Ongoing || e.IsFiring) && since(max(e.AlertsUpdated, int64(e.Window.Fault.End)), loop.GetJudged()) >= staleTime
+		return (e.Ongoing || e.IsFiring) && since(max(e.AlertsUpdated, int64(e.Fault.End)), loop.GetJudged()) >= staleTime
 	}
 
 	if !slices.ContainsFunc(f.deps.Store.View(loop.GetTenant()).Entries, isStale) {
@@ -95,7 +95,7 @@ func (f *Follower) explainChanges(ctx context.Context, loop *evidencev1.LoopPosi
 	var revised int
 
 	for _, e := range slices.Backward(b.view.Entries) {
-		near := evidence.Range{Start: e.Window.Fault.Start.Add(-changeLead), End: e.Window.Fault.End}
+		near := evidence.Range{Start: e.Fault.Start.Add(-changeLead), End: e.Fault.End}
 		if revised == maxRevised || e.AlertsUpdated == 0 || !slices.ContainsFunc(changes, near.Contains) {
 			continue
 		}

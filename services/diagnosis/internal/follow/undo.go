@@ -14,7 +14,7 @@ func (s *step) findUndone(c *change, scene *evidence.Snapshot) (*change, error) 
 	ranges := lifecycle.RemediatedRanges(scene)
 
 	for _, e := range s.view.Entries {
-		if !slices.ContainsFunc(ranges, e.Window.Fault.Overlaps) || e.ID == c.incident().GetId() {
+		if !slices.ContainsFunc(ranges, e.Fault.Overlaps) || e.ID == c.incident().GetId() {
 			continue
 		}
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/errorgroup"
@@ -84,7 +84,7 @@ func newProfile(record *diagnosisv1.IncidentRecord) profile {
 
 	// Only their messages tell the new error logs of one service apart.
 	for _, a := range i.GetAlerts() {
-		if steady.Kind(a.GetKind()) == steady.NewLog && a.GetError() != "" && len(impact.GetErrors()) == 0 {
+		if detect.Kind(a.GetKind()) == detect.NewErrorLog && a.GetError() != "" && len(impact.GetErrors()) == 0 {
 			p.errors = append(p.errors, a.GetError())
 			p.frequentErrors = append(p.frequentErrors, a.GetError())
 		}

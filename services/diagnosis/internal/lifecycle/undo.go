@@ -20,7 +20,7 @@ const (
 )
 
 // RemediatedRanges returns a range for each edit in s that has undone a remediation. The incident of that remediation
-// overlaps the range, and belongs in Pass.Stored.
+// overlaps the range.
 func RemediatedRanges(s *evidence.Snapshot) (ranges []evidence.Range) {
 	for n := range s.Edits {
 		if e := &s.Edits[n]; report.IsUndo(e.Edit) {

@@ -1,3 +1,4 @@
+// Package lifecycle applies the decisions of users and the outcomes of remediations to stored incidents.
 package lifecycle
 
 import (
@@ -9,8 +10,6 @@ import (
 // Update is a change to one incident. Old is nil for a new incident, and New for one that is removed.
 type Update struct {
 	Old, New *diagnosisv1.IncidentRecord
-	// Diagnosed is true if the diagnosis of New comes from this pass.
-	Diagnosed bool
 }
 
 // ID returns the ID of the incident.

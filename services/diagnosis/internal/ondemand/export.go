@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/security/redact/response"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
@@ -37,7 +36,7 @@ func (a *Analyzer) ExportRange(ctx context.Context, r evidence.Range) ([]byte, e
 		scene.AddTraces(s, out.GetTraces(), func(id, _ string) string { return id })
 	}
 
-	return export(s, records...)
+	return export(&bundle.Bundle{Scene: s, Records: records})
 }
 
 // ExportIncident returns the bundle of an incident, given its stored bundle.
@@ -47,14 +46,12 @@ func (*Analyzer) ExportIncident(record *diagnosisv1.IncidentRecord, stored []byt
 		return nil, fmt.Errorf("stored bundle of incident %s is corrupt; export its time range instead: %w", record.GetIncident().GetId(), err)
 	}
 
-	return export(b.Scene, record)
+	b.Records = []*diagnosisv1.IncidentRecord{record}
+
+	return export(b)
 }
 
-// export masks the credentials in a scene and in some records, which it may modify.
-func export(s *evidence.Snapshot, records ...*diagnosisv1.IncidentRecord) ([]byte, error) {
-	for n, record := range records {
-		records[n] = response.Mask(record)
-	}
-
-	return bundle.Encode(bundle.Masked(s), records...)
+func export(b *bundle.Bundle) ([]byte, error) {
+	b.Mask()
+	return b.Encode()
 }

@@ -146,7 +146,7 @@ func responseOf(found *explain.Result) *diagnosisv1.DiagnoseResponse {
 
 // recordsIn returns the stored incidents that overlap a range, latest first.
 func (a *Analyzer) recordsIn(ctx context.Context, r evidence.Range) ([]*diagnosisv1.IncidentRecord, error) {
-	records, err := a.deps.Store.Select(tenant.FromContext(ctx), maxIncidents, func(e store.Entry) bool { return e.Window.Fault.Overlaps(r) })
+	records, err := a.deps.Store.Select(tenant.FromContext(ctx), maxIncidents, func(e store.Entry) bool { return e.Fault.Overlaps(r) })
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}

@@ -5,14 +5,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/harm"
-	"github.com/triflow/triflow/pkg/rca/incident"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -28,10 +24,6 @@ func TestEveryBuiltInFaultTypeHasAKind(t *testing.T) {
 func TestConstantsHaveTheNamesOfAPIValues(t *testing.T) {
 	for _, v := range []result.Verdict{result.Inconclusive, result.Likely, result.Confirmed} {
 		require.NotZero(t, enumValue[int32](diagnosisv1.Verdict_value, "VERDICT_", v), v)
-	}
-
-	for _, s := range []incident.Severity{incident.Info, incident.Warning, incident.Critical} {
-		require.NotZero(t, enumValue[int32](diagnosisv1.Severity_value, "SEVERITY_", s), s)
 	}
 
 	for _, k := range []evidence.ChangeKind{evidence.Deploy, evidence.Config, evidence.Flag, evidence.Restart, evidence.Scale, evidence.Event} {
@@ -57,37 +49,6 @@ func TestTextOmitsSecrets(t *testing.T) {
 	require.Equal(t, "Host=pg;Password=xxxxx; user=app password=xxxxx", text("Host=pg;Password=example; user=app password='an example'"))
 	require.Equal(t, "dial postgres://app:xxxxx@pg/shop and redis://:xxxxx@cache", text("dial postgres://app:example@pg/shop and redis://:example@cache"))
 	require.Equal(t, "GET http://cart:8080/users/a@b", text("GET http://cart:8080/users/a@b"))
-}
-
-func TestFailureRatioCoversFailedRequestsOfWorstOperation(t *testing.T) {
-	const operation = "POST /checkout"
-
-	s := &evidence.Snapshot{Entries: []evidence.Entry{{
-		Entity: "web", Operation: operation, Times: []evidence.Time{5, 10, 15}, Requests: []float64{100, 10, 30},
-		Charges: []evidence.Charge{{Failed: []float64{1, 2, 18}}},
-	}}}
-
-	for _, test := range []struct {
-		worst evidence.Signal
-		kind  harm.Kind
-		want  float64
-	}{
-		{worst: evidence.Errors, kind: harm.Failed, want: 0.5},
-		{worst: evidence.Errors, kind: harm.Degraded},
-		{worst: evidence.Latency, kind: harm.Failed},
-	} {
-		var in rca.Incident
-		in.Impact.Series = &evidence.Series{Entity: "web", Operation: operation, Signal: test.worst}
-		in.Episodes = []incident.Episode{
-			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{End: 5}},
-			{Entity: "web", Operation: operation, Harm: string(test.kind), Range: evidence.Range{Start: 5, End: 15}},
-		}
-
-		impact := new(diagnosisv1.Impact)
-		setWorstOperation(impact, s, in)
-		require.Equal(t, operation, impact.GetOperation())
-		require.InDelta(t, test.want, impact.GetFailureRatio(), 1e-9, test)
-	}
 }
 
 func TestRedactRemovesAttributeValues(t *testing.T) {
@@ -118,13 +79,7 @@ func TestEditKeepsHarmlessURLParameters(t *testing.T) {
 }
 
 func TestAdoptedLevelIsNoRecovery(t *testing.T) {
-	in := rca.Incident{Incident: incident.Incident{
-		Window: evidence.Window{Fault: evidence.Range{Start: 1000, End: 9000}}, Adopted: true,
-		Episodes: []incident.Episode{{Kind: fact.Latency, Entity: "web"}},
-	}}
-
-	out := Incident(new(evidence.Snapshot), in)
-	require.True(t, out.GetAdopted())
+	out := &diagnosisv1.Incident{Adopted: true}
 
 	SetEnd(out, 10_000, false)
 	require.Equal(t, "The symptoms continue, and their level is now the usual one", eventsOf(out, resolved)[0].GetDescription())

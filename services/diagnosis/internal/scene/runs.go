@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -25,7 +24,7 @@ func newTimeline(p *process) timeline {
 		times = evidence.Union(times, a.times)
 	}
 
-	pause := max(minAbsence, absenceFactor*baseline.Interval(times))
+	pause := max(minAbsence, absenceFactor*medianInterval(times))
 	absence := max(pause, absenceThreshold(times))
 	return timeline{
 		process: p, absence: absence,
@@ -177,4 +176,20 @@ func (p *process) split(pause evidence.Range, version string) *process {
 	p.seen.End = pause.Start
 	p.stopped = true
 	return next
+}
+
+// medianInterval returns the typical distance of sorted times. For fewer than two, it is the default export interval of metrics.
+func medianInterval(times []evidence.Time) time.Duration {
+	if len(times) < 2 {
+		return time.Minute
+	}
+
+	intervals := make([]time.Duration, len(times)-1)
+	for i := range intervals {
+		intervals[i] = times[i+1].Sub(times[i])
+	}
+
+	slices.Sort(intervals)
+
+	return intervals[(len(intervals)-1)/2]
 }

@@ -79,10 +79,10 @@ func (s *Store) IncidentTimes(tenant string, serviceIDs []string) (ranges []summ
 	isSelected := func(id string) bool { return slices.Contains(serviceIDs, id) }
 
 	for _, e := range s.View(tenant).Entries {
-		isAffected := len(serviceIDs) == 0 || len(e.Entities) == 0 || slices.ContainsFunc(e.Entities, isSelected)
+		isAffected := len(serviceIDs) == 0 || len(e.Services) == 0 || slices.ContainsFunc(e.Services, isSelected)
 
 		if isAffected && !e.IsChronic {
-			ranges = append(ranges, summary.Range{Start: int64(e.Window.Fault.Start), End: int64(e.Window.Fault.End)})
+			ranges = append(ranges, summary.Range{Start: int64(e.Fault.Start), End: int64(e.Fault.End)})
 		}
 	}
 

@@ -13,10 +13,8 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
-	"github.com/triflow/triflow/pkg/facts/steady"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -27,8 +25,6 @@ import (
 )
 
 const (
-	// monitorKey holds the checkpoint. It is not a valid tenant name.
-	monitorKey = ""
 	// pageSize limits the records that a scan holds in memory.
 	pageSize = 100
 	// maxExamples limits the examples and the outcomes of a model.
@@ -44,8 +40,12 @@ var (
 
 // Entry is the part of an incident that is kept in memory.
 type Entry struct {
-	incident.Known
-	ID         string
+	ID string
+	// Fault is the time from the start to the latest harm.
+	Fault evidence.Range
+	// Ongoing is true while the harm lasts. Dismissed is the latest harm at the time when a user closed the incident, or 0.
+	Ongoing    bool
+	Dismissed  evidence.Time
 	Services   []string
 	Operations []*diagnosisv1.HarmedOperation
 	Cause      string
@@ -60,8 +60,6 @@ type Entry struct {
 	AlertsUpdated int64
 	// FactsEnd is the end of the period of its facts. It is zero if there are none.
 	FactsEnd time.Time
-	// SteadyOnset is the start of the first firing alert of package steady, or 0.
-	SteadyOnset evidence.Time
 	// Example is set if the incident has feedback that names an entity with telemetry, or that ties facts to its cause.
 	Example *cause.Example
 	// Outcomes has one element per remediated cause. Feedback replaces them.
@@ -165,7 +163,8 @@ func (s *Store) loadViews() error {
 func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	i := r.GetIncident()
 	e := Entry{
-		Known: lifecycle.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
+		Fault: report.Fault(i), Ongoing: report.IsOpen(i), Dismissed: evidence.Time(r.GetManualEnd()),
+		ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
 		Operations: r.GetOperations(), IsPaging: dispatch.IsPaging(i), IsChronic: i.GetChronic(),
 		IsFiring: r.GetGroup().GetFiring(), AlertsUpdated: r.GetGroup().GetUpdateTime(),
@@ -175,10 +174,8 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 		e.FactsEnd = d.GetPeriod().GetEndTime().AsTime()
 	}
 
-	for _, a := range i.GetAlerts() {
-		if start := evidence.TimeOf(a.GetStartTime().AsTime()); a.GetResolveTime() == nil && steady.Kind(a.GetKind()).IsKnown() {
-			e.SteadyOnset = min(cmp.Or(e.SteadyOnset, start), start)
-		}
+	if marked := r.GetAtDisposition(); marked != nil && e.Dismissed == 0 {
+		e.Dismissed = report.Fault(marked.GetIncident()).End
 	}
 
 	switch f := i.GetFeedback(); {
@@ -230,15 +227,6 @@ func (s *Store) View(tenant string) View {
 	v := s.views[tenant]
 	v.Rules = s.rulesOf(tenant)
 	return v
-}
-
-// Known returns the time ranges of all incidents.
-func (v View) Known() []incident.Known {
-	known := make([]incident.Known, len(v.Entries))
-	for i, e := range v.Entries {
-		known[i] = e.Known
-	}
-	return known
 }
 
 // Precedents returns what later incidents show of each incident, sorted by ID.
@@ -351,8 +339,7 @@ func (s *Store) Select(tenant string, limit int, keep func(Entry) bool) (records
 	return records, nil
 }
 
-// Commit atomically applies updates that were derived from base, or returns ErrConflict. It deletes
-// the bundles of withdrawn incidents.
+// Commit atomically applies updates that were derived from base, or returns ErrConflict. It deletes the bundles of removed incidents.
 func (s *Store) Commit(tenant string, base View, updates []lifecycle.Update) error {
 	return s.commit(tenant, base, updates, nil)
 }
@@ -486,18 +473,4 @@ func (s *Store) revise(tenant string) {
 		v.Revision++
 		s.views[tenant] = v
 	}
-}
-
-// Checkpoint returns the value of the last SetCheckpoint, or nil.
-func (s *Store) Checkpoint() ([]byte, error) { return s.incidents.Checkpoint(monitorKey) }
-
-// SetCheckpoint stores the progress of the analysis.
-func (s *Store) SetCheckpoint(value []byte) error { return s.incidents.Commit(monitorKey, nil, value) }
-
-// Detection returns the value of the last SetDetection for a tenant, or nil.
-func (s *Store) Detection(tenant string) ([]byte, error) { return s.incidents.Checkpoint(tenant) }
-
-// SetDetection stores the state of detection of a tenant.
-func (s *Store) SetDetection(tenant string, value []byte) error {
-	return s.incidents.Commit(tenant, nil, value)
 }

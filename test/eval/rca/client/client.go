@@ -2,13 +2,11 @@
 package client
 
 import (
-	"bytes"
 	"fmt"
 	"net/url"
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 	"github.com/triflow/triflow/test/harness/replay"
@@ -52,23 +50,6 @@ func Diagnose(server *replay.Server, start, end time.Time) ([]grade.Cause, error
 // Bundle returns the evidence bundle of an incident.
 func Bundle(server *replay.Server, incidentID string) ([]byte, error) {
 	return server.Get("/api/v1/evidence", url.Values{"incident_id": {incidentID}})
-}
-
-// Evidence returns the snapshot of a time range. It has no checkpoint, so that an analysis detects the harm in its
-// ledger again after a perturbation.
-func Evidence(server *replay.Server, start, end time.Time) (*evidence.Snapshot, error) {
-	bundle, err := server.Get("/api/v1/evidence", timeRange(start, end))
-	if err != nil {
-		return nil, err
-	}
-
-	s, err := evidence.Read(bytes.NewReader(bundle))
-	if err != nil {
-		return nil, err
-	}
-
-	s.Checkpoint = nil
-	return s, nil
 }
 
 func timeRange(start, end time.Time) url.Values {
