@@ -152,6 +152,8 @@ func (*fakeStores) Explain(_ context.Context, req explain.Request) (*explain.Res
 	return &explain.Result{Diagnosis: causeexplain.Explain(&a.Incident, &a.Comparison, scene, req.Model), Scene: scene, Arguments: a}, nil
 }
 
+func (*fakeStores) Edits(context.Context, evidence.Range) ([]evidence.Edit, error) { return nil, nil }
+
 // ExplainRange explains the alerts of a range.
 func (f *fakeStores) ExplainRange(ctx context.Context, r evidence.Range, _ []string, m cause.Model) (*explain.Result, error) {
 	if f.rangeCalls++; f.rangeErr != nil {

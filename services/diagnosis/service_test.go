@@ -82,7 +82,7 @@ func TestLongOutageKeepsItsBaseline(t *testing.T) {
 	}
 	h.expect("cart 10-120 OPEN")
 	h.crash()
-	h.send(120, 126)
+	h.send(120, 135)
 	h.expect("cart 10-120 RESOLVED")
 }
 

@@ -153,6 +153,8 @@ type fakeStores struct {
 	before func(context.Context) error
 	// causes replaces some owners.
 	causes map[string]string
+	// edits has the reports of the Kubernetes watcher.
+	edits []evidence.Edit
 
 	mu           sync.Mutex
 	explanations int
@@ -173,7 +175,17 @@ func (f *fakeStores) Explain(ctx context.Context, req explain.Request) (*explain
 
 	first := result.Cause{Entity: owner, Kind: knowledge.Errors, Title: owner + " fails"}
 
-	return &explain.Result{Diagnosis: result.Diagnosis{Verdict: result.Likely, Causes: []result.Cause{first}}, Scene: &evidence.Snapshot{}}, nil
+	d := result.Diagnosis{Verdict: result.Likely, Causes: []result.Cause{first}}
+
+	for i, e := range f.edits {
+		d.Changes = append(d.Changes, result.Change{Change: evidence.Change{Time: e.At(), Entity: e.Entity, Edit: &f.edits[i]}})
+	}
+
+	return &explain.Result{Diagnosis: d, Scene: &evidence.Snapshot{Edits: f.edits}}, nil
+}
+
+func (f *fakeStores) Edits(context.Context, evidence.Range) ([]evidence.Edit, error) {
+	return f.edits, nil
 }
 
 func (*fakeStores) ForIncident(context.Context, *diagnosisv1.Incident, *diagnosisv1.Incident, []string, time.Time) *diagnosisv1.Difference {

@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/internal/instrument"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -42,6 +43,7 @@ const (
 // Explainer is implemented by explain.Explainer.
 type Explainer interface {
 	Explain(context.Context, explain.Request) (*explain.Result, error)
+	Edits(context.Context, evidence.Range) ([]evidence.Edit, error)
 }
 
 // FactReader is implemented by facts.Reader.
@@ -79,6 +81,8 @@ type Follower struct {
 
 	input    input
 	warnedAt time.Time // zero unless detection is behind
+	// undosChecked has the time of the last call of Explainer.Edits for each tenant.
+	undosChecked map[string]time.Time
 
 	mu      sync.Mutex // guards the following fields and the tenants
 	tenants map[string]*tenantState
@@ -98,7 +102,7 @@ type input struct {
 func New(deps Deps) (*Follower, error) {
 	instruments := instrument.NewSet(deps.Meter, "triflow.diagnosis.")
 
-	f := &Follower{deps: deps, started: deps.Now(), tenants: map[string]*tenantState{}}
+	f := &Follower{deps: deps, started: deps.Now(), tenants: map[string]*tenantState{}, undosChecked: map[string]time.Time{}}
 	f.transitions = instruments.Counter("incidents", "{incident}", "Incidents opened or resolved.")
 	f.failures = instruments.Counter("polls.failed", "{poll}", "Polls that failed to update incidents.")
 	f.duration = instruments.FloatHistogram("analysis.duration", "s", "Time to read and analyze one range of a tenant.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30)
@@ -207,7 +211,11 @@ func (f *Follower) isInputStored(ctx context.Context) bool {
 // follow applies the next updates of the context's tenant. It reports whether its position has moved.
 func (f *Follower) follow(ctx context.Context, loop *evidencev1.LoopPosition) (hasMoved bool, err error) {
 	if !loop.GetDue() {
-		return false, f.revise(ctx, loop)
+		if err := f.revise(ctx, loop); err != nil {
+			return false, err
+		}
+
+		return false, f.recordUndos(ctx, loop)
 	}
 
 	started := f.deps.Now()

@@ -60,6 +60,8 @@ type Entry struct {
 	AlertsUpdated int64
 	// FactsEnd is the end of the period of its facts. It is zero if there are none.
 	FactsEnd time.Time
+	// Remediated is the time at which its latest remediation started or ended. It is zero if there is none.
+	Remediated time.Time
 	// Example is set if the incident has feedback that names an entity with telemetry, or that ties facts to its cause.
 	Example *cause.Example
 	// Outcomes has one element per remediated cause. Feedback replaces them.
@@ -172,6 +174,10 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 
 	if d := i.GetDifference(); len(d.GetFacts()) > 0 {
 		e.FactsEnd = d.GetPeriod().GetEndTime().AsTime()
+	}
+
+	if times := report.RemediationTimes(i); len(times) > 0 {
+		e.Remediated = times[len(times)-1]
 	}
 
 	if marked := r.GetAtDisposition(); marked != nil && e.Dismissed == 0 {
