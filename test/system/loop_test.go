@@ -60,8 +60,8 @@ func TestLiveRunWithCrashSendsMessagesOfItsReplay(t *testing.T) {
 	t.Parallel()
 
 	receiver, notifications := startNotificationSink(t)
-	data, args := tempPath(t, "data"), append(receiver, "--diagnosis-loop")
-	crashing, steady := startAll(t, data, args...), startAll(t, tempPath(t, "steady"), "--diagnosis-loop")
+	data, args := tempPath(t, "data"), append(receiver)
+	crashing, steady := startAll(t, data, args...), startAll(t, tempPath(t, "steady"))
 	start := time.Now().Add(-liveHistory).Truncate(windowLength)
 
 	var recording []byte
@@ -110,7 +110,7 @@ func replay(t *testing.T, spans []byte) (list incidentList) {
 	path := tempPath(t, "traces.pb")
 	require.NoError(t, os.WriteFile(path, spans, 0o600))
 
-	out, err := exec.CommandContext(t.Context(), binaryPath, "diagnose", "--diagnosis-loop", "-o", "json", path).Output()
+	out, err := exec.CommandContext(t.Context(), binaryPath, "diagnose", "-o", "json", path).Output()
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(out, &list))
 
