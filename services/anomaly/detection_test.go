@@ -256,14 +256,21 @@ func TestAbsenceOfHourlyMetricSurvivesRestart(t *testing.T) {
 	require.Equal(t, []string{"pay backups 720-2880 absent"}, h.anomalies())
 }
 
+func TestLatePointsEndAnAbsence(t *testing.T) {
+	h := newHarness(t, nil)
+	h.export("a", threads(-40, 0, steady))
+	h.wait(time.Second)
+	h.wait(2 * time.Minute)
+	require.Equal(t, []string{"pay threads 1- absent"}, h.anomalies())
+
+	h.export("a", threads(1, 24, steady))
+	h.wait(10 * time.Second)
+	require.Equal(t, []string{"pay threads 1-22 absent"}, h.anomalies())
+}
+
 func TestSilenceThatIsNotAnAbsence(t *testing.T) {
 	for name, scenario := range map[string]func(*harness){
-		"late data": func(h *harness) {
-			h.wait(2 * time.Minute)
-			require.Equal(h.t, []string{"pay threads 1- absent"}, h.anomalies())
-			h.export("a", threads(1, 24, steady))
-		},
-		"replaced instance": func(h *harness) { h.wait(2 * time.Minute); h.export("b", threads(2, 24, steady)) },
+		"replaced instance": func(h *harness) { h.export("b", threads(2, 24, steady)); h.wait(2 * time.Minute) },
 		"Triflow was down":  func(h *harness) { h.restart(2 * time.Minute); h.wait(0); h.export("a", threads(24, 24, steady)) },
 		"backfill":          func(h *harness) { h.export("b", threads(-2000, -1900, steady)) },
 	} {

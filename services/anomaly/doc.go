@@ -8,8 +8,8 @@
 //	progress reports ──────────► watermark ───────┘
 //
 // The service guarantees that:
-//   - Series and anomalies depend on event time only. Delaying, reordering or repeating telemetry
-//     within the lateness bound changes when they are known, but not the final result.
+//   - Each point is judged once, in event time. A late point is stored and shown at its own time, but
+//     changes no anomaly. Repeating telemetry has no effect.
 //   - Series contain only finite values. NaN, infinities and gaps appear only in the raw streams.
 //   - An anomaly is on disk before OnChange is called.
 //   - A restart restores baselines and open anomalies from a snapshot, and updates them from the

@@ -69,35 +69,39 @@ func replicas(second func(now int) (from, to int)) func(int) []load {
 	}
 }
 
-func TestLateReplicaIsCheckedWithoutFalseDrop(t *testing.T) {
-	for name, second := range map[string]func(now int) (from, to int){
-		"5 min late": func(now int) (int, int) { return max(1, now-60), now - 60 },
-		"stalls for 4 min": func(now int) (int, int) {
-			if now == 100 {
-				return 52, now
-			} else if now >= 52 && now < 100 {
-				return 1, 0
-			}
-			return now, now
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			h := newHarness(t, nil)
-			h.live(1, 99, replicas(second))
-			require.Zero(t, h.changes.Load(), h.anomalies())
-			h.live(100, 155, replicas(second))
-			require.Equal(t, []string{"pay service.error.ratio 80-88"}, h.anomalies())
-		})
-	}
+func TestWindowsWaitForAReplicaWithASteadyLag(t *testing.T) {
+	h := newHarness(t, nil)
+	fiveMinutesLate := replicas(func(now int) (int, int) { return now - 60, now - 60 })
+	h.live(1, 139, fiveMinutesLate)
+	require.Empty(t, h.anomalies())
+
+	h.live(140, 155, fiveMinutesLate)
+	require.Equal(t, []string{"pay service.error.ratio 80-88"}, h.anomalies())
 }
 
-func TestDeadReplicaDoesNotBlockDetection(t *testing.T) {
+func TestStalledReplicaIsNotADrop(t *testing.T) {
+	h := newHarness(t, nil)
+	h.live(1, 155, replicas(func(now int) (from, to int) {
+		switch {
+		case now == 100:
+			return 52, now
+		case now >= 52 && now < 100:
+			return 1, 0
+		}
+		return now, now
+	}))
+
+	require.Zero(t, h.changes.Load(), h.anomalies())
+	require.NotZero(t, h.ledger().GetUnevaluatedSpanPoints()["late"])
+}
+
+func TestDeadReplicaIsADropAfterSixMinutes(t *testing.T) {
 	h := newHarness(t, nil)
 	h.live(1, 100, replicas(func(now int) (int, int) { return now, min(now, 20) }))
-	require.Equal(t, []string{"pay service.request.rate 21-"}, h.anomalies())
+	require.Equal(t, []string{"pay service.request.rate 92-"}, h.anomalies())
 }
 
-func TestSilenceIsADropUntilTheDataArrives(t *testing.T) {
+func TestLateDataDoesNotReviseADrop(t *testing.T) {
 	h := newHarness(t, nil)
 	h.live(1, 20, healthy("pay"))
 	h.wait(20 * time.Second)
@@ -105,7 +109,8 @@ func TestSilenceIsADropUntilTheDataArrives(t *testing.T) {
 	h.wait(3 * time.Minute)
 	h.replay(21, 60, failing("pay", 30, 35))
 	h.live(61, 66, healthy("pay"))
-	require.Equal(t, []string{"pay service.error.ratio 30-38"}, h.anomalies())
+	require.Equal(t, []string{"pay service.request.rate 21-61"}, h.anomalies())
+	require.Equal(t, 100.0/(200+30%7), h.values("service.error.ratio")[29], "late data is stored at its own time")
 }
 
 func TestBacklogAndOutageAreNotSilence(t *testing.T) {
@@ -179,10 +184,10 @@ func TestChangeOfHeadSamplingIsNotAnAnomaly(t *testing.T) {
 	require.Equal(t, []string{"pay service.error.ratio 5-"}, h.anomalies())
 }
 
-func TestFaultOfEitherReplicaIsDetectedPromptlyWhenOneIsAhead(t *testing.T) {
+func TestFaultOfEitherReplicaIsDetectedWhenOneIsAhead(t *testing.T) {
 	for _, offsets := range [][2]int{{56, 0}, {0, 56}} {
 		h, faulty, other := newHarness(t, nil), offsets[0], offsets[1]
-		h.live(1, 29, func(n int) []load {
+		h.live(1, 29+faulty, func(n int) []load {
 			return append(failing("pay", 26+faulty, 999)(n+faulty), load{window: n + other, service: "pay", instance: "b", ok: 200})
 		})
 

@@ -93,10 +93,12 @@ func TestDeliveryOfMetricsDoesNotChangeAnomalies(t *testing.T) {
 			h.exportEach(exports[:100])
 			h.exportEach(exports[50:])
 		},
-		"shuffled": func(h *harness) {
+		"shuffled within a request": func(h *harness) {
+			var shuffled []*metricsv1.Metric
 			for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(len(exports)) {
-				h.export("a", exports[i])
+				shuffled = append(shuffled, exports[i]...)
 			}
+			h.export("a", shuffled)
 		},
 		"restart": func(h *harness) {
 			h.exportEach(exports[:95])
@@ -164,20 +166,20 @@ func (h *harness) countReads() *countingStore {
 func TestHealthyMetricsInOrderAreNotReadBack(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.FalseAlarmsPerDay = 0.0001 })
 	store := h.countReads()
-	for exports := range slices.Chunk(exportsOfAllTypes(1300)[:1260], 10) { // spans two checkpoints
+	for exports := range slices.Chunk(exportsOfAllTypes(1300)[:1260], 10) {
 		h.export("a", slices.Concat(exports...))
 		h.wait(0)
 	}
 	require.Zero(t, store.reads, h.anomalies())
 }
 
-func TestFailedReadOfLateMetricsIsRepeated(t *testing.T) {
+func TestFailedReadOfUnorderedMetricsIsRepeated(t *testing.T) {
 	h := newHarness(t, nil)
 	store, points := h.countReads(), utilization()
-	h.export("a", points[15:])
+	slices.Reverse(points)
 
 	store.err = errors.New("disk error")
-	h.export("a", points[:15])
+	h.export("a", points)
 	require.ErrorIs(t, h.s.evaluate(t.Context()), store.err)
 	require.Empty(t, h.anomalies())
 

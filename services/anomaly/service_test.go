@@ -37,13 +37,36 @@ func TestOpenAnomaliesSurviveRestartAndTimeOut(t *testing.T) {
 	require.Equal(t, []string{"pay cpu.utilization -4-0", "pay cpu.utilization 1- absent", "pay service.error.ratio -5-6"}, h.anomalies())
 }
 
-func TestReorderedMetricsAreEvaluated(t *testing.T) {
+func TestOneFuturePointDoesNotMakeOthersLate(t *testing.T) {
 	h := newHarness(t, nil)
-	for i, m := range slices.Backward(append(utilization(), gauge("cpu.utilization", windowEnd(100), 0.2))) {
-		h.push(uint64(100-i), m)
+	for i, m := range slices.Insert(utilization(), 5, gauge("cpu.utilization", windowEnd(100), 0.2)) {
+		h.push(uint64(1+i), m)
 	}
 	h.wait(time.Second)
-	require.Equal(t, []string{"pay cpu.utilization -4-"}, h.anomalies(), "the future point must not end the anomaly")
+	require.Equal(t, []string{"pay cpu.utilization -4-"}, h.anomalies())
+	require.Empty(t, h.unevaluated())
+}
+
+func TestMetricsOfAClockThatIsAheadAreJudged(t *testing.T) {
+	h := newHarness(t, nil)
+	for window := 40; window <= 100; window++ {
+		h.export("a", threads(window, window, noisy(95, 100, 3)))
+	}
+	require.Equal(t, []string{"pay threads 95-"}, h.anomalies())
+}
+
+func TestLateMetricPointIsStoredButNotJudged(t *testing.T) {
+	h := newHarness(t, nil)
+	h.export("a", threads(-80, -11, steady))
+	h.export("a", threads(-5, 0, steady))
+	h.export("a", threads(-10, -6, noisy(-10, -6, 100)))
+	h.wait(time.Second)
+
+	require.Empty(t, h.anomalies())
+	require.Equal(t, map[string]uint64{"late": 5}, h.unevaluated())
+
+	stored, _ := h.promQL("threads", windowEnd(-6))
+	require.Greater(t, h.valuesOf(stored)[0], 3000.0)
 }
 
 func TestTenantsAndNamespacesAreSeparate(t *testing.T) {
@@ -115,7 +138,7 @@ func TestSeriesBeyondTheLimitAreCountedAndIdleOnesExpire(t *testing.T) {
 	require.Zero(t, h.s.monitor.Stats().Series, "idle series must release their capacity; anomalies: %v", h.anomalies())
 }
 
-func TestDataBeyondTheLatenessBoundIsCounted(t *testing.T) {
+func TestLateWindowsAreStoredAndCounted(t *testing.T) {
 	h := newHarness(t, nil)
 	records := func(n int) []load { return []load{{window: n, service: "pay", severity: "info", ok: 5}} }
 	h.replay(-200, 0, records)
@@ -140,8 +163,8 @@ func TestStoppedServiceRejectsRequests(t *testing.T) {
 func TestConcurrentUse(t *testing.T) {
 	h := newHarness(t, nil)
 	var wg sync.WaitGroup
-	for i, m := range utilization() {
-		batch := metricsBatch(t, 1, m)
+	for i := range 20 {
+		batch := metricsBatch(t, 1, utilization()...)
 		batch.Sender = fmt.Sprint(i) // the batches of one sender are in order
 		wg.Go(func() {
 			assert.NoError(t, h.s.Push(t.Context(), batch))

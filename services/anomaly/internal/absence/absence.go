@@ -12,8 +12,6 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"github.com/triflow/triflow/pkg/eventtime"
 )
 
 const (
@@ -51,7 +49,6 @@ type Absence struct {
 	Period             time.Duration
 	Metrics            int    // number of missing metrics
 	Example            string // name of the first
-	Final              bool   // Check will not return it again
 }
 
 // Service tracks the entities of one service. The zero value is empty.
@@ -86,8 +83,9 @@ func (s *Service) Acquire(key Key, name string) *Metric {
 	return m
 }
 
-// Check returns the absences as of a watermark. One that was returned before, was not final and is
-// now omitted has been disproved by late data. outageEnd returns the end of the last downtime of the
+// Check returns the absences as of a watermark. It returns an ended absence once. An open absence that
+// is no longer returned has been ended by late points. outageEnd
+// returns the end of the last downtime of the
 // receiver that overlaps [from, to], or 0. Timeouts restart after it. A timeout must also have passed on
 // the wall clock, now, so that a sender that lags behind the watermark is not absent.
 func (s *Service) Check(watermark, now int64, outageEnd func(from, to int64) int64) (all []Absence) {
@@ -164,7 +162,7 @@ func compareGaps(a, b namedGap) int {
 	return cmp.Compare(a.name, b.name)
 }
 
-// merge returns the absence for gaps that began together, and removes them if it is final. Its
+// merge returns the absence for gaps that began together, and removes them if it has ended. Its
 // timeout starts at since. latest is the time of the last point of the service.
 func (s *Service) merge(e *Entity, gaps []namedGap, since, latest int64) Absence {
 	first := gaps[0]
@@ -188,12 +186,11 @@ func (s *Service) merge(e *Entity, gaps []namedGap, since, latest int64) Absence
 
 		a.End = max(a.End, end)
 	}
-	if a.End > max(e.checked, latest) {
+	if a.End > e.checked {
 		a.End = 0
 	}
 
-	a.Final = a.End != 0 && a.End < e.checked-int64(eventtime.MaxLateness)
-	if a.Final {
+	if a.End != 0 {
 		for _, g := range gaps {
 			m := e.Metrics[g.name]
 			m.Gaps = slices.DeleteFunc(m.Gaps, func(other Gap) bool { return other == g.Gap })

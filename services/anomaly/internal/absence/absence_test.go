@@ -28,7 +28,7 @@ func TestMetricsThatStopTogetherAreOneAbsenceUntilRemoved(t *testing.T) {
 
 	want := Absence{Entity: Key{Pod: "a"}, Start: 21 * minute, Detect: 23 * minute, Period: time.Minute, Metrics: 2, Example: "cpu"}
 	require.Equal(t, []Absence{want}, check(&s, 23))
-	want.End, want.Final = want.Detect+totalTTL, true
+	want.End = want.Detect + totalTTL
 	require.Equal(t, []Absence{want}, check(&s, 2000))
 	require.Empty(t, check(&s, 2001))
 	require.Empty(t, s.Entities)

@@ -1,9 +1,6 @@
 package absence
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 const (
 	// Timestamps less than minPeriod apart belong to the same export.
@@ -12,7 +9,7 @@ const (
 	missedPeriods, minTimeout = 3, int64(time.Minute)
 	// A metric is periodic while its regularity is at least minRegularity.
 	minRegularity, maxRegularity = 6, 16
-	// maxGaps bounds the revisable gaps of a metric. Further ones are not reported.
+	// maxGaps bounds the gaps of a metric. Further ones are not reported.
 	maxGaps = 64
 	// maxDelay bounds Entity.Delay.
 	maxDelay = int64(time.Hour)
@@ -58,9 +55,7 @@ func (m *Metric) Observe(at, now int64) {
 	if g, ok := m.next(); ok && at > g.deadline() {
 		m.Gaps, e.nextCheck = append(m.Gaps, g), 0
 	}
-	if len(m.Gaps) > 0 {
-		m.fill(at, silence)
-	}
+	m.closeGap(at, silence)
 
 	interval := at - m.Last
 	if interval < minPeriod {
@@ -82,38 +77,26 @@ func (m *Metric) Observe(at, now int64) {
 	}
 }
 
-// fill shortens or removes the gap that contains at. silence is the wall clock time since the
+// closeGap ends the open gap, if there is one, with a point. silence is the wall clock time since the
 // previous point.
-func (m *Metric) fill(at, silence int64) {
-	i := m.findGap(at)
-	if i < 0 {
+func (m *Metric) closeGap(at, silence int64) {
+	n := len(m.Gaps)
+	if n == 0 {
 		return
 	}
 
-	g := &m.Gaps[i]
-	e := m.entity
-	switch {
-	case at > g.deadline():
+	g := &m.Gaps[n-1]
+	if g.To != 0 || at < g.From+minPeriod {
+		return
+	}
+	if at > g.deadline() {
 		g.To = at
-	case g.To == 0:
-		e.Delay = max(e.Delay, min(silence, maxDelay))
-	default:
-		g.From = at
+		return
 	}
-	if g.To <= g.deadline() {
-		m.Gaps = slices.Delete(m.Gaps, i, i+1)
-	}
-}
 
-// findGap returns the index of the first gap that contains at, or -1.
-func (m *Metric) findGap(at int64) int {
-	for i, g := range m.Gaps {
-		isBeforeEnd := g.To == 0 || at < g.To
-		if g.From+minPeriod <= at && isBeforeEnd {
-			return i
-		}
-	}
-	return -1
+	// The point was delayed, not missing.
+	m.entity.Delay = max(m.entity.Delay, min(silence, maxDelay))
+	m.Gaps = m.Gaps[:n-1]
 }
 
 // Release undoes one call to Service.Acquire.

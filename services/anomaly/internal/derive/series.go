@@ -93,6 +93,9 @@ func (k Key) Compare(o Key) int {
 // IsEdge reports whether the series describes calls from Client to Service.
 func (k Key) IsEdge() bool { return strings.HasPrefix(k.Name, "edge.") }
 
+// IsProblemLog reports whether the series counts warnings or errors of a log template.
+func (k Key) IsProblemLog() bool { return k.Severity == "warn" || k.Severity == "error" }
+
 // Involves reports whether a filter, as in entity.MatchService, selects the service or the client.
 func (k Key) Involves(filter string) bool {
 	if entity.MatchService(filter, k.Service) {

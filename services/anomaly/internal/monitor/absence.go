@@ -22,7 +22,7 @@ func entityKey(e *anomalyv1.Entities) absence.Key {
 	}
 }
 
-// publishAbsences makes the stored absences of g match the current ones.
+// publishAbsences stages the absences of g that have begun, changed or ended.
 func (m *Monitor) publishAbsences(g *group, now int64) {
 	previous := g.absences
 	g.absences = map[string]absence.Absence{}
@@ -35,13 +35,15 @@ func (m *Monitor) publishAbsences(g *group, now int64) {
 		}
 		delete(previous, id)
 		delete(m.restored, anomalyKey{g.Tenant, id})
-		if !a.Final {
+		if a.End == 0 {
 			g.absences[id] = a
 		}
 	}
 
-	for id := range previous {
-		m.opts.Anomalies.Stage(g.Tenant, id, nil)
+	// Late points have arrived for the others.
+	for _, a := range previous {
+		a.End = max(a.Detect, g.marks.Lead)
+		m.opts.Anomalies.Publish(g.Tenant, absenceMessage(g.Service, a))
 	}
 }
 

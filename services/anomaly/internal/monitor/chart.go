@@ -6,8 +6,7 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 )
 
-// RecentChart returns the points that extend the stored chart of an anomaly, if any. A chart is
-// stored only when its anomaly opens or ends and before its points are discarded.
+// RecentChart returns the points that extend the stored chart of an anomaly, if any.
 func (m *Monitor) RecentChart(tenant string, stored *anomalyv1.Anomaly) anomalystore.Chart {
 	start := stored.GetStartTime().AsTime().UnixNano()
 	m.mu.Lock()
@@ -19,25 +18,32 @@ func (m *Monitor) RecentChart(tenant string, stored *anomalyv1.Anomaly) anomalys
 		}
 
 		for s := range g.anomalous {
-			if a, ok := s.published[start]; ok && s.anomalyID(start) == stored.GetId() {
-				return s.chart(a)
+			for _, a := range s.Anomalies() {
+				if a.Start == start && s.anomalyID(start) == stored.GetId() {
+					return chartOf(a.PendingSamples())
+				}
 			}
 		}
 	}
 	return nil
 }
 
-// storeCharts stages the charts of the revisable anomalies of s.
-func (m *Monitor) storeCharts(g *group, s *series) {
+// stageCharts stages the pending samples of all anomalies of s.
+func (m *Monitor) stageCharts(g *group, s *series) {
 	for _, a := range s.Anomalies() {
-		if !g.storedEarlier(a) {
-			m.opts.Anomalies.StageChart(g.Tenant, s.anomalyID(a.Start), s.chart(a))
-		}
+		m.stageChart(g, s, a)
 	}
 }
 
-func (s *series) chart(a track.Anomaly) (out anomalystore.Chart) {
-	for _, x := range s.Chart(a) {
+func (m *Monitor) stageChart(g *group, s *series, a *track.Anomaly) {
+	samples := s.TakeChart(a, s.origin.history)
+	if !g.storedEarlier(a) {
+		m.opts.Anomalies.StageChart(g.Tenant, s.anomalyID(a.Start), chartOf(samples))
+	}
+}
+
+func chartOf(samples []track.Sample) (out anomalystore.Chart) {
+	for _, x := range samples {
 		p := &anomalyv1.ChartPoint{Time: timestamp(x.At), Value: x.Value}
 		if x.Scored {
 			p.Band = &anomalyv1.Band{Expected: x.Expected, Lower: x.Lower, Upper: x.Upper}

@@ -117,9 +117,11 @@ func (m *Monitor) load() error {
 	m.watermarks, m.logPosition = watermark.New(m.now(), c.Watermarks), c.LogPosition
 	for _, state := range c.Groups {
 		if g := m.group(state.Key); g != nil {
-			g.groupState, g.marks = state, watermark.Marks{Lead: state.Evaluated, Complete: state.Complete}
-			g.storedBefore = max(0, state.Complete-maxLateness)
-			g.Windows.Invalidate()
+			g.groupState = state
+			g.marks = watermark.Marks{Lead: state.Evaluated, Complete: state.Evaluated}
+			g.closed = state.Evaluated
+			g.storedBefore = state.Evaluated + 1
+			g.Windows.Reread(0)
 		}
 	}
 

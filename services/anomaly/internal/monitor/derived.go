@@ -21,8 +21,6 @@ const (
 	readTimeout = time.Minute
 	// maxOutage is how long the drop in the request rate of a silent service can stay open.
 	maxOutage = 12 * time.Hour
-	// Late data is common in derived series, so frequent checkpoints limit the repeated work.
-	derivedCheckpointPoints, maxDerivedPoints = 64, 4096
 )
 
 // StageIncrements schedules the evaluation of a request that has been stored. It reports whether
@@ -53,22 +51,27 @@ func (m *Monitor) stageSeries(tenant string, s *anomalyv1.SeriesUpdate, now int6
 
 	g.updatedAt = now
 	complete := m.current.Of(g.Key).Complete
+	countsArrivals := derive.CountsArrivals(label("__name__"))
 	for _, inc := range s.GetIncrements() {
-		at := inc.GetTime() * int64(time.Millisecond)
+		at := inc.GetTime() * millisecond
 		if at <= 0 {
 			continue
 		}
 
-		added = g.Windows.Add(at) || added
-		if at <= complete && at > complete-maxLateness && derive.CountsArrivals(label("__name__")) {
+		if at > g.closed {
+			added = g.Windows.Add(at) || added
+		} else if countsArrivals {
+			m.countUnevaluated(tenant, signal, reasonLate, 1)
+		}
+		if countsArrivals && at <= complete && at > complete-maxLateness {
 			g.addLate(at, now)
 		}
 	}
 	return added
 }
 
-// readRange replaces the points of g in r with those in the store.
-func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) error {
+// readRange judges the stored points of g in r.
+func (m *Monitor) readRange(ctx context.Context, g *group, r windowRange) error {
 	sums, err := m.readWindows(ctx, g, r.From, r.To)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -80,7 +83,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 	earlier := map[derive.Key]int64{}
 	for key, s := range g.series {
 		if key.Name == derive.EdgeRate {
-			earlier[key] = s.points.LastBefore(&s.Track, r.From)
+			earlier[key] = min(s.Last(), r.From-step)
 		}
 	}
 
@@ -90,7 +93,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 		if g.series[key] == nil {
 			added = append(added, key)
 		} else {
-			m.admit(g, key, points, r)
+			m.judge(g, key, points)
 		}
 	}
 
@@ -98,12 +101,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activityRange) erro
 	slices.SortFunc(added, derive.Key.Compare)
 
 	for _, key := range slices.Backward(added) {
-		m.admit(g, key, computed[key], r)
-	}
-
-	for key, s := range g.series {
-		s.points.Replace(&s.Track, r.From, r.To, computed[key])
-		m.advance(g, &s.series, min(r.To, g.evaluateUntil(s)))
+		m.judge(g, key, computed[key])
 	}
 	return nil
 }
@@ -127,32 +125,55 @@ func (m *Monitor) readWindows(ctx context.Context, g *group, from, to int64) (de
 	return sums, err
 }
 
-// admit creates the series for points if it is new, and counts the points that it cannot evaluate.
-func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activityRange) {
+// judge adds points to a series, which it creates if it is new and within the limit.
+func (m *Monitor) judge(g *group, key derive.Key, points []detect.Point) {
 	g.Latest = max(g.Latest, points[len(points)-1].At)
 	s := m.derived(g, key)
-	reason, until := reasonSeriesLimit, r.To
 	if s == nil {
 		m.markLimited(g.Key)
-	} else {
-		reason = reasonLate
-		until = s.Final()
-		s.updatedAt = m.now()
+		if g.storedBefore == 0 {
+			m.countUnevaluated(g.Tenant, g.Signal, reasonSeriesLimit, len(points))
+		}
+		return
 	}
 
+	s.updatedAt = m.now()
+	s.judged += len(points)
 	for _, p := range points {
-		if p.At <= until && r.Changed(p.At) && g.storedBefore == 0 {
-			m.countUnevaluated(g.Tenant, g.Signal, reason, 1)
-		}
+		s.Add(p)
 	}
+}
+
+// history implements origin.
+func (s *derivedSeries) history(after, until int64) []detect.Point {
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	defer cancel()
+
+	after -= after % step
+	sums, err := s.monitor.readWindows(ctx, s.group, after+step, until-step)
+	if err != nil {
+		return nil
+	}
+
+	// A series that began earlier is zero in the windows without events.
+	since := s.First()
+	if s.key.IsProblemLog() {
+		since = s.monitor.activeSince(s.group.Tenant, s.key.Service, since) - step
+	}
+
+	last := max(after, since)
+	edge := s.key
+	edge.Name = derive.EdgeRate
+	points := sums.Compute(map[derive.Key]int64{edge: last})[s.key]
+	return derive.FillZeros(s.key, points, last, after, until-step)
 }
 
 // derived returns the series for key, or nil if it is new and exceeds the limit.
 func (m *Monitor) derived(g *group, key derive.Key) *derivedSeries {
 	s := g.series[key]
 	if s == nil && m.seriesPools[g.Signal].Acquire(share(g.Key, key.Name), 1) {
-		s = &derivedSeries{key: key}
-		s.series = series{Track: track.New(m.derivedConfig(g, key), &s.points), origin: s}
+		s = &derivedSeries{key: key, monitor: m, group: g}
+		s.series = series{Track: track.New(m.derivedConfig(g, key)), origin: s}
 		g.series[key] = s
 	}
 	return s
@@ -160,20 +181,38 @@ func (m *Monitor) derived(g *group, key derive.Key) *derivedSeries {
 
 func (m *Monitor) derivedConfig(g *group, key derive.Key) *track.Config {
 	cfg := m.trackConfig(key.Kind())
-	cfg.CheckpointPoints = derivedCheckpointPoints
-	cfg.MaxPoints = maxDerivedPoints
 	cfg.ZeroFill = key.ZeroFill()
 	cfg.Options.Silence = key.Name == derive.LogRate
 	if key.Name == derive.ServiceRate {
 		cfg.OpenZeroFill = maxOutage
 	}
-	if key.Severity == "warn" || key.Severity == "error" {
+	if key.IsProblemLog() {
 		// A baseline of zeros makes a new warning or error template an anomaly.
 		cfg.ZeroSince = func(at int64) int64 { return m.activeSince(g.Tenant, key.Service, at) }
-	} else if cfg.Kind == detect.Rate {
-		cfg.Skip = func(at int64) bool { return g.Unaligned.Covers(at, at) }
+	}
+	if cfg.Kind == detect.Rate || cfg.Kind == detect.Fanout {
+		cfg.Skip = func(p detect.Point, expected float64) bool { return m.isDistorted(g, key, p, expected) }
 	}
 	return cfg
+}
+
+// isDistorted reports whether the clocks of replicas, or the missing data of a stalled replica, could
+// explain a point of a rate or a fanout.
+func (m *Monitor) isDistorted(g *group, key derive.Key, p detect.Point, expected float64) bool {
+	if g.Unaligned.Covers(p.At, p.At) && key.Kind() == detect.Rate && !key.IsProblemLog() {
+		return true
+	}
+	if p.Value >= expected {
+		return false
+	}
+
+	delivered := g.marks.Delivered(p.At)
+	if key.IsEdge() {
+		delivered = min(delivered, m.serverMarks(g, key).Delivered(p.At))
+	}
+
+	// The factor of two allows for uneven load among replicas.
+	return delivered < 1 && p.Value >= expected*delivered/2
 }
 
 // activeSince returns the first window within one baseline before at in which a service sent any

@@ -54,54 +54,66 @@ func (m *Monitor) dueGroups(now int64) (due []*group) {
 
 	m.current = current
 	for key, g := range m.groups {
-		g.tenantWatermark = current.Tenants[key.Tenant]
-		g.setMarks(current.Of(key), now)
-		if g.marks.Lead > g.Evaluated || g.marks.Complete/step > g.Complete/step || now-g.evaluatedAt >= step {
+		_, hasSenders := current.Services[key]
+		if hasSenders || now-g.createdAt >= progressWait {
+			g.setMarks(current.Of(key), now)
+			m.closeWindows(g)
+		}
+		if g.closed > g.Evaluated || now-g.evaluatedAt >= step {
 			due = append(due, g)
 		}
 	}
 	return due
 }
 
-// evaluateGroup reads the changed windows of g and reports whether it reached the lead watermark.
+// evaluateGroup reads the pending windows of g and publishes the results. It reports whether it has
+// read all closed windows.
 func (m *Monitor) evaluateGroup(ctx context.Context, g *group, now int64) (done bool, err error) {
 	for range maxReads {
-		r, ok := m.nextRange(g, now)
+		r, ok := m.nextRange(g)
 		if !ok {
-			return true, nil
+			done = true
+			break
 		}
 		if err := m.readRange(ctx, g, r); err != nil {
 			return false, err
 		}
 	}
-	return false, nil
-}
 
-// nextRange returns the next windows to read. If there are none, it publishes the results of g.
-func (m *Monitor) nextRange(g *group, now int64) (activityRange, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	for r, ok := g.Windows.Take(g.Ahead); ok; r, ok = g.Windows.Take(g.Ahead) {
-		if g.Signal != metrics {
-			return r, true
-		}
-	}
-
 	for _, s := range g.series {
-		m.advance(g, &s.series, g.evaluateUntil(s))
+		if done {
+			s.Advance(g.closed)
+		}
 		m.publish(g, &s.series)
+	}
+	if !done {
+		return false, nil
 	}
 	if g.Signal == metrics {
 		m.applyTimeouts(g)
 		m.publishAbsences(g, now)
 	}
 
-	g.Evaluated = g.marks.Lead
-	g.Complete = g.marks.Complete
+	g.Evaluated = g.closed
 	g.evaluatedAt = now
 	g.storedBefore = 0
-	return activityRange{}, false
+	return true, nil
+}
+
+// nextRange returns the next windows to read, if there are any.
+func (m *Monitor) nextRange(g *group) (windowRange, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for {
+		// The windows of OTLP metrics only record when the service was active.
+		if r, ok := g.Windows.Take(g.closed); !ok || g.Signal != metrics {
+			return r, ok
+		}
+	}
 }
 
 // publishWatermarks publishes the watermarks of the tenants that are not behind. A watermark

@@ -34,7 +34,7 @@ func (m *Monitor) expire(now int64) {
 			}
 		}
 
-		oldest := min(g.Complete, m.tenants[key.Tenant]) - rebuildHistory
+		oldest := min(g.Evaluated, m.tenants[key.Tenant]) - rebuildHistory
 		g.Windows.Trim(oldest)
 		g.Unaligned = slices.DeleteFunc(g.Unaligned, func(i watermark.Interval) bool { return i.To < oldest-maxLateness })
 		if len(g.series)+len(g.presence.Entities) == 0 && now-g.updatedAt > int64(m.opts.SeriesTTL)+maxLateness {
@@ -64,7 +64,7 @@ func (m *Monitor) isExpired(g *group, idle, retention time.Duration) bool {
 
 // retention returns how long s is kept without new points, which is at least ttl.
 func (s *series) retention(ttl time.Duration) time.Duration {
-	if s.hasOpenAnomaly() {
+	if s.HasOpenAnomaly() {
 		return forever
 	}
 	return max(ttl, s.Retention())
@@ -124,7 +124,7 @@ func (m *Monitor) removeStream(st *stream) {
 
 	for i := range st.series {
 		s := &st.series[i].series
-		m.storeCharts(g, s)
+		m.finish(g, s)
 		delete(g.anomalous, s)
 		s.Release()
 	}
@@ -138,7 +138,7 @@ func (m *Monitor) removeStream(st *stream) {
 }
 
 func (m *Monitor) removeDerived(g *group, s *derivedSeries) {
-	m.storeCharts(g, &s.series)
+	m.finish(g, &s.series)
 	delete(g.anomalous, &s.series)
 	delete(g.series, s.key)
 	s.Release()

@@ -13,18 +13,21 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
-// lateHold is how long data that arrives behind the complete watermark holds it back, because more
-// is likely to follow.
-const lateHold = int64(12 * time.Second)
+const (
+	// lateHold is how long data that arrives behind the complete watermark holds it back, because more
+	// is likely to follow.
+	lateHold = int64(12 * time.Second)
+	// progressWait is how long a new group waits for a report of its senders. Afterward it follows the
+	// watermark of its tenant, which would make the data of a lagging sender late.
+	progressWait = int64(5 * time.Second)
+)
 
 // groupState is the part of a group that is checkpointed.
 type groupState struct {
 	watermark.Key
 	Windows   activeWindows
 	Evaluated int64               // last window whose results are published
-	Complete  int64               // complete watermark at that time
 	Latest    int64               // last evaluated window with data
-	Ahead     int64               // last window that any replica has completed; never decreases
 	Lag       int64               // of the lead watermark behind the wall clock
 	Unaligned watermark.Intervals // in which rates are not evaluated
 }
@@ -35,25 +38,35 @@ type group struct {
 	series    map[derive.Key]*derivedSeries
 	selectors [][]*labels.Matcher  // of the inputs of series; used only by Evaluate
 	streams   map[uint64][]*stream // by PeerID, oldest first
-	anomalous map[*series]struct{} // series of either type with revisable anomalies
+	anomalous map[*series]struct{} // series of either type whose tracks have anomalies
 	presence  absence.Service
-	absences  map[string]absence.Absence // revisable absences as stored, by anomaly ID
+	absences  map[string]absence.Absence // open absences as stored, by anomaly ID
 	lastPoint int64                      // time of the metric point that was last added to Windows
 
-	marks           watermark.Marks // Lead is a window end and never decreases
-	tenantWatermark int64
+	marks watermark.Marks // Lead is a window end and never decreases
+	// closed is the last window that is due for evaluation. It never decreases, and data up to it is late.
+	closed int64
 	// storedBefore is set while the group is rebuilt after a restart or merge. Anomalies that ended
 	// before it are not written again, because a rebuilt baseline has less history.
 	storedBefore int64
 	lateWindow   int64 // earliest window that received late data in the current lateHold
 
-	// Wall clock times of the last late data, data and evaluation.
-	lateAt, updatedAt, evaluatedAt int64
+	// Wall clock times of the creation, and of the last late data, data and evaluation.
+	createdAt, lateAt, updatedAt, evaluatedAt int64
 }
 
-// storedEarlier reports whether a was final before the restart from which g is being rebuilt.
-func (g *group) storedEarlier(a track.Anomaly) bool {
+// storedEarlier reports whether a had ended before the restart or merge from which g is being rebuilt.
+func (g *group) storedEarlier(a *track.Anomaly) bool {
 	return a.End != 0 && a.EndDetect < g.storedBefore
+}
+
+// updateAnomalous must be called after anomalies were added to s or removed from it.
+func (g *group) updateAnomalous(s *series) {
+	if len(s.Anomalies()) > 0 {
+		g.anomalous[s] = struct{}{}
+	} else {
+		delete(g.anomalous, s)
+	}
 }
 
 // group returns the group for key, or nil if it is new and exceeds the limit. The groups of metrics
@@ -67,7 +80,7 @@ func (m *Monitor) group(key watermark.Key) *group {
 		}
 
 		g = &group{
-			groupState: groupState{Key: key}, updatedAt: m.now(),
+			groupState: groupState{Key: key}, createdAt: m.now(), updatedAt: m.now(),
 			series: map[derive.Key]*derivedSeries{}, streams: map[uint64][]*stream{}, anomalous: map[*series]struct{}{},
 		}
 		m.groups[key] = g
@@ -103,26 +116,37 @@ func (g *group) setMarks(marks watermark.Marks, now int64) {
 		marks.Complete = min(marks.Complete, g.lateWindow-step)
 	}
 
-	g.marks, g.Ahead = marks, max(g.Ahead, marks.Lead, marks.Ahead-marks.Ahead%step)
+	g.marks = marks
 	for _, i := range marks.Unaligned {
-		if g.Signal == metrics || g.Unaligned.Covers(i.From, i.To) {
-			continue
-		}
-
-		g.Unaligned = g.Unaligned.With(i)
-		for _, s := range g.series {
-			s.Invalidate()
+		if g.Signal != metrics && !g.Unaligned.Covers(i.From, i.To) {
+			g.Unaligned = g.Unaligned.With(i)
 		}
 	}
 }
 
-// evaluateUntil returns the last window of s to evaluate. Unlike rates, the ratios and latencies of
-// spans are meaningful in windows that only a replica whose clock is ahead has reached.
-func (g *group) evaluateUntil(s *derivedSeries) int64 {
-	if g.Signal != traces || s.Kind() == detect.Rate || s.Kind() == detect.Fanout {
-		return g.marks.Lead
+// closeWindows advances g.closed to the complete watermark. A call is attributed to its server only
+// when the server's span arrives, so it also waits for the servers that lag.
+func (m *Monitor) closeWindows(g *group) {
+	until := g.marks.Complete
+	if until < g.closed+step {
+		return
 	}
-	return g.Ahead
+
+	for key := range g.series {
+		if key.Name != derive.EdgeRate {
+			continue
+		}
+		if server := m.serverMarks(g, key); g.marks.Complete-server.Slowest <= maxLateness {
+			until = min(until, server.Slowest)
+		}
+	}
+
+	g.closed = max(g.closed, until-until%step)
+}
+
+// serverMarks returns the watermarks of the server of an edge. They are zero if it sends no spans.
+func (m *Monitor) serverMarks(g *group, edge derive.Key) watermark.Marks {
+	return m.current.Services[watermark.Key{Tenant: g.Tenant, Signal: g.Signal, Service: edge.Service}]
 }
 
 // addLate records data for a window behind the complete watermark.

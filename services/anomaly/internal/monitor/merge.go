@@ -6,7 +6,6 @@ import (
 	"time"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/track"
 )
 
 const (
@@ -15,6 +14,8 @@ const (
 	// maxIgnoredPoints is the number of merged points that a baseline may lack without being rebuilt.
 	// It keeps the eviction of rare templates cheap.
 	maxIgnoredPoints = 8
+	// minSettledPoints is the number of points from which a baseline may lack them.
+	minSettledPoints = 120
 	// mergeSnapshotDelay is how soon the snapshot is replaced after a baseline was rebuilt.
 	mergeSnapshotDelay = int64(30 * time.Second)
 )
@@ -44,7 +45,8 @@ func (m *Monitor) applyMerges() {
 		}
 
 		for _, s := range slices.Collect(maps.Values(g.series)) {
-			if merges[s.key.Template] != "" {
+			// An earlier merge may have removed the series as its target.
+			if merges[s.key.Template] != "" && g.series[s.key] == s {
 				m.mergeSeries(g, s, finalTemplate(merges, s.key.Template))
 			}
 		}
@@ -60,31 +62,34 @@ func finalTemplate(merges map[string]string, template string) string {
 	return template
 }
 
-// mergeSeries removes s and its revisable anomalies, and marks the affected windows to be read again.
+// mergeSeries removes s. Unless s is negligible, the baseline of the template that replaces it is
+// learned again from the stored windows, as after a restart.
 func (m *Monitor) mergeSeries(g *group, s *derivedSeries, template string) {
-	m.removeDerived(g, s)
-
-	for start := range s.published {
-		m.opts.Anomalies.Stage(g.Tenant, s.anomalyID(start), nil)
-	}
-
-	g.storedBefore = max(0, g.Complete-maxLateness)
 	key := s.key
 	key.Template = template
 	target := g.series[key]
-	points := s.points.AppendAfter(nil, 0)
-	if s.Final() == 0 && (target == nil || len(points)-len(points.After(target.Final())) <= maxIgnoredPoints) {
-		for _, p := range points.After(g.Complete - rebuildHistory) {
-			g.Windows.Add(p.At)
-		}
-		return
-	}
-	if target != nil {
-		target.Release()
-		target.points = track.Buffer{}
-		target.Track = track.New(m.derivedConfig(g, key), &target.points)
-	}
-	g.Windows.Invalidate()
 
-	m.snapshotted = min(m.snapshotted, m.now()-snapshotInterval+mergeSnapshotDelay)
+	s.EndAnomaly()
+	m.removeDerived(g, s)
+
+	from := s.First()
+	if target != nil {
+		if s.judged <= maxIgnoredPoints && target.judged >= minSettledPoints {
+			return
+		}
+
+		from = min(from, target.First())
+		m.removeDerived(g, target)
+
+		for _, open := range target.Anomalies() {
+			m.restored[anomalyKey{g.Tenant, target.anomalyID(open.Start)}] = target.message(open)
+		}
+	}
+
+	g.Windows.Reread(from)
+	g.storedBefore = g.Evaluated + 1
+	g.evaluatedAt = 0
+	if s.judged > maxIgnoredPoints {
+		m.snapshotted = min(m.snapshotted, m.now()-snapshotInterval+mergeSnapshotDelay)
+	}
 }

@@ -34,7 +34,7 @@ func kindOf(name string, a detect.Anomaly) anomalyv1.AnomalyKind {
 	return kinds[a.Pattern]
 }
 
-func (s *series) message(a track.Anomaly) *anomalyv1.Anomaly {
+func (s *series) message(a *track.Anomaly) *anomalyv1.Anomaly {
 	key, _ := s.origin.identify()
 	d := s.origin.Describe()
 	out := &anomalyv1.Anomaly{

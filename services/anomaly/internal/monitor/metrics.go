@@ -21,6 +21,9 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
 )
 
+// maxAhead is how far a point may be ahead of the wall clock and still be judged on arrival.
+const maxAhead = int64(time.Minute)
+
 // StageMetrics evaluates the points that a batch added to the metric store. Call it after each write,
 // in the order of the writes. Evaluate and Save store the changed anomalies.
 func (m *Monitor) StageMetrics(tenant string, written *metricstore.Written, received time.Time) {
@@ -62,10 +65,10 @@ func (m *Monitor) evaluateAdmitted(now int64) {
 		if i+1 < len(m.admitted) && m.admitted[i+1].stream == st {
 			continue
 		}
-		if m.unread[st] != 0 {
+		if m.unread[st] {
 			m.readBack(st, now)
 		} else if len(samples) > 0 {
-			m.evaluateSamples(st, samples, samples[0].Time*millisecond-1, samples[0].Time, now)
+			m.evaluateSamples(st, samples, now)
 		}
 		m.publishStream(st)
 		m.pack(st)
@@ -75,7 +78,7 @@ func (m *Monitor) evaluateAdmitted(now int64) {
 }
 
 // admitPoint returns the stream of a point, or nil if the point is ignored. It marks the stream as
-// unread if the point is late or if its sample is not based on the previous point.
+// unread if the sample of the point is not based on the last judged point.
 func (m *Monitor) admitPoint(tenant string, p *metricstore.WrittenPoint, now int64) *stream {
 	st, reason := m.streamOf(tenant, p.Stream)
 	switch {
@@ -84,15 +87,15 @@ func (m *Monitor) admitPoint(tenant string, p *metricstore.WrittenPoint, now int
 		st.extend(p.Time, now)
 
 		reason = reasonNotFinite
-	case m.isFinal(st, p.Time):
+	case m.isLate(st, p.Time):
 		reason = reasonLate
 	}
 	if reason != "" {
 		m.countUnevaluated(tenant, metrics, reason, 1)
 		return nil
 	}
-	if !p.Follows(st.lastFinite) {
-		m.markUnread(st, p.Time)
+	if !p.Follows(st.lastFinite) || st.hasHeldPoint {
+		m.unread[st] = true
 	}
 	st.adopt(p.Stream)
 	st.extend(p.Time, now)
@@ -100,15 +103,15 @@ func (m *Monitor) admitPoint(tenant string, p *metricstore.WrittenPoint, now int
 	return st
 }
 
-// isFinal reports whether the points of st up to a time in Unix milliseconds can no longer change.
-func (m *Monitor) isFinal(st *stream, at int64) bool {
+// isLate reports whether st has been judged up to a time in Unix milliseconds.
+func (m *Monitor) isLate(st *stream, at int64) bool {
 	if at > st.lastFinite {
 		return false
 	}
 	if m.unpack(st) {
 		defer m.keepPacked(st)
 	}
-	return at*millisecond <= st.series[0].Final()
+	return at*millisecond <= st.series[0].Last()
 }
 
 func (m *Monitor) reportProgress(tenant string, points []metricstore.WrittenPoint, received time.Time) {
@@ -127,25 +130,29 @@ func (m *Monitor) reportProgress(tenant string, points []metricstore.WrittenPoin
 	m.metricProgress.Release(batch)
 }
 
-// markUnread records that the samples of st must be read from a time in Unix milliseconds on.
-func (m *Monitor) markUnread(st *stream, from int64) {
-	if earlier := m.unread[st]; earlier == 0 || from < earlier {
-		m.unread[st] = from
-	}
-}
-
-// readBack evaluates an unread stream from the store. After a failure, the stream stays unread. It
-// leaves the stream unpacked.
+// readBack judges the stored points that follow the last judged point of an unread stream. After a
+// failure, the stream stays unread and Evaluate reports the error. It leaves the stream unpacked.
 func (m *Monitor) readBack(st *stream, now int64) {
-	from := m.unread[st]
-	delete(m.unread, st)
 	m.unpack(st)
-	final := st.series[0].Final()
-	if samples, ok := m.readSamples(st, final); ok {
-		m.evaluateSamples(st, samples, final, from, now)
-	} else {
-		m.markUnread(st, from)
+	last := st.series[0].Last() / millisecond
+
+	// The last judged point is the base of the next sample.
+	points, err := m.readPoints(st, last-1, math.MaxInt64)
+	if err != nil {
+		m.readErr = err
+		return
 	}
+	delete(m.unread, st)
+
+	for _, p := range points {
+		st.Last = max(st.Last, p.Time)
+		if p.IsFinite() {
+			st.lastFinite = max(st.lastFinite, p.Time)
+		}
+	}
+
+	samples := slices.DeleteFunc(st.Samples(points), func(s metricstore.Sample) bool { return s.Time <= last })
+	m.evaluateSamples(st, samples, now)
 }
 
 // readAllBack evaluates all unread streams in creation order, and returns the last error of a read.
@@ -165,25 +172,44 @@ func (m *Monitor) readAllBack(now int64) error {
 	return err
 }
 
-// evaluateSamples updates the series of st. samples holds all samples after a time. Those from
-// changedMillis on are new or changed. It leaves the stream unpacked.
-func (m *Monitor) evaluateSamples(st *stream, samples []metricstore.Sample, after, changedMillis, now int64) {
-	g, from := st.group, changedMillis*millisecond
+// evaluateSamples judges samples that follow the last judged sample. It leaves the stream unpacked.
+func (m *Monitor) evaluateSamples(st *stream, samples []metricstore.Sample, now int64) {
+	g := st.group
 	g.updatedAt = now
 	m.unpack(st)
+	samples = st.holdFuturePoint(samples, now)
 
 	for i := range st.series {
 		s := &st.series[i]
 		m.points = s.AppendPoints(m.points[:0], samples)
-		changed := m.points.After(from - 1)
 		if i == 0 {
-			st.observe(changed, now)
+			st.observe(m.points, now)
 		}
 		if s.Measure != otlpseries.P90 { // redundant with the mean
-			m.joint.Add(g.Tenant, st.resourceID, jointSeries{s.Series}, changed, now)
+			m.joint.Add(g.Tenant, st.resourceID, jointSeries{s.Series}, m.points, now)
 		}
-		s.evaluate(m.points, after, from)
+		s.judge(m.points)
 	}
+}
+
+// holdFuturePoint removes the last sample if it alone is ahead of the wall clock, because one wrong
+// timestamp would make the following points late. The next point decides whether the clock is ahead.
+func (st *stream) holdFuturePoint(samples []metricstore.Sample, now int64) []metricstore.Sample {
+	n := len(samples)
+	if n == 0 {
+		return samples
+	}
+
+	previous := st.series[0].Last()
+	if n > 1 {
+		previous = samples[n-2].Time * millisecond
+	}
+
+	st.hasHeldPoint = samples[n-1].Time*millisecond > now+maxAhead && previous <= now
+	if st.hasHeldPoint {
+		return samples[:n-1]
+	}
+	return samples
 }
 
 // observe records the times of points for the detection of absences.
@@ -198,7 +224,7 @@ func (st *stream) observe(points []detect.Point, now int64) {
 	}
 }
 
-// publishStream does nothing for a packed stream, which has no revisable anomalies.
+// publishStream does nothing for a packed stream, which has no anomalies.
 func (m *Monitor) publishStream(st *stream) {
 	for i := range st.series {
 		m.publish(st.group, &st.series[i].series)
@@ -209,7 +235,7 @@ func (m *Monitor) publishStream(st *stream) {
 // follow LoadBaselines.
 func (m *Monitor) CatchUp(ctx context.Context) error {
 	now := m.now()
-	m.adoptStoredAnomalies()
+	m.publishRestoredStreams()
 	logs, latest := m.opts.Store.Updates()
 	after := max(int64(m.revision), int64(latest)-rebuildHistory/int64(time.Microsecond))
 	for name, sources := range logs {
@@ -235,23 +261,21 @@ func (m *Monitor) CatchUp(ctx context.Context) error {
 	return err
 }
 
-// adoptStoredAnomalies marks the anomalies of the restored streams as published. Those that had
-// ended are not stored again. Later ones are, because a crash may have preceded their write.
-func (m *Monitor) adoptStoredAnomalies() {
+// publishRestoredStreams stages the open anomalies of the restored streams, so that they continue.
+func (m *Monitor) publishRestoredStreams() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	for _, g := range m.groups {
-		if len(g.streams) == 0 {
+		if g.Signal != metrics {
 			continue
 		}
 
-		g.storedBefore = math.MaxInt64
+		// OTLP metrics are judged ahead of the checkpoint, so a crash may have preceded any write.
+		g.storedBefore = 0
 		for st := range g.allStreams {
 			m.publishStream(st)
 		}
-
-		g.storedBefore = 0
 	}
 }
 
@@ -279,7 +303,7 @@ func (m *Monitor) markUpdated(tenant string, refs []*metricstore.StreamRef, afte
 
 	for _, ref := range refs {
 		if st, _ := m.streamOf(tenant, ref); st != nil {
-			m.markUnread(st, max(after, st.lastFinite)+1)
+			m.unread[st] = true
 			st.extend(after+1, now)
 		}
 	}
@@ -288,7 +312,7 @@ func (m *Monitor) markUpdated(tenant string, refs []*metricstore.StreamRef, afte
 // applyTimeouts ends the anomalies of the OTLP metrics of g whose points have stopped.
 func (m *Monitor) applyTimeouts(g *group) {
 	for s := range g.anomalous {
-		m.advance(g, s, g.marks.Lead)
+		s.Advance(g.closed)
 		m.publish(g, s)
 	}
 }

@@ -1,13 +1,14 @@
 // Package monitor evaluates series in event time and publishes their anomalies.
 //
-// Series are grouped by tenant, signal and service, and each group has its own watermarks. Series
-// derived from spans and logs are read from the metric store up to the lead watermark, and read again
-// when late data changes a window. OTLP metrics are evaluated as they are written, and read only for
-// late points and after a restart. Results that missing data could explain, namely drops in rate and
-// the ends of anomalies, wait for the complete watermark.
+// Each point is judged once. A late point is stored and counted, but changes no anomaly.
 //
-// An OTLP stream without revisable anomalies is packed into bytes between its points. Checkpoints, most
-// seasonal bins and the detectors of idle streams are in a scratch file.
+// Series are grouped by tenant, signal and service, and each group has its own watermarks. A window of
+// the series derived from spans and logs is read from the metric store when the complete watermark has
+// passed it. OTLP metrics are evaluated as they are written. After a restart, the points that follow
+// the snapshot of the baselines are read from the metric store.
+//
+// An OTLP stream without anomalies is packed into bytes between its points. Most seasonal bins and the
+// detectors of idle streams are in a scratch file.
 //
 // Integer times are in Unix nanoseconds unless stated otherwise.
 package monitor
@@ -84,8 +85,8 @@ type Monitor struct {
 	checkpointBytes int        // size of the last checkpoint
 	compressor      *s2.Writer
 
-	// mu guards the fields below and all groups. The only I/O under it is readSamples and that of the
-	// scratch file.
+	// mu guards the fields below and all groups. The only I/O under it is to the scratch file, and
+	// reads of the points of one stream or one chart.
 	mu          sync.Mutex
 	groups      map[watermark.Key]*group
 	groupPools  map[handoffv1.Signal]*fairshare.Pool
@@ -96,7 +97,7 @@ type Monitor struct {
 	current     watermark.Watermarks
 	tenants     map[string]int64                  // published watermarks
 	unevaluated map[ledgerKey]map[string]uint64   // points by reason
-	restored    map[anomalyKey]*anomalyv1.Anomaly // open before the restart and not yet reproduced
+	restored    map[anomalyKey]*anomalyv1.Anomaly // open before a restart or a merge, and not yet reproduced
 	merges      map[string]map[string]string      // pending, by tenant and merged template
 	logPosition []byte
 	decoder     increments.Decoder // reused by StageIncrements
@@ -106,9 +107,9 @@ type Monitor struct {
 	streamConfigs  [detect.Untyped + 1]*track.Config // by kind
 	revision       uint64                            // of the last write of OTLP metrics that was evaluated
 	admitted       []admittedPoint                   // reused by StageMetrics
-	unread         map[*stream]int64                 // see markUnread
-	readErr        error                             // see readSamples
-	points         track.Points                      // reused by evaluateSamples
+	unread         map[*stream]bool                  // streams with stored points that must be read; see readBack
+	readErr        error                             // see readBack
+	points         []detect.Point                    // reused by evaluateSamples
 
 	// Reused by pack and unpack.
 	spareSeries               [][]streamSeries
@@ -129,7 +130,7 @@ func New(opts Options) (*Monitor, error) {
 		groupPools:  map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n), metrics: fairshare.New(n)},
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
-		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]int64{},
+		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]bool{},
 	}
 	m.workspace = track.NewWorkspace(opts.Anomalies.Scratch())
 	m.compressor = newCheckpointCompressor()
@@ -243,7 +244,7 @@ func (m *Monitor) Stats() Stats {
 		}
 
 		for s := range g.anomalous {
-			if s.hasOpenAnomaly() {
+			if s.HasOpenAnomaly() {
 				out.OpenAnomalies++
 			}
 		}

@@ -25,14 +25,12 @@ func (m *Monitor) unpack(st *stream) bool {
 	for i := range st.series {
 		s := &st.series[i]
 		s.Series = otlpseries.Series{Stream: st.StreamRef, Measure: first + otlpseries.Measure(i)}
-		s.series = series{Track: track.New(m.streamConfig(s.Series.Kind()), s), origin: s}
+		s.series = series{Track: track.New(m.streamConfig(s.Series.Kind())), origin: s}
 		s.monitor = m
 		s.owner = st
 		if len(r.Buf) > 0 {
 			s.Unpack(r.Bytes())
 		}
-
-		s.storedUntil = s.Last()
 	}
 	return true
 }
@@ -61,7 +59,7 @@ func (m *Monitor) keepPacked(st *stream) {
 	st.series = nil
 }
 
-// pack replaces st.series with their packed form, unless they have revisable anomalies. While the memory
+// pack replaces st.series with their packed form, unless they have anomalies. While the memory
 // limit is too small, it moves their detectors out of memory, at the cost of a read and a write per point.
 func (m *Monitor) pack(st *stream) {
 	if m.opts.Memory.IsTooSmall() {
@@ -75,6 +73,9 @@ func (m *Monitor) pack(st *stream) {
 // evict is like pack for a stream that has no new points. It moves the detectors out of memory.
 func (m *Monitor) evict(st *stream) {
 	m.unpack(st)
+	for i := range st.series {
+		m.finish(st.group, &st.series[i].series)
+	}
 
 	retention := m.retention(st)
 	if m.packWith(st, (*track.Track).AppendEvicted) {
@@ -90,7 +91,7 @@ func (m *Monitor) packWith(st *stream, appendTrack func(*track.Track, []byte) []
 
 	st.evictedRetention = 0
 	for i := range st.series {
-		if s := &st.series[i]; s.published != nil || !s.CanPack() {
+		if !st.series[i].CanPack() {
 			m.setPacked(st, nil)
 			return false
 		}

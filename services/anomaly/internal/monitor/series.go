@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/id"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
@@ -16,8 +17,7 @@ import (
 // series is the state that derivedSeries and streamSeries have in common.
 type series struct {
 	track.Track
-	origin    origin
-	published map[int64]track.Anomaly // revisable anomalies as stored, by start
+	origin origin
 }
 
 // origin describes a series on demand, so that healthy series hold no labels.
@@ -25,6 +25,8 @@ type origin interface {
 	// identify returns the key of a derived series, or the name, service and stream ID of a metric.
 	identify() (key derive.Key, stream uint64)
 	Describe() joint.Description
+	// history implements track.History. It returns nil if the store cannot be read.
+	history(after, until int64) []detect.Point
 }
 
 func (s *series) anomalyID(start int64) string {
@@ -32,20 +34,13 @@ func (s *series) anomalyID(start int64) string {
 	return id.New(time.Unix(0, start), uint32(xxhash.Sum64String(fmt.Sprintf("%q%d", key, stream))))
 }
 
-func (s *series) hasOpenAnomaly() bool {
-	for _, a := range s.published {
-		if a.End == 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // derivedSeries is a series computed from spans or logs.
 type derivedSeries struct {
 	series
 	key       derive.Key
-	points    track.Buffer
+	monitor   *Monitor
+	group     *group
+	judged    int   // number of points
 	updatedAt int64 // wall clock time of the last point
 }
 

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
@@ -31,10 +32,11 @@ type (
 		Derived, Streams int
 	}
 	savedDerived struct {
-		Key    derive.Key
-		Points track.Points // in place of Buffer in older snapshots
-		Buffer track.Buffer
-		Track  track.Snapshot
+		Key   derive.Key
+		Track track.Snapshot
+		// Older snapshots have the points that follow Track in one of these fields.
+		Points []detect.Point
+		Buffer legacyBuffer
 	}
 	savedStream struct {
 		Ref                     []byte
@@ -101,8 +103,8 @@ func (w *snapshotWriter) writeGroup(g *group) error {
 	var saved savedDerived
 	err = w.write(len(derived), func(i int) any {
 		saved.Key = derived[i].key
-		saved.Buffer = derived[i].points
-		derived[i].SaveCheckpoint(&saved.Track)
+		w.m.stageCharts(g, &derived[i].series)
+		derived[i].Save(&saved.Track)
 		return &saved
 	})
 	if err != nil {
@@ -134,9 +136,8 @@ func (w *snapshotWriter) writeStreams(streams []*stream) error {
 
 		for j := range st.series {
 			s := &st.series[j]
-			if s.SaveHead(&saved.Tracks[j]); s.hasOpenAnomaly() {
-				w.m.storeCharts(st.group, &s.series)
-			}
+			w.m.stageCharts(st.group, &s.series)
+			s.Save(&saved.Tracks[j])
 		}
 		return &saved
 	})
@@ -177,7 +178,7 @@ func (m *Monitor) loadDerived(decoder *gob.Decoder, from savedGroup) error {
 	// After a crash during a fast replay, a snapshot can end before the windows that are read again.
 	// The time in between would look like an outage.
 	g := m.groups[from.Key]
-	usable := g != nil && from.Evaluated >= g.Complete-rebuildHistory
+	usable := g != nil && from.Evaluated >= g.Evaluated-rebuildHistory
 	for range from.Derived {
 		var saved savedDerived
 		if err := decoder.Decode(&saved); err != nil {
@@ -191,9 +192,9 @@ func (m *Monitor) loadDerived(decoder *gob.Decoder, from savedGroup) error {
 				return err
 			}
 
-			s.points = saved.Buffer
-			if len(saved.Points) > 0 {
-				s.points.Replace(&s.Track, 0, saved.Points[len(saved.Points)-1].At, saved.Points)
+			s.judged = int((s.Last() - s.First()) / step)
+			for _, p := range append(saved.Points, saved.Buffer.points()...) {
+				s.Add(p)
 			}
 		}
 	}
@@ -237,12 +238,9 @@ func (m *Monitor) restoreStream(tenant string, ref *metricstore.StreamRef, saved
 	st.Last = saved.Last
 	st.lastFinite = saved.LastFinite
 	for i, snapshot := range saved.Tracks {
-		s := &st.series[i]
-		if err := s.Restore(snapshot); err != nil {
+		if err := st.series[i].Restore(snapshot); err != nil {
 			return err
 		}
-
-		s.storedUntil = s.Last()
 	}
 	return nil
 }

@@ -25,10 +25,6 @@ import (
 const (
 	// maxPeers is the number of other instances that are considered for a new baseline.
 	maxPeers = 16
-	// streamCheckpointPoints is large so that a series rarely holds more than one checkpoint.
-	streamCheckpointPoints = 512
-	// maxStreamPoints covers eventtime.MaxLateness at one point per second.
-	maxStreamPoints = 600
 	// maxNameBytes leaves room for a suffix within the 256 bytes of a series name.
 	maxNameBytes = 256 - len(".rate")
 )
@@ -44,6 +40,8 @@ type stream struct {
 	resourceID, peerID uint64
 	lastFinite         int64 // time of the newest finite point, in Unix milliseconds
 	updatedAt          int64 // wall clock time of the last point
+	// hasHeldPoint is set while the newest point waits for the next; see holdFuturePoint.
+	hasHeldPoint bool
 	// evictedRetention is the result of Monitor.retention while the stream is evicted, and otherwise 0.
 	evictedRetention time.Duration
 }
@@ -57,27 +55,16 @@ func (st *stream) extend(at, now int64) {
 	st.updatedAt = now
 }
 
-// readSamples returns the stored samples from a time on, which must be 0 or that of a sample. After a
-// failure it returns false, and Evaluate reports the error and evaluates the stream again.
-func (m *Monitor) readSamples(st *stream, from int64) ([]metricstore.Sample, bool) {
+// readPoints returns the stored points in (after, until], which are in Unix milliseconds.
+func (m *Monitor) readPoints(st *stream, after, until int64) ([]metricstore.Point, error) {
 	ctx, cancel := context.WithTimeout(tenant.NewContext(context.Background(), st.group.Tenant), readTimeout)
 	defer cancel()
 
-	start := max(from/millisecond, st.First)
-	points, err := m.opts.Store.ReadPoints(ctx, st.StreamRef, start-1, math.MaxInt64)
+	points, err := m.opts.Store.ReadPoints(ctx, st.StreamRef, max(after, st.First-1), until)
 	if err != nil {
-		m.readErr = fmt.Errorf("read metric %q of tenant %q: %w", st.Name, st.group.Tenant, err)
-		m.markUnread(st, start)
-		return nil, false
+		return nil, fmt.Errorf("read metric %q of tenant %q: %w", st.Name, st.group.Tenant, err)
 	}
-
-	for _, p := range points {
-		st.Last = max(st.Last, p.Time)
-		if p.IsFinite() {
-			st.lastFinite = max(st.lastFinite, p.Time)
-		}
-	}
-	return st.Samples(points), true
+	return points, nil
 }
 
 // streamSeries is a series of an OTLP metric.
@@ -86,41 +73,34 @@ type streamSeries struct {
 	otlpseries.Series
 	monitor *Monitor
 	owner   *stream
-	// fresh holds all points after the time storedUntil. It is empty except during evaluate.
-	fresh       track.Points
-	storedUntil int64
 }
 
-// evaluate advances s over points, which are all that follow the time after. Those from the time from
-// on have changed.
-func (s *streamSeries) evaluate(points track.Points, after, from int64) {
+// judge adds points that follow the last one. It modifies them.
+func (s *streamSeries) judge(points []detect.Point) {
 	if len(points) == 0 {
 		return
 	}
+
 	s.removeJitter(points)
 	if s.Last() == 0 {
 		s.seed(points[0])
 	}
 
-	newest := points[len(points)-1].At
-	s.fresh = points
-	s.storedUntil = min(s.storedUntil, after)
-	s.Changed(from)
-	s.monitor.advance(s.owner.group, &s.series, newest)
-	s.fresh = nil
-	s.storedUntil = newest
+	for _, p := range points {
+		s.Add(p)
+	}
 }
 
-// AppendAfter implements track.Source. It reads the store only for points that were evaluated earlier.
-func (s *streamSeries) AppendAfter(dst track.Points, at int64) track.Points {
-	if at >= s.storedUntil {
-		return append(dst, s.fresh.After(at)...)
+// history implements origin.
+func (s *streamSeries) history(after, until int64) []detect.Point {
+	stored, err := s.monitor.readPoints(s.owner, after/millisecond, until/millisecond-1)
+	if err != nil {
+		return nil
 	}
 
-	samples, _ := s.monitor.readSamples(s.owner, at) // a failed read is repeated
-	points := track.Points(s.AppendPoints(nil, samples))
+	points := s.AppendPoints(nil, s.owner.Samples(stored))
 	s.removeJitter(points)
-	return append(dst, points.After(at)...)
+	return points
 }
 
 // removeJitter removes the noise of the export timer and of rounding from rates. The detector needs
@@ -238,8 +218,6 @@ func (m *Monitor) streamConfig(kind detect.Kind) *track.Config {
 	cfg := m.streamConfigs[kind]
 	if cfg == nil {
 		cfg = m.trackConfig(kind)
-		cfg.MaxPoints = maxStreamPoints
-		cfg.CheckpointPoints = streamCheckpointPoints
 		m.streamConfigs[kind] = cfg
 	}
 	return cfg

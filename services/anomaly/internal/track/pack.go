@@ -2,6 +2,8 @@ package track
 
 import (
 	"encoding/binary"
+	"math"
+	"math/bits"
 	"time"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
@@ -16,116 +18,96 @@ const (
 	maxSpareDetectors = 64
 )
 
-// CanPack reports whether t is up to date, has no revisable anomalies, and has stored its checkpoints.
-func (t *Track) CanPack() bool {
-	for i := range t.pending {
-		if t.pending[i].unstored != nil {
-			return false
-		}
-	}
-
-	isQuiet := len(t.head.Anomalies) == 0 && len(t.zeroSince) == 0
-	return isQuiet && !t.stale && t.checkpoint.unstored == nil
-}
+// CanPack reports whether t has no anomalies.
+func (t *Track) CanPack() bool { return len(t.state.Anomalies) == 0 }
 
 // AppendPacked appends the argument of Unpack to b. It requires CanPack. The result has 500 to 750
-// bytes and refers to records in the storage, so it is valid until t or an unpacked copy changes.
+// bytes and refers to a record in the storage, so it is valid until t or an unpacked copy changes.
 func (t *Track) AppendPacked(b []byte) []byte {
-	if d := t.head.detector; d != nil && d.CanTrim() && t.storeHead() {
-		t.head.trimmedUntil = d.LastAt() + trimPeriod
-		d.Trim(t.head.trimmedUntil)
+	if d := t.detector; d != nil && d.CanTrim() && t.storeDetector() {
+		t.trimmedUntil = d.LastAt() + trimPeriod
+		d.Trim(t.trimmedUntil)
 	}
 
 	b = t.appendPositions(b)
-	if t.head.detector != nil {
-		b, _ = t.head.detector.AppendBinary(b) // never fails
+	if t.detector != nil {
+		b, _ = t.detector.AppendBinary(b) // never fails
 	}
 	return b
 }
 
-// AppendEvicted is like AppendPacked, but moves the detector to the storage. The result has about 50
+// AppendEvicted is like AppendPacked, but moves the detector to the storage. The result has about 25
 // bytes, and Unpack must read the storage.
 func (t *Track) AppendEvicted(b []byte) []byte {
-	if t.head.detector == nil || !t.storeHead() {
+	if t.detector == nil || !t.storeDetector() {
 		return t.AppendPacked(b)
 	}
 	return t.appendPositions(b)
 }
 
-// storeHead replaces the record in headSlot and reports whether it succeeded.
-func (t *Track) storeHead() bool {
-	t.untrim(&t.head)
+// storeDetector replaces the record in the slot and reports whether it succeeded.
+func (t *Track) storeDetector() bool {
+	t.untrim()
 
 	w := t.cfg.Workspace
-	slot := w.put(t.head.detector)
+	slot := w.put(t.detector)
 	if slot == 0 {
 		return false
 	}
 
-	w.free(&t.headSlot)
-	t.headSlot = slot
+	w.free(&t.slot)
+	t.slot = slot
 	return true
 }
 
-// untrim restores all bins of the seasonal profiles of s.
-func (t *Track) untrim(s *state) {
-	if s.trimmedUntil == 0 {
+// untrim restores all bins of the seasonal profiles.
+func (t *Track) untrim() {
+	if t.trimmedUntil == 0 {
 		return
 	}
 
-	original, _ := t.cfg.decode(t.cfg.Workspace.get(t.headSlot), t.cfg.takeSpare())
-	s.detector.Untrim(original)
-	s.trimmedUntil = 0
+	original := t.cfg.decode(t.cfg.Workspace.get(t.slot), t.cfg.takeSpare())
+	t.detector.Untrim(original)
+	t.trimmedUntil = 0
 	t.cfg.addSpare(original)
 }
 
-// appendPositions appends everything but the detector of the head.
+// appendPositions appends everything but the detector.
 func (t *Track) appendPositions(b []byte) []byte {
-	b = t.head.appendTimes(b, 0)
-	b = binary.AppendVarint(b, t.watermark-t.head.At)
-	b = binary.AppendUvarint(b, uint64(t.revisable))
-	b = binary.AppendUvarint(b, uint64(t.headSlot))
-	b = binary.AppendVarint(b, t.head.trimmedUntil)
-
-	b = t.checkpoint.appendPacked(b, t.head.First)
-	b = binary.AppendUvarint(b, uint64(len(t.pending)))
-	for i := range t.pending {
-		b = t.pending[i].appendPacked(b, t.head.First)
-	}
-	return b
+	s := &t.state
+	b = binary.AppendVarint(b, s.First)
+	b = binary.AppendVarint(b, s.Last-s.First)
+	b = binary.AppendVarint(b, s.At-s.Last)
+	b = binary.AppendUvarint(b, bits.ReverseBytes64(math.Float64bits(s.Exposure))) // short for zero and small integers
+	b = binary.AppendUvarint(b, uint64(t.slot))
+	return binary.AppendVarint(b, t.trimmedUntil)
 }
 
 // Unpack sets the state of a new Track to the result of AppendPacked or AppendEvicted, which it does
-// not retain. The Config must be that of the packed Track.
+// not retain. It requires the Config of the packed Track.
 func (t *Track) Unpack(packed []byte) {
 	r := codec.Reader{Buf: packed}
-	t.head.readTimes(&r, 0)
-	t.watermark = t.head.At + r.Varint()
-	t.revisable = int(r.Uvarint())
-	t.headSlot = uint32(r.Uvarint())
-	t.head.trimmedUntil = r.Varint()
-
-	t.checkpoint.readPacked(&r, t.head.First)
-
-	for range r.Uvarint() {
-		var c checkpoint
-		c.readPacked(&r, t.head.First)
-		t.pending = append(t.pending, c)
-	}
+	s := &t.state
+	s.First = r.Varint()
+	s.Last = s.First + r.Varint()
+	s.At = s.Last + r.Varint()
+	s.Exposure = math.Float64frombits(bits.ReverseBytes64(r.Uvarint()))
+	t.slot = uint32(r.Uvarint())
+	t.trimmedUntil = r.Varint()
 
 	switch {
 	case len(r.Buf) > 0:
-		t.head.detector, _ = t.cfg.decode(r.Buf, t.cfg.takeSpare())
-	case t.headSlot != 0:
-		t.head.detector, _ = t.cfg.decode(t.cfg.Workspace.get(t.headSlot), t.cfg.takeSpare())
+		t.detector = t.cfg.decode(r.Buf, t.cfg.takeSpare())
+	case t.slot != 0:
+		t.detector = t.cfg.decode(t.cfg.Workspace.get(t.slot), t.cfg.takeSpare())
 	}
 }
 
 // Recycle lets Unpack reuse the memory of t, which must not be used afterward.
 func (t *Track) Recycle() {
-	if t.head.detector != nil {
-		t.cfg.addSpare(t.head.detector)
-		t.head.detector = nil
+	if t.detector != nil {
+		t.cfg.addSpare(t.detector)
+		t.detector = nil
 	}
 }
 
@@ -145,39 +127,4 @@ func (cfg *Config) takeSpare() *detect.Series {
 	d := cfg.spare[n-1]
 	cfg.spare = cfg.spare[:n-1]
 	return d
-}
-
-func (c *checkpoint) appendPacked(b []byte, base int64) []byte {
-	b = binary.AppendUvarint(b, uint64(c.slot))
-	if c.slot == 0 {
-		return b
-	}
-
-	b = c.appendTimes(b, base)
-	return binary.AppendUvarint(b, uint64(c.pointsAfterDeadline))
-}
-
-func (c *checkpoint) readPacked(r *codec.Reader, base int64) {
-	c.slot = uint32(r.Uvarint())
-	if c.slot == 0 {
-		return
-	}
-
-	c.readTimes(r, base)
-	c.pointsAfterDeadline = int(r.Uvarint())
-}
-
-// appendTimes appends s without its anomalies. base is a time that First is often equal to.
-func (s *summary) appendTimes(b []byte, base int64) []byte {
-	b = binary.AppendVarint(b, s.First-base)
-	b = binary.AppendVarint(b, s.Last-s.First)
-	b = binary.AppendVarint(b, s.At-s.Last)
-	return appendFloat(b, s.Exposure)
-}
-
-func (s *summary) readTimes(r *codec.Reader, base int64) {
-	s.First = base + r.Varint()
-	s.Last = s.First + r.Varint()
-	s.At = s.Last + r.Varint()
-	s.Exposure = readFloat(r)
 }

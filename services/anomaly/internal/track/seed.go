@@ -26,23 +26,20 @@ func (t *Track) Seed(first detect.Point, peers []*Track) {
 		}
 	}
 
-	seeded := state{summary: summary{First: first.At}, detector: t.cfg.newDetector()}
-	closest.untrim(&closest.head)
-	seeded.detector.Seed(closest.head.detector)
-
-	t.cfg.Workspace.free(&t.checkpoint.slot)
-	t.checkpoint = t.newCheckpoint(&seeded)
-	t.stale = true
+	closest.untrim()
+	t.state.First = first.At
+	t.detector = t.cfg.newDetector()
+	t.detector.Seed(closest.detector)
 }
 
 func (t *Track) level() float64 {
-	expected, _ := t.head.detector.Expected()
+	expected, _ := t.detector.Expected()
 	return expected
 }
 
 // establishedAt reports whether t has a baseline that began at least nine intervals before at and was
 // last updated around that time.
 func (t *Track) establishedAt(at int64) bool {
-	overdue := t.Due() - t.Last() // three intervals
-	return t.HasBaseline() && at-t.head.First >= 3*overdue && max(at-t.Last(), t.Last()-at) <= int64(time.Hour)+overdue
+	overdue := t.overdueAfter()
+	return t.HasBaseline() && at-t.First() >= 3*overdue && max(at-t.Last(), t.Last()-at) <= int64(time.Hour)+overdue
 }

@@ -46,57 +46,33 @@ func (m *memoryStorage) existing(slot uint32) []byte {
 	return m.records[slot]
 }
 
-// sliceSource is a Source of uncompressed points.
-type sliceSource struct{ Points }
+func TestJudgedTimeIgnoresLatePoints(t *testing.T) {
+	cfg := gaugeConfig(newMemoryStorage())
+	cfg.Kind = detect.Rate
+	cfg.ZeroFill = time.Hour
+	cfg.TTL = time.Hour
+	rate := func(window int64) detect.Point {
+		return detect.Point{At: window * step, Value: float64(200 + window%7), Weight: float64(1000 + window%7*5), Exposure: 5}
+	}
 
-func (s *sliceSource) AppendAfter(dst Points, at int64) Points { return append(dst, s.After(at)...) }
+	track := New(cfg)
+	for window := int64(1); window <= 50; window++ {
+		track.Add(rate(window))
+	}
 
-func TestArrivalOrderDoesNotChangeAnomalies(t *testing.T) {
-	found := 0
-	rapid.Check(t, func(t *rapid.T) {
-		cfg := Config{
-			CheckpointPoints: 16, MaxPoints: 1000, Kind: detect.Rate, ResolveTimeout: time.Minute, TTL: 4 * time.Minute,
-			ZeroFill: rapid.SampledFrom([]time.Duration{0, time.Minute, time.Hour}).Draw(t, "zero fill"),
-			Options:  detect.DefaultOptions(), Workspace: NewWorkspace(newMemoryStorage()),
-		}
-		var points []detect.Point
-		arrivals, at := map[int64][]detect.Point{}, 1000*step
-		for range 12 {
-			value := rapid.SampledFrom([]float64{20, 20, 200}).Draw(t, "value")
-			exposure := rapid.SampledFrom([]float64{5, 5, 0.05}).Draw(t, "exposure")
-			at += rapid.SampledFrom([]int64{0, 0, 3, 15, 60}).Draw(t, "gap") * step
-			for range 15 {
-				at += step
-				p := detect.Point{At: at, Value: value, Weight: value * exposure, Exposure: exposure}
-				arrival := at + rapid.Int64Range(-10, 100).Draw(t, "delay")*step
-				points, arrivals[arrival] = append(points, p), append(arrivals[arrival], p)
-			}
-		}
+	track.Advance(60 * step)
+	require.True(t, track.HasOpenAnomaly())
 
-		all, arrived := sliceSource{points}, Buffer{}
-		ordered, delayed, end := New(&cfg, &all), New(&cfg, &arrived), at+100*step
-		ordered.Advance(end)
-		var final []Anomaly
-		for now := 900 * step; now <= end; now += step {
-			for _, p := range arrivals[now] {
-				arrived.Replace(&delayed, p.At, p.At, []detect.Point{p})
-			}
-			delayed.Advance(now)
-			final = append(final, delayed.Compact(now, func() {})...)
-		}
-		require.Equal(t, ordered.Anomalies(), append(final, delayed.Anomalies()...))
-		require.NotZero(t, delayed.Final())
-		require.Equal(t, all.After(delayed.Final()), arrived.AppendAfter(Points{}, delayed.Final()))
-
-		found += len(final)
-	})
-	require.NotZero(t, found)
+	before := saved(&track)
+	track.Add(rate(40))
+	track.Add(rate(55))
+	require.Equal(t, before, saved(&track))
 }
 
 func gaugeConfig(storage Storage) *Config {
 	return &Config{
 		Workspace: NewWorkspace(storage), Kind: detect.Gauge, Options: detect.DefaultOptions(),
-		CheckpointPoints: 64, MaxPoints: 100, ResolveTimeout: time.Minute,
+		ResolveTimeout: time.Minute,
 	}
 }
 
@@ -106,38 +82,34 @@ func dailyPoint(n int) detect.Point {
 	return detect.Point{At: int64(n) * int64(10*time.Minute), Value: 100 + 20*math.Sin(2*math.Pi*float64(n)/144) + noise}
 }
 
-func savedHead(t *Track) (out Snapshot) {
-	t.SaveHead(&out)
+func saved(t *Track) (out Snapshot) {
+	t.Save(&out)
 	return out
 }
 
 func TestPackingDoesNotChangeATrack(t *testing.T) {
 	packs := 0
 	rapid.Check(t, func(t *rapid.T) {
-		storage, source := newMemoryStorage(), &sliceSource{}
+		storage := newMemoryStorage()
 		cfg := gaugeConfig(storage)
-		plain, packed := New(gaugeConfig(newMemoryStorage()), source), New(cfg, source)
+		plain, packed := New(gaugeConfig(newMemoryStorage())), New(cfg)
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
 		for n := 1; n <= 600; n++ {
 			p := dailyPoint(n)
-			source.Points = append(source.Points, p)
 			storage.putErr = nil
 			switch random.IntN(200) {
 			case 0:
-				source.Points[n-1].Value *= 5
-			case 1, 2:
-				revised := &source.Points[max(0, n-20)]
-				revised.Value++
-				plain.Changed(revised.At)
-				packed.Changed(revised.At)
-			case 3, 4, 5, 6:
+				p.Value *= 5
+			case 1, 2, 3, 4:
 				storage.putErr = errors.New("disk is full")
 			}
 
-			plain.Advance(p.At)
-			packed.Advance(p.At)
-			require.ElementsMatch(t, plain.Compact(p.At, func() {}), packed.Compact(p.At, func() {}))
-			require.Equal(t, plain.Final(), packed.Final())
+			plain.Add(p)
+			packed.Add(p)
+			require.ElementsMatch(t, plain.Anomalies(), packed.Anomalies())
+
+			plain.RemoveFinished()
+			packed.RemoveFinished()
 			if !packed.CanPack() {
 				continue
 			}
@@ -149,11 +121,11 @@ func TestPackingDoesNotChangeATrack(t *testing.T) {
 
 			data := pack(nil)
 			packed.Recycle()
-			packed = New(cfg, source)
+			packed = New(cfg)
 			packed.Unpack(data)
 			packs++
 		}
-		require.Equal(t, savedHead(&plain).Detector, savedHead(&packed).Detector)
+		require.Equal(t, saved(&plain).Detector, saved(&packed).Detector)
 
 		packed.Release()
 		require.Empty(t, storage.records)
@@ -162,44 +134,36 @@ func TestPackingDoesNotChangeATrack(t *testing.T) {
 }
 
 func TestPackedSizeLevelsOff(t *testing.T) {
-	source := &sliceSource{}
-	track := New(gaugeConfig(newMemoryStorage()), source)
+	track := New(gaugeConfig(newMemoryStorage()))
 	for n := 1; n <= 14*144; n++ {
-		source.Points = append(source.Points, dailyPoint(n))
+		track.Add(dailyPoint(n))
 	}
 
-	end := dailyPoint(14 * 144).At
-	track.Advance(end)
-	track.Compact(end, func() {})
+	track.RemoveEnded()
 	require.True(t, track.CanPack())
 	require.Less(t, len(track.AppendPacked(nil)), 750)
-	require.Less(t, len(track.AppendEvicted(nil)), 70)
+	require.Less(t, len(track.AppendEvicted(nil)), 40)
 }
 
-func TestUnreadableCheckpointEndsItsAnomaly(t *testing.T) {
-	storage, source := newMemoryStorage(), &sliceSource{}
+func TestUnreadableBaselineIsLearnedAgain(t *testing.T) {
+	storage := newMemoryStorage()
 	cfg := gaugeConfig(storage)
-	cfg.CheckpointPoints = 16
-	cfg.MaxPoints = 1
-
-	for n := 1; n <= 130; n++ {
-		p := dailyPoint(n)
-		if n > 120 {
-			p.Value *= 100
-		}
-
-		source.Points = append(source.Points, p)
+	track := New(cfg)
+	for n := 1; n <= 100; n++ {
+		track.Add(dailyPoint(n))
 	}
 
-	track, end := New(cfg, source), dailyPoint(130).At
-	track.Advance(end)
-	track.Compact(end, func() {})
-	require.Zero(t, track.Anomalies()[len(track.Anomalies())-1].End)
+	track.RemoveEnded()
+	evicted := track.AppendEvicted(nil)
 
 	storage.getErr = errors.New("disk error")
-	track.Invalidate()
-	track.Advance(end)
+	track = New(cfg)
+	track.Unpack(evicted)
 	require.ErrorIs(t, cfg.Workspace.TakeError(), storage.getErr)
-	require.Equal(t, track.Final(), track.Anomalies()[len(track.Anomalies())-1].End)
 	require.False(t, track.HasBaseline())
+
+	for n := 101; n <= 150; n++ {
+		track.Add(dailyPoint(n))
+	}
+	require.True(t, track.HasBaseline())
 }

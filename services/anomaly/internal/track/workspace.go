@@ -23,7 +23,6 @@ type Workspace struct {
 	storage Storage
 	err     error
 	encoded []byte
-	points  Points
 }
 
 // NewWorkspace returns a Workspace that keeps rarely used detectors in storage.
@@ -66,10 +65,10 @@ func (w *Workspace) free(slot *uint32) {
 }
 
 // decode returns a detector, in the memory of reused unless that is nil. If encoded is nil or
-// malformed, it returns an empty detector and false.
-func (cfg *Config) decode(encoded []byte, reused *detect.Series) (*detect.Series, bool) {
+// malformed, it returns an empty detector.
+func (cfg *Config) decode(encoded []byte, reused *detect.Series) *detect.Series {
 	if encoded == nil {
-		return cfg.newDetector(), false
+		return cfg.newDetector()
 	}
 	if reused == nil {
 		reused = cfg.newDetector()
@@ -77,9 +76,9 @@ func (cfg *Config) decode(encoded []byte, reused *detect.Series) (*detect.Series
 
 	if err := reused.UnmarshalBinary(encoded); err != nil {
 		cfg.Workspace.err = fmt.Errorf("read baseline: %w", err)
-		return cfg.newDetector(), false
+		return cfg.newDetector()
 	}
-	return reused, true
+	return reused
 }
 
 func (cfg *Config) newDetector() *detect.Series { return detect.New(cfg.Kind, cfg.Options) }

@@ -15,8 +15,9 @@ type Marks struct {
 	Lead int64
 	// Complete is the time up to which all replicas that are not silent have. It is at most Lead.
 	Complete int64
-	// Ahead is the position of the most advanced replica. It exceeds Lead if its clock is ahead.
-	Ahead int64
+	// Slowest is the position of the slowest replica that is not silent. Unlike Complete, it advances
+	// between the exports of a replica. It is at most Lead.
+	Slowest int64
 	// Unaligned holds the intervals around recent changes of replicas in which clock offsets distort
 	// the sum of their rates.
 	Unaligned Intervals
@@ -25,13 +26,9 @@ type Marks struct {
 	stalled []int64 // latest event time of each silent replica
 }
 
-// Delivered returns the fraction of replicas whose data up to the given time is stored. It is 0
-// after Complete.
+// Delivered returns the fraction of replicas whose data up to the given time is stored or
+// still arriving.
 func (m Marks) Delivered(at int64) float64 {
-	if at > m.Complete {
-		return 0
-	}
-
 	missing := 0
 	for _, latest := range m.stalled {
 		if latest < at {
@@ -86,22 +83,23 @@ func (s *service) marks(frontier, tenant int64) Marks {
 		}
 	}
 
-	// The watermark passes the wall clock only if all replicas are ahead.
+	// The watermark passes the wall clock only if all replicas are steadily ahead.
 	m := Marks{Lead: min(first.at, max(slowest, frontier-Grace)), Complete: complete, active: len(current)}
-	if first.Tentative {
+	if first.Tentative || !first.realTime {
 		m.Lead = min(m.Lead, frontier-Grace)
-	} else {
-		m.Ahead = first.at
+	}
+	if !first.Tentative {
 		m.Unaligned = s.unaligned(frontier)
 	}
 	if !anyLive(current, frontier) {
 		m.Lead = max(m.Lead, tenant) // the service has stopped within a recording
 	}
 	if first.silent {
-		return Marks{Lead: m.Lead, Complete: m.Lead, Ahead: m.Ahead}
+		return Marks{Lead: m.Lead, Complete: m.Lead, Slowest: m.Lead}
 	}
 
 	m.Complete = min(m.Complete, m.Lead)
+	m.Slowest = min(slowest, m.Lead)
 	for _, r := range all {
 		if r.silent && m.Complete-r.Latest <= maxStall {
 			m.stalled = append(m.stalled, r.Latest)

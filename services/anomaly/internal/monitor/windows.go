@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math/bits"
 	"slices"
-
-	"github.com/triflow/triflow/pkg/eventtime"
 )
 
 const (
@@ -19,7 +17,7 @@ const (
 type activityBlock struct {
 	Start   int64
 	Data    uint64
-	changed uint64
+	pending uint64 // not read yet
 }
 
 func (b activityBlock) first(mask uint64) int64 {
@@ -39,7 +37,7 @@ func (b activityBlock) upTo(at int64) uint64 {
 // Times are window ends in Unix nanoseconds.
 type activeWindows []activityBlock
 
-// Add marks a window as changed and reports whether that added a block.
+// Add marks a window as pending and reports whether that added a block.
 func (w *activeWindows) Add(at int64) (added bool) {
 	start := at - at%blockLength
 	i, found := slices.BinarySearchFunc(*w, start, func(b activityBlock, start int64) int { return cmp.Compare(b.Start, start) })
@@ -48,44 +46,32 @@ func (w *activeWindows) Add(at int64) (added bool) {
 	}
 
 	b, bit := &(*w)[i], uint64(1)<<((at-start)/step)
-	b.Data, b.changed = b.Data|bit, b.changed|bit
+	b.Data |= bit
+	b.pending |= bit
 	*w = (*w)[max(0, len(*w)-maxBlocks):]
 	return !found
 }
 
-// Invalidate marks all windows of all blocks as changed.
-func (w activeWindows) Invalidate() {
-	for i := range w {
-		w[i].changed = ^uint64(0)
+// Reread marks all windows from a time on as pending.
+func (w activeWindows) Reread(from int64) {
+	for i, b := range w {
+		w[i].pending |= ^b.upTo(from - step)
 	}
 }
 
-// activityRange is an interval [From, To] of windows.
-type activityRange struct {
-	From, To int64
-	block    activityBlock
-}
+// windowRange is an interval [From, To] of windows.
+type windowRange struct{ From, To int64 }
 
-// Changed reports whether a window of the range was marked as changed.
-func (r activityRange) Changed(at int64) bool {
-	return r.block.changed>>((at-r.block.Start)/step)&1 != 0
-}
-
-// Take returns the range from the first changed window up to until, and clears its marks. A change
-// can affect later values, so a recent range extends beyond its block. It returns false if
-// nothing has changed.
-func (w activeWindows) Take(until int64) (activityRange, bool) {
+// Take returns the range from the first pending window to until or the end of its block, and clears
+// its marks. It returns false if no window up to until is pending.
+func (w activeWindows) Take(until int64) (windowRange, bool) {
 	for i, b := range w {
-		if changed := b.changed & b.upTo(until); changed != 0 {
-			w[i].changed &^= changed
-			r := activityRange{From: b.first(changed), To: min(until, b.Start+blockLength-step), block: b}
-			if until-r.From <= int64(eventtime.MaxLateness) {
-				r.To = until
-			}
-			return r, true
+		if pending := b.pending & b.upTo(until); pending != 0 {
+			w[i].pending &^= pending
+			return windowRange{From: b.first(pending), To: min(until, b.Start+blockLength-step)}, true
 		}
 	}
-	return activityRange{}, false
+	return windowRange{}, false
 }
 
 // FirstAfter returns the first window with data after the given time.
@@ -98,9 +84,9 @@ func (w activeWindows) FirstAfter(at int64) (int64, bool) {
 	return 0, false
 }
 
-// Trim removes the leading blocks that end before the given time and have not changed.
+// Trim removes the leading blocks that end before the given time and are not pending.
 func (w *activeWindows) Trim(before int64) {
-	for len(*w) > 0 && (*w)[0].Start+blockLength <= before && (*w)[0].changed == 0 {
+	for len(*w) > 0 && (*w)[0].Start+blockLength <= before && (*w)[0].pending == 0 {
 		*w = (*w)[1:]
 	}
 }
