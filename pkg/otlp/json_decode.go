@@ -45,7 +45,8 @@ func Transcode(dst []byte, s Signal, body []byte, limit int) (request []byte, it
 // TranscodeFile is like Transcode, but also accepts IDs in padded base64. OTLP forbids them, but the
 // JSON encoders of protobuf libraries write them.
 func TranscodeFile(s Signal, body []byte, limit int) (request []byte, itemErrs []ItemError, err error) {
-	t := transcoder{limit: limit, acceptsBase64IDs: true}
+	// Protobuf is smaller than JSON, so the output does not have to grow.
+	t := transcoder{out: make([]byte, 0, min(len(body), limit)), limit: limit, acceptsBase64IDs: true}
 	return t.request(s, body)
 }
 

@@ -168,7 +168,7 @@ func jsonSignals(text []byte) ([]otlp.Signal, error) {
 			case "resourceMetrics":
 				signals = append(signals, otlp.SignalMetrics)
 			}
-			r.Skip()
+			r.SkipUnchecked()
 		})
 	})
 	if err == nil && !empty && len(signals) == 0 {
