@@ -122,7 +122,6 @@ func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*asse
 		Log: p.logger("assembly"), Meter: p.meter("assembly"), Memory: p.memory.Budget, Disk: p.volume.Budget, Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
 		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
 		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
-		Updates: evidencev1.NewSeriesEvidenceServiceClient(p.conn("anomaly")),
 		Members: members, Dial: p.dialAddress, ClickHouse: p.clickhouse,
 	})
 	if err != nil {

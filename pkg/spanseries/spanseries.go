@@ -6,8 +6,6 @@
 // requests and calls also have the labels Excluded, Abandoned and LongRunning.
 package spanseries
 
-import "strings"
-
 // Schema is the native histogram schema of all durations: 16 buckets per power of two. It is the
 // coarsest one whose quantiles are within the 5 % that the API guarantees.
 const Schema = 4
@@ -20,10 +18,6 @@ const (
 	Spans = "triflow_span_duration_seconds"
 	// InstanceRequests covers requests, by Service, Instance, Version, Host, Zone and Failed.
 	InstanceRequests = "triflow_instance_request_duration_seconds"
-	// InferredRequests covers the spans of unspecified or internal kind that start a trace or have
-	// their parent in another service, by Service, Instance, SpanName and Failed.
-	// Diagnosis uses it for services that set no span kinds.
-	InferredRequests = "triflow_inferred_request_duration_seconds"
 	// SelfTime is the time that a request spent outside its outgoing calls, by Service, OwnError
 	// and Root.
 	SelfTime = "triflow_request_self_time_seconds"
@@ -75,25 +69,6 @@ const (
 	// Part and Client that are responsible.
 	ChargedEntries = "triflow_charged_entries_total"
 )
-
-// An entry whose callee continued long after its caller gave up has the label Revised. The provisional ledger has what
-// it was charged until the spans of that callee ended.
-const (
-	prefix, provisionalPrefix = "triflow_", "triflow_provisional_"
-	// ProvisionalSeconds sums the time from the end of the window of each such entry to the end of its last span.
-	ProvisionalSeconds = provisionalPrefix + "seconds_total"
-)
-
-// Provisional returns the name that a series of the request ledger has in the provisional ledger.
-func Provisional(name string) string { return provisionalPrefix + strings.TrimPrefix(name, prefix) }
-
-// CutProvisional is the inverse of Provisional. For any other name, it returns that name and false.
-func CutProvisional(name string) (original string, found bool) {
-	if rest, found := strings.CutPrefix(name, provisionalPrefix); found {
-		return prefix + rest, true
-	}
-	return name, false
-}
 
 // Values of the label Part, which says how an owner took part in an entry.
 const (
@@ -164,8 +139,6 @@ const (
 	Auxiliary = "auxiliary"
 	// Root marks a request that started its trace.
 	Root = "root"
-	// Revised marks an entry that is also in the provisional ledger.
-	Revised = "revised"
 	// Excluded, Abandoned and LongRunning are the spanclass.Marks. They do not change Failed or
 	// StatusCode.
 	Excluded    = "excluded"

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
@@ -29,9 +28,6 @@ func TestLateAndSkewedServicesAreDetectedAsFastAsPunctualOnes(t *testing.T) {
 		want = append(want, fmt.Sprintf("%d service.error.ratio %d-", offset, 20+offset))
 	}
 	require.ElementsMatch(t, want, h.anomalies(), "10 s after the second failing window")
-	updates, err := h.evidence.ListUpdates(t.Context(), &evidencev1.ListUpdatesRequest{})
-	require.NoError(t, err)
-	require.Equal(t, windowEnd(21).UnixMilli(), updates.GetWatermark())
 }
 
 func TestOnlyACompletedWindowTriggersAnEvaluation(t *testing.T) {

@@ -66,7 +66,6 @@ const (
 type ingester interface {
 	handoff.Consumer
 	AddIncrements(context.Context, *anomalyv1.AddIncrementsRequest) error
-	RecordStoredTraces(context.Context, *evidencev1.ReportStoredTracesRequest) error
 }
 
 // Service is the anomaly service. It is safe for concurrent use.
@@ -203,7 +202,7 @@ func (s *Service) notify(tenant, id string) {
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.store, s.monitor, s.anomalies, s.deps.Logs))
 	anomalyv1.RegisterSeriesServiceServer(r, api.NewSeries(s.store, s.monitor, s.addIncrements, s.deps.Now))
-	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidenceapi.New(s.store, s.monitor, s.anomalies, s.ingester.RecordStoredTraces))
+	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidenceapi.New(s.store, s.anomalies))
 	evidencev1.RegisterAlertEvidenceServiceServer(r, s.loops)
 }
 

@@ -307,7 +307,7 @@ func TestEntriesAreCharged(t *testing.T) {
 	}
 }
 
-func TestProvisionalChargesAreThoseWithoutTheLateSpans(t *testing.T) {
+func TestLedgerHasTheChargesOfLateSpans(t *testing.T) {
 	lateQuery := ServiceSpans("front", dbCall(NewSpan(1, 4, 3, "SELECT", KindClient, 1000, 50_000), "db"))
 	spans := splitSpans(abandonedRequest(3000, lateQuery))
 
@@ -320,29 +320,10 @@ func TestProvisionalChargesAreThoseWithoutTheLateSpans(t *testing.T) {
 			h.publish()
 		}
 
-		totals := func(name string, labels ...string) []string {
-			return slices.DeleteFunc(h.totals(name, labels...), isResidue)
-		}
-
-		assert.Equal(t, []string{"front true 1", "postgresql@db true 2"}, totals(spanseries.ChargedSeconds, spanseries.Owner, spanseries.Revised))
-		assert.Equal(t, []string{"front 3"}, totals(spanseries.Provisional(spanseries.ChargedSeconds), spanseries.Owner))
-		assert.Equal(t, []string{"proxy 45"}, totals(spanseries.ProvisionalSeconds, spanseries.Service))
+		charged := slices.DeleteFunc(h.totals(spanseries.ChargedSeconds, spanseries.Owner), isResidue)
+		assert.Equal(t, []string{"front 1", "postgresql@db 2"}, charged)
 		h.close()
 	}
-}
-
-func TestBackgroundWorkAndClockSkewAreNoRevisions(t *testing.T) {
-	h := newHarness(t)
-	defer h.close()
-
-	h.push(1, ServiceSpans("front",
-		NewSpan(1, 1, 0, "GET", KindServer, 0, 900), NewSpan(1, 2, 1, "call", KindClient, 10, 800),
-		dbCall(NewSpan(1, 4, 1, "INSERT", KindClient, 850, 60_000), "db")))
-	h.push(2, ServiceSpans("cart", NewSpan(1, 3, 2, "get", KindServer, 60_000, 60_700)))
-	h.publish()
-
-	assert.NotEmpty(t, h.chargedSeconds())
-	assert.Empty(t, h.totals(spanseries.ProvisionalSeconds, spanseries.Service))
 }
 
 func nilIfEmpty(lines []string) []string {

@@ -51,7 +51,6 @@ func TestSampleRepresentsRareTracesAndTotal(t *testing.T) {
 		weights[trace.GetSpans()[0].GetName()+":"+trace.GetSpans()[0].GetError()] += trace.GetWeight()
 	}
 	require.Len(t, sample.GetTraces(), 8)
-	require.True(t, sample.GetMore())
 	require.Equal(t, weights["rare:"], weights["common:failed"])
 	require.InEpsilon(t, total, weights["common:"]/weights["rare:"], 0.02)
 }

@@ -48,7 +48,7 @@ var ErrStopped = errors.New("assembly has stopped")
 // Members discovers the replicas of the service.
 type Members interface{ fanout.Members }
 
-// Deps holds the dependencies of the service. ClickHouse, LookupEnv, Updates, Members and Dial are
+// Deps holds the dependencies of the service. ClickHouse, LookupEnv, Members and Dial are
 // optional.
 type Deps struct {
 	Log   *slog.Logger
@@ -75,8 +75,6 @@ type Deps struct {
 		increments.Client
 		history.SeriesClient
 	}
-	// Updates is notified of stored traces.
-	Updates UpdatesClient
 	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
 	// single replica.
 	Members Members
@@ -104,7 +102,6 @@ type Service struct {
 
 	store       tracestore.Store
 	embedded    *embedded.Store  // store or a part of it; nil in some tests
-	notifier    *notifyingStore  // wraps store
 	disk        *diskspace.Share // nil with ClickHouse
 	ledger      *checkpoint.Ledger
 	live        *livetraces.Buffer
@@ -118,7 +115,7 @@ type Service struct {
 	local       *query.Local
 	server      *api.Server
 
-	flushTask, reportTask, retentionTask, countTask, publishTask, notifyTask, eraseTask periodic.Task
+	flushTask, reportTask, retentionTask, countTask, publishTask, eraseTask periodic.Task
 
 	flushing chan struct{}  // semaphore that serializes the use of flusher
 	delivery DeliveryStatus // may be nil
@@ -325,7 +322,6 @@ func (s *Service) publishLoop(ctx context.Context) error {
 
 func (s *Service) publishOnce(ctx context.Context) {
 	s.publishTask.Report(ctx, s.deps.Log, s.spanMetrics.Publish(ctx))
-	s.notifyTask.Report(ctx, s.deps.Log, s.notifier.Report(ctx))
 }
 
 // Ready returns nil if the service is running and the store accepts commits.

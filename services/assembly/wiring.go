@@ -95,14 +95,13 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 
 	clocks := tenant.NewMap(newSkewEstimator)
 	s := &Service{
-		cfg: cfg, deps: deps, store: store, notifier: newNotifyingStore(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
+		cfg: cfg, deps: deps, store: store, ledger: checkpoint.NewLedger(rec),
 		flushing:      make(chan struct{}, 1),
 		flushTask:     periodic.Task{Name: "flush traces"},
 		reportTask:    periodic.Task{Name: "report traffic"},
 		retentionTask: periodic.Task{Name: "apply retention"},
 		eraseTask:     periodic.Task{Name: "erase deleted traces"},
 		countTask:     periodic.Task{Name: "count spans"},
-		notifyTask:    periodic.Task{Name: "report stored traces"},
 		publishTask:   periodic.Task{Name: "publish span metrics"},
 	}
 
@@ -200,13 +199,11 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 		limits = flush.RemoteLimits()
 	}
 
-	s.reservoir = reservoir.New(cfg.MaxPendingBytes/pendingPerReservoirByte, func(tenant string, start time.Time) {
-		s.notifier.noteDropped(tenant, start, deps.Now())
-	})
+	s.reservoir = reservoir.New(cfg.MaxPendingBytes / pendingPerReservoirByte)
 	s.flusher = flush.New(flush.Config{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
 		OrphanTimeout: cfg.tuning.orphanTimeout, TraceLimit: cfg.tuning.traceLimit, Limits: limits,
-		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.notifier, Reservoir: s.reservoir, Forwarder: s.forwarder,
+		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.store, Reservoir: s.reservoir, Forwarder: s.forwarder,
 		SpanMetrics: s.spanMetrics, Clocks: clocks, Faults: faults, ReportFault: reportFault,
 		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.lateErrors,
 	})

@@ -1,7 +1,6 @@
 package metricstore
 
 import (
-	"context"
 	"encoding/binary"
 	"maps"
 
@@ -24,15 +23,6 @@ func (s *Store) Updates() (logs map[string]UpdateLogs, revision uint64) {
 		logs[name] = t.updates
 	}
 	return logs, s.revision
-}
-
-// RecordStoredTraces records a write to the trace store, so that readers need only one revision.
-func (s *Store) RecordStoredTraces(ctx context.Context, in *evidencev1.ReportStoredTracesRequest) error {
-	var ranges []updates.Range
-	for _, r := range in.GetRanges() {
-		ranges = append(ranges, updates.Range{Start: r.GetStart(), End: r.GetEnd()})
-	}
-	return s.update(ctx, delivery{}, func(x *transaction) { x.recordUpdate(evidencev1.Source_SOURCE_STORED_TRACES, ranges) })
 }
 
 func (x *transaction) recordUpdate(source evidencev1.Source, ranges []updates.Range) {
@@ -64,6 +54,10 @@ func (x *transaction) publishUpdates() {
 func (s *Store) loadUpdates(t *tenantStore) error {
 	return s.scanKeys(tenantKey(keyUpdates, t.name), func(suffix, value []byte) error {
 		source := evidencev1.Source(suffix[0])
+		if source > evidencev1.Source_SOURCE_LOGS { // format 9 and earlier also have the ranges of stored traces
+			return nil
+		}
+
 		for r := (codec.Reader{Buf: value}); len(r.Buf) > 0 && !r.Failed; {
 			start := r.Varint()
 			e := updates.Entry{Range: updates.Range{Start: start, End: start + r.Varint()}, Revision: r.Uvarint()}

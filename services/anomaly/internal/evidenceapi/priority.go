@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
@@ -79,7 +78,7 @@ func (r *reader) byPriority(ctx context.Context, s selector) (selector, error) {
 func (r *reader) strongestAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, error) {
 	inRange, _, err := r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
 		ended := a.GetEndTime() != nil && a.GetEndTime().AsTime().UnixMilli() <= r.in.GetRange().GetStart()
-		return !ended && a.GetStartTime().AsTime().UnixMilli() <= r.end
+		return !ended && a.GetStartTime().AsTime().UnixMilli() <= r.in.GetRange().GetEnd()
 	})
 
 	var needed []*anomalyv1.Anomaly
@@ -131,13 +130,4 @@ func namePattern(ids []string) string {
 		names = append(names, regexp.QuoteMeta(entity.ServiceName(id)))
 	}
 	return strings.Join(names, "|")
-}
-
-// serviceMatcher selects the derived series of the services with some IDs.
-func serviceMatcher(ids []string) *labels.Matcher {
-	quoted := make([]string, len(ids))
-	for i, id := range ids {
-		quoted[i] = regexp.QuoteMeta(id)
-	}
-	return labels.MustNewMatcher(labels.MatchRegexp, spanseries.Service, strings.Join(quoted, "|"))
 }

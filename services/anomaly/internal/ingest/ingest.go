@@ -15,7 +15,6 @@ import (
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
@@ -101,9 +100,4 @@ func (in *Ingester) AddIncrements(ctx context.Context, request *anomalyv1.AddInc
 		return in.Monitor.Save()
 	}
 	return nil
-}
-
-// RecordStoredTraces passes a report to the metric store.
-func (in *Ingester) RecordStoredTraces(ctx context.Context, report *evidencev1.ReportStoredTracesRequest) error {
-	return in.Writer.Store.RecordStoredTraces(ctx, report)
 }

@@ -41,7 +41,6 @@ func (m *Monitor) Evaluate(ctx context.Context) (more bool, err error) {
 	if flushErr := m.opts.Anomalies.Flush(); flushErr != nil {
 		return false, errors.Join(err, flushErr)
 	}
-	m.publishWatermarks(behind)
 	return len(behind) > 0 && err == nil, errors.Join(err, m.maintain(now))
 }
 
@@ -112,20 +111,6 @@ func (m *Monitor) nextRange(g *group) (windowRange, bool) {
 		// The windows of OTLP metrics only record when the service was active.
 		if r, ok := g.Windows.Take(g.closed); !ok || g.Signal != metrics {
 			return r, ok
-		}
-	}
-}
-
-// publishWatermarks publishes the watermarks of the tenants that are not behind. A watermark
-// decreases only if it was based on a wrong timestamp.
-func (m *Monitor) publishWatermarks(behind map[string]bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	for tenant, at := range m.current.Tenants {
-		at -= at % step
-		if last := m.tenants[tenant]; !behind[tenant] && (at > last || at < last-maxLateness) {
-			m.tenants[tenant] = at
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (m *Monitor) expire(now int64) {
 			}
 		}
 
-		oldest := min(g.Evaluated, m.tenants[key.Tenant]) - rebuildHistory
+		oldest := min(g.Evaluated, m.current.Tenants[key.Tenant]) - rebuildHistory
 		g.Windows.Trim(oldest)
 		g.Unaligned = slices.DeleteFunc(g.Unaligned, func(i watermark.Interval) bool { return i.To < oldest-maxLateness })
 		if len(g.series)+len(g.presence.Entities) == 0 && now-g.updatedAt > int64(m.opts.SeriesTTL)+maxLateness {

@@ -95,7 +95,6 @@ type Monitor struct {
 	joint       *joint.Set
 	workspace   *track.Workspace
 	current     watermark.Watermarks
-	tenants     map[string]int64                  // published watermarks
 	unevaluated map[ledgerKey]map[string]uint64   // points by reason
 	restored    map[anomalyKey]*anomalyv1.Anomaly // open before a restart or a merge, and not yet reproduced
 	merges      map[string]map[string]string      // pending, by tenant and merged template
@@ -129,7 +128,7 @@ func New(opts Options) (*Monitor, error) {
 		opts: opts, groups: map[watermark.Key]*group{}, limited: map[string]int64{},
 		groupPools:  map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n), metrics: fairshare.New(n)},
-		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
+		unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
 		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]bool{},
 	}
 	m.workspace = track.NewWorkspace(opts.Anomalies.Scratch())
@@ -175,13 +174,6 @@ func (m *Monitor) AddBacklog(in *anomalyv1.ReportBacklogRequest) {
 
 // CurrentWatermarks returns the event times up to which telemetry has been stored.
 func (m *Monitor) CurrentWatermarks() watermark.Watermarks { return m.watermarks.Compute(m.now()) }
-
-// Watermarks returns the event time up to which the anomalies of each tenant are stored.
-func (m *Monitor) Watermarks() map[string]int64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return maps.Clone(m.tenants)
-}
 
 // reason says why a point was not evaluated.
 type reason string

@@ -8,7 +8,6 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
@@ -47,12 +46,4 @@ func (l *Leader) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsR
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// RecordStoredTraces does not wait for the log, just as a single instance does not wait for its disk.
-func (l *Leader) RecordStoredTraces(ctx context.Context, in *evidencev1.ReportStoredTracesRequest) error {
-	if err := l.accepting(); err != nil {
-		return err
-	}
-	return l.enqueue(ctx, kindStoredTraces, tenant.FromContext(ctx), in, func() {})
 }

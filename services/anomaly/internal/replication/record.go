@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/codec"
@@ -13,7 +14,6 @@ import (
 	"github.com/triflow/triflow/pkg/storage/migration"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
@@ -24,7 +24,7 @@ import (
 const (
 	kindMetrics      = 'm' // PushRequest
 	kindIncrements   = 'i' // AddIncrementsRequest
-	kindStoredTraces = 't' // ReportStoredTracesRequest
+	kindStoredTraces = 't' // written up to format 9, and ignored
 )
 
 var errCorrupt = errors.New("record is corrupt or from a later version")
@@ -45,7 +45,7 @@ func forEachRecord(e sharedlog.Entry, visit func(tenant string, request proto.Me
 			case kindIncrements:
 				request = new(anomalyv1.AddIncrementsRequest)
 			case kindStoredTraces:
-				request = new(evidencev1.ReportStoredTracesRequest)
+				request = new(emptypb.Empty)
 			}
 
 			name, encoded := string(r.Bytes()), r.Bytes()
@@ -91,8 +91,6 @@ func apply(ctx context.Context, e sharedlog.Entry, w *ingest.Writer, m *monitor.
 				m.StageIncrements(name, in)
 			}
 			return err
-		case *evidencev1.ReportStoredTracesRequest:
-			return w.Store.RecordStoredTraces(ctx, in)
 		}
 		return nil
 	})

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -32,14 +31,14 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 		return nil, err
 	}
 
-	resp := &evidencev1.SampleTracesResponse{More: sample.hasMore}
+	resp := &evidencev1.SampleTracesResponse{}
 	converter := tracesample.NewConverter(srv.facts)
 	attributes := tracesample.NewAttributeReader()
 	isAdded := map[id.Trace]bool{}
 
 	add := func(trace id.Trace, weight float64, tv *model.TraceView, isDropped bool) {
-		if next := truncateTrace(tv, req.GetUntil()); next != 0 {
-			resp.NextEnd = min(cmp.Or(resp.GetNextEnd(), next), next)
+		if until := req.GetUntil(); until > 0 {
+			tv.Truncate(uint64(until) * uint64(time.Millisecond))
 		}
 
 		// A late error can cause a dropped trace to be stored.
@@ -74,22 +73,10 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 	return resp, nil
 }
 
-// truncateTrace is like TraceView.Truncate in Unix milliseconds. The time 0 keeps all spans.
-func truncateTrace(tv *model.TraceView, until int64) (nextEnd int64) {
-	const nanosPerMilli = uint64(time.Millisecond)
-
-	if until <= 0 {
-		return 0
-	}
-	return int64(tv.Truncate(uint64(until)*nanosPerMilli) / nanosPerMilli)
-}
-
 // traceSample lists the traces of a response.
 type traceSample struct {
 	stored  []query.Selected
 	dropped []reservoir.Trace
-	// hasMore is true if the range has further traces.
-	hasMore bool
 }
 
 // selectSample returns a sample of the stored and the dropped traces.
@@ -138,7 +125,5 @@ func (srv *Server) addStored(ctx context.Context, s *traceSample, r *evidencev1.
 
 		s.stored = append(s.stored, query.Selected{ID: p.ID(), Weight: p.Weight})
 	}
-
-	s.hasMore = float64(len(s.stored)) < total || len(s.dropped) > 0
 	return nil
 }

@@ -88,17 +88,11 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 	}
 }
 
-// Truncate removes the spans that end after a time in Unix nanoseconds. It returns the earliest of their ends, or 0. The
-// other spans keep the times that Align gave them. The view may become empty.
-func (tv *TraceView) Truncate(until uint64) (nextEnd uint64) {
-	for _, s := range tv.Tree.Spans {
-		if s.End > until {
-			nextEnd = min(cmp.Or(nextEnd, s.End), s.End)
-		}
-	}
-
-	if nextEnd == 0 {
-		return 0
+// Truncate removes the spans that end after a time in Unix nanoseconds. The other spans keep the times that Align gave
+// them. The view may become empty.
+func (tv *TraceView) Truncate(until uint64) {
+	if !slices.ContainsFunc(tv.Tree.Spans, func(s tree.Span) bool { return s.End > until }) {
+		return
 	}
 
 	var ended []Entry
@@ -112,7 +106,6 @@ func (tv *TraceView) Truncate(until uint64) (nextEnd uint64) {
 	}
 
 	tv.Reset(tv.Sources, ended)
-	return nextEnd
 }
 
 // Request returns the OTLP request that contains span i.

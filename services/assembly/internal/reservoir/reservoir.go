@@ -90,7 +90,6 @@ type heldTrace struct {
 // Reservoir is safe for concurrent use.
 type Reservoir struct {
 	maxBytes int64
-	changed  func(tenant string, start time.Time)
 
 	mu     sync.Mutex // guards the fields below
 	strata map[stratumKey]*stratum
@@ -100,10 +99,9 @@ type Reservoir struct {
 	sizeBytes int64
 }
 
-// New returns a reservoir that uses about maxBytes at most. It calls changed with the start of each trace that gains
-// spans. changed must not call the reservoir.
-func New(maxBytes int64, changed func(tenant string, start time.Time)) *Reservoir {
-	return &Reservoir{maxBytes: maxBytes, changed: changed, strata: map[stratumKey]*stratum{}, traces: map[model.TraceKey]*heldTrace{}}
+// New returns a reservoir that uses about maxBytes at most.
+func New(maxBytes int64) *Reservoir {
+	return &Reservoir{maxBytes: maxBytes, strata: map[stratumKey]*stratum{}, traces: map[model.TraceKey]*heldTrace{}}
 }
 
 // Add counts a dropped trace, and holds it if it belongs to the sample.
@@ -122,7 +120,6 @@ func (r *Reservoir) Add(o Offer, now time.Time) {
 
 		r.resize(t.stratum, t.sizeBytes()-before)
 		r.shrink(t.stratum)
-		r.changed(o.Key.Tenant, t.start)
 	}
 
 	for r.sizeBytes > r.maxBytes {

@@ -21,8 +21,6 @@ func newOffer(n int, start time.Duration, spanBytes int) Offer {
 	return o
 }
 
-func newReservoir(maxBytes int64) *Reservoir { return New(maxBytes, func(string, time.Time) {}) }
-
 func sampleAll(r *Reservoir, limit int) []Trace {
 	return r.Sample("a", epoch.UnixMilli(), epoch.Add(24*time.Hour).UnixMilli(), limit)
 }
@@ -33,7 +31,7 @@ func TestSampleIsIndependentOfOrderAndRepresentsAll(t *testing.T) {
 	var samples [][]Trace
 
 	for range 2 {
-		r := newReservoir(32 << 20)
+		r := New(32 << 20)
 
 		for _, n := range rand.Perm(total) {
 			o := newOffer(n, time.Second, 100)
@@ -57,7 +55,7 @@ func TestSampleIsIndependentOfOrderAndRepresentsAll(t *testing.T) {
 }
 
 func TestLateSpansJoinOnlyHeldTraces(t *testing.T) {
-	r := newReservoir(32 << 20)
+	r := New(32 << 20)
 	r.Add(newOffer(1, time.Second, 10), epoch)
 
 	for n := 1; n <= 2; n++ {
@@ -74,7 +72,7 @@ func TestLateSpansJoinOnlyHeldTraces(t *testing.T) {
 func TestOldestTracesLeaveAtTheLimit(t *testing.T) {
 	const maxBytes, windows = 1 << 20, 2000
 
-	r := newReservoir(maxBytes)
+	r := New(maxBytes)
 
 	for n := range 10 * windows {
 		r.Add(newOffer(n, time.Second+time.Duration(n)*time.Second, 2000), epoch)
@@ -87,7 +85,7 @@ func TestOldestTracesLeaveAtTheLimit(t *testing.T) {
 }
 
 func TestExpiredAndForgottenTracesAreReleased(t *testing.T) {
-	r := newReservoir(32 << 20)
+	r := New(32 << 20)
 	first, second := newOffer(1, time.Second, 10), newOffer(2, time.Minute, 10)
 	all := func(tenant string) []Trace { return r.Sample(tenant, 0, epoch.Add(time.Hour).UnixMilli(), 10) }
 

@@ -1,8 +1,6 @@
 package spancount
 
 import (
-	"slices"
-
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/spanseries"
@@ -38,7 +36,7 @@ const (
 	causedRejection
 	leftUnfinished
 	causedDegradation
-	// awaitedRevision has the time for which entries were provisional.
+	// This value occurs only in the journals of format 9.
 	awaitedRevision
 	// summarized marks an account that is a row of the summary instead of a series.
 	summarized
@@ -70,7 +68,8 @@ type accountFields struct {
 	OwnerKind             spanclass.PeerKind
 	Part                  part
 	Outcome               outcome
-	Stage                 stage `json:",omitempty"`
+	// Stage is set only in the journals of format 9.
+	Stage stage `json:",omitempty"`
 	// Row is set for the outcome summarized.
 	Row summary.Key `json:",omitzero"`
 }
@@ -96,14 +95,9 @@ func newAccount(f accountFields) *account {
 
 	labels := []string{spanseries.Service, f.Service, spanseries.SpanName, f.Name, spanseries.SpanKind, "SPAN_KIND_" + spanKinds[f.Kind]}
 
-	if f.Outcome == awaitedRevision {
-		a.seconds = increments.NewSeries(f.Tenant, spanseries.ProvisionalSeconds, labels...)
-		return a
-	}
-
 	if f.Part == wholeEntry {
 		labels = append(labels, spanseries.Failed, flag(f.Outcome == failed))
-		a.seconds = f.newSeries(spanseries.Entries, withMarks(f.Marks, labels...)...)
+		a.seconds = increments.NewSeries(f.Tenant, spanseries.Entries, withMarks(f.Marks, labels...)...)
 		return a
 	}
 
@@ -111,25 +105,14 @@ func newAccount(f accountFields) *account {
 		spanseries.Owner, f.Owner, spanseries.OwnerKind, nodeKinds[f.OwnerKind],
 		spanseries.Part, partLabels[f.Part], spanseries.Client, f.Client)
 	if f.Outcome >= causedFailure {
-		a.count = f.newSeries(spanseries.ChargedEntries, append(labels, spanseries.Outcome, outcomeLabels[f.Outcome])...)
+		a.count = increments.NewSeries(f.Tenant, spanseries.ChargedEntries, append(labels, spanseries.Outcome, outcomeLabels[f.Outcome])...)
 		return a
 	}
 
 	labels = append(labels, spanseries.Failed, flag(f.Outcome == failed))
-	a.seconds = f.newSeries(spanseries.ChargedSeconds, labels...)
-	a.count = f.newSeries(spanseries.ChargedCalls, labels...)
+	a.seconds = increments.NewSeries(f.Tenant, spanseries.ChargedSeconds, labels...)
+	a.count = increments.NewSeries(f.Tenant, spanseries.ChargedCalls, labels...)
 	return a
-}
-
-// newSeries returns a series of the ledger for the stage of the account.
-func (f *accountFields) newSeries(name string, labels ...string) *increments.Series {
-	switch f.Stage {
-	case provisional:
-		name = spanseries.Provisional(name)
-	case revised:
-		labels = append(slices.Clip(labels), spanseries.Revised, spanseries.True)
-	}
-	return increments.NewSeries(f.Tenant, name, labels...)
 }
 
 // posting is the contribution of one entry to one account.
@@ -149,7 +132,11 @@ func (c *Counter) countPostings(postings []posting, sign float64, trace id.Trace
 			continue
 		}
 
-		if a.Part == wholeEntry && a.Outcome != awaitedRevision {
+		if a.Stage == provisional || a.Outcome == awaitedRevision { // these series are no longer written
+			continue
+		}
+
+		if a.Part == wholeEntry {
 			c.sums.Observe(a.seconds, p.window, p.nanos, weight)
 			continue
 		}
@@ -166,7 +153,7 @@ func (c *Counter) countPostings(postings []posting, sign float64, trace id.Trace
 // accountKey consists of words without padding, which a map hashes fastest.
 type accountKey struct {
 	entry, owner, client uint64
-	// traits has the period, the stage, the part, the outcome and the marks.
+	// traits has the period, the part, the outcome and the marks.
 	traits uint64
 }
 
@@ -219,7 +206,7 @@ func (t *accountTable) get(entry *namedEntry, marks spanclass.Marks, s subject, 
 	op := entry.op
 	key := accountKey{
 		entry:  entry.key,
-		traits: entry.end>>periodBits<<24 | uint64(entry.stage)<<20 | uint64(s.part)<<16 | uint64(o)<<8 | uint64(marks),
+		traits: entry.end>>periodBits<<24 | uint64(s.part)<<16 | uint64(o)<<8 | uint64(marks),
 	}
 	if s.owner != nil {
 		key.owner = s.owner.key
@@ -233,7 +220,7 @@ func (t *accountTable) get(entry *namedEntry, marks spanclass.Marks, s subject, 
 
 	name := spanclass.EntryName(entry.route, entry.graphQL)
 
-	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o, Stage: entry.stage}
+	f := accountFields{Tenant: op.Tenant, Service: op.Service, Name: name, Kind: op.Kind, Marks: marks, Part: s.part, Outcome: o}
 	switch {
 	case s.owner == nil:
 	case !t.admit(entry.span, key, s.part):

@@ -236,7 +236,7 @@ func (g *graphBuilder) isFollowedByPause(s *span) bool {
 
 // rowTraits returns accountKey.traits for a row of the summary. variant has at most 16 bits.
 func rowTraits(s *span, measure summary.Measure, variant uint64) uint64 {
-	const isRow = 1 << 23 // no stage has this bit
+	const isRow = 1 << 23 // no part has this bit
 
 	return s.end>>periodBits<<24 | isRow | uint64(measure)<<16 | variant
 }

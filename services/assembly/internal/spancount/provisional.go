@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// A callee can continue long after its caller has given up, and has no span until it ends. The ledger keeps what such
-// an entry was charged in the meantime, so that a replay does not see the future.
+// A callee can continue long after its caller has given up, and has no span until it ends. The summary keeps what such
+// an entry was charged in the meantime, so that a replay does not see the future. The request ledger has the final charges.
 
 // minTimeout is the duration from which a failure without a cancellation may be a timeout, as that of a proxy.
 const minTimeout = uint64(100 * time.Millisecond)
@@ -89,7 +89,7 @@ func (g *graphBuilder) gaveUp(i int32) bool {
 	return s.op.Kind == otlp.KindServer && len(children) == 1 && g.isBackend(children[0], s)
 }
 
-// postProvisional adds the postings that a revised entry has without its late spans. It invalidates the results of
+// postProvisional adds the rows of the summary that a revised entry has without its late spans. It invalidates the results of
 // the trace.
 func (g *graphBuilder) postProvisional(r revision) {
 	until := g.spans[r.entry].provisionalUntil()
@@ -112,7 +112,9 @@ func (g *graphBuilder) postProvisional(r revision) {
 
 	if l := &g.ledger; g.divide() && l.spans[entry].Entry {
 		g.postEntry(entry, provisional)
-		l.add(l.accounts.get(&l.entry, 0, subject{}, awaitedRevision), r.end-l.entry.windowEnd(), 0)
+
+		rows := slices.DeleteFunc(l.postings[l.first:], func(p posting) bool { return p.account.row == nil })
+		l.postings = l.postings[:l.first+len(rows)]
 	}
 
 	// Other traces depend on the whole trace.

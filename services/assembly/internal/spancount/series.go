@@ -40,8 +40,6 @@ type operationSeries struct {
 	auxiliary *increments.Series
 	// self is indexed by the flags isOwnError and isRoot.
 	self [4]*increments.Series
-	// inferred is created on first use.
-	inferred *increments.Series
 	// These are set for requests.
 	instance, variance         *increments.Series
 	serviceLoad, operationLoad *loadSeries
@@ -102,16 +100,6 @@ func (c *Counter) selfSeries(o *operation, r *result) *increments.Series {
 			spanseries.Service, o.Service, spanseries.OwnError, flag(r.flags&isOwnError != 0), spanseries.Root, flag(r.flags&isRoot != 0))...)
 	}
 	return *s
-}
-
-func (c *Counter) inferredSeries(o *operation, r *result) *increments.Series {
-	s := c.operationSeries(o, r)
-	if s.inferred == nil {
-		s.inferred = increments.NewSeries(o.Tenant, spanseries.InferredRequests, withMarks(r.marks(),
-			spanseries.Service, o.Service, spanseries.Instance, o.Instance, spanseries.SpanName, o.Name,
-			spanseries.Failed, flag(r.flags&failedWithoutStatus != 0 || o.failed()))...)
-	}
-	return s.inferred
 }
 
 type edgeSeries struct {
@@ -201,9 +189,6 @@ func (c *Counter) countResult(s *span, sign float64) {
 	}
 	if r.flags&hasSelf != 0 {
 		c.sums.Observe(c.selfSeries(s.op, r), window, r.self, weight)
-		if s.op.lacksKind() {
-			c.sums.Observe(c.inferredSeries(s.op, r), window, s.duration(), weight)
-		}
 	}
 	if r.edge == nil {
 		return

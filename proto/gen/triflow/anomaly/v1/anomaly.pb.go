@@ -482,8 +482,8 @@ func (x *Series) GetLabels() map[string]string {
 	return nil
 }
 
-// Anomaly is an interval during which a series deviated from its baseline. Late data can revise
-// an anomaly, or delete it if it was caused by the absence of that data.
+// Anomaly is an interval during which a series deviated from its baseline. Each point is judged
+// once, so late data does not change an anomaly.
 type Anomaly struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique ID, derived from the series and start_time. IDs sort by start_time.
@@ -981,7 +981,8 @@ type ChartPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Time  *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
 	Value float64                `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
-	// Unset if the point was not scored, for example during warm-up.
+	// Unset if the point was not scored, for example during warm-up. Before the anomaly, it is an
+	// estimate from the preceding points.
 	Band          *Band `protobuf:"bytes,3,opt,name=band,proto3" json:"band,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -34,7 +34,7 @@ const (
 	Source_SOURCE_SPANS       Source = 1
 	Source_SOURCE_METRICS     Source = 2
 	Source_SOURCE_LOGS        Source = 3
-	// Traces are stored some time after their spans are counted. They have no series.
+	// No longer reported.
 	Source_SOURCE_STORED_TRACES Source = 4
 )
 
@@ -81,59 +81,6 @@ func (x Source) Number() protoreflect.EnumNumber {
 // Deprecated: Use Source.Descriptor instead.
 func (Source) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{0}
-}
-
-// SpanView is a part of the series that are derived from spans.
-type SpanView int32
-
-const (
-	// Both SPAN_VIEW_LEDGER and SPAN_VIEW_SERVICES.
-	SpanView_SPAN_VIEW_UNSPECIFIED SpanView = 0
-	// The request ledger.
-	SpanView_SPAN_VIEW_LEDGER SpanView = 2
-	// The series of services, instances, operations and edges.
-	SpanView_SPAN_VIEW_SERVICES SpanView = 3
-)
-
-// Enum value maps for SpanView.
-var (
-	SpanView_name = map[int32]string{
-		0: "SPAN_VIEW_UNSPECIFIED",
-		2: "SPAN_VIEW_LEDGER",
-		3: "SPAN_VIEW_SERVICES",
-	}
-	SpanView_value = map[string]int32{
-		"SPAN_VIEW_UNSPECIFIED": 0,
-		"SPAN_VIEW_LEDGER":      2,
-		"SPAN_VIEW_SERVICES":    3,
-	}
-)
-
-func (x SpanView) Enum() *SpanView {
-	p := new(SpanView)
-	*p = x
-	return p
-}
-
-func (x SpanView) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (SpanView) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_evidence_v1_evidence_proto_enumTypes[1].Descriptor()
-}
-
-func (SpanView) Type() protoreflect.EnumType {
-	return &file_triflow_evidence_v1_evidence_proto_enumTypes[1]
-}
-
-func (x SpanView) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use SpanView.Descriptor instead.
-func (SpanView) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{1}
 }
 
 // Range is the event-time range (start, end] in Unix milliseconds.
@@ -189,32 +136,24 @@ func (x *Range) GetEnd() int64 {
 	return 0
 }
 
-// ReadSeriesRequest selects series.
+// ReadSeriesRequest selects OTLP metrics.
 type ReadSeriesRequest struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Source Source                 `protobuf:"varint,1,opt,name=source,proto3,enum=triflow.evidence.v1.Source" json:"source,omitempty"`
-	Range  *Range                 `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
-	// Whether to add the latest data before the range.
-	History bool `protobuf:"varint,3,opt,name=history,proto3" json:"history,omitempty"`
-	// IDs of the entities whose series are preferred if a limit is reached, most important first. Only these have
-	// request series for each instance and operation.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ignored.
+	Source Source `protobuf:"varint,1,opt,name=source,proto3,enum=triflow.evidence.v1.Source" json:"source,omitempty"`
+	Range  *Range `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
+	// IDs of the entities whose series are preferred if a limit is reached, most important first.
 	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
-	// Whether to omit the series that are derived from the spans and logs of other services.
-	Exclusive bool `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
 	// Names of the OTLP metrics that bad states depend on, in order of priority. The caller has the table
 	// that defines them. They have a limit of their own.
 	StateMetrics []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
-	// The part of SOURCE_SPANS to read.
-	View SpanView `protobuf:"varint,8,opt,name=view,proto3,enum=triflow.evidence.v1.SpanView" json:"view,omitempty"`
 	// If set, the names of the only OTLP metrics to return, besides the state metrics.
 	HealthMetrics []string `protobuf:"bytes,11,rep,name=health_metrics,json=healthMetrics,proto3" json:"health_metrics,omitempty"`
-	// Whether SOURCE_METRICS omits the series that count the points of each sender.
+	// Ignored.
 	OmitTelemetryRates bool `protobuf:"varint,14,opt,name=omit_telemetry_rates,json=omitTelemetryRates,proto3" json:"omit_telemetry_rates,omitempty"`
-	// A time in Unix milliseconds. Until then, the quantiles of OTLP histograms may equal their means, and histograms
-	// without a sum may have no points.
+	// A time in Unix milliseconds. Until then, histograms without a sum may have no points.
 	QuantilesAfter int64 `protobuf:"varint,15,opt,name=quantiles_after,json=quantilesAfter,proto3" json:"quantiles_after,omitempty"`
-	// Whether SOURCE_METRICS omits the gauges that have one value throughout, and the sums that do not increase. It must not be
-	// set with history.
+	// Whether to omit the gauges that have one value throughout, and the sums that do not increase.
 	OmitConstant  bool `protobuf:"varint,16,opt,name=omit_constant,json=omitConstant,proto3" json:"omit_constant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -264,13 +203,6 @@ func (x *ReadSeriesRequest) GetRange() *Range {
 	return nil
 }
 
-func (x *ReadSeriesRequest) GetHistory() bool {
-	if x != nil {
-		return x.History
-	}
-	return false
-}
-
 func (x *ReadSeriesRequest) GetServices() []string {
 	if x != nil {
 		return x.Services
@@ -278,25 +210,11 @@ func (x *ReadSeriesRequest) GetServices() []string {
 	return nil
 }
 
-func (x *ReadSeriesRequest) GetExclusive() bool {
-	if x != nil {
-		return x.Exclusive
-	}
-	return false
-}
-
 func (x *ReadSeriesRequest) GetStateMetrics() []string {
 	if x != nil {
 		return x.StateMetrics
 	}
 	return nil
-}
-
-func (x *ReadSeriesRequest) GetView() SpanView {
-	if x != nil {
-		return x.View
-	}
-	return SpanView_SPAN_VIEW_UNSPECIFIED
 }
 
 func (x *ReadSeriesRequest) GetHealthMetrics() []string {
@@ -380,30 +298,16 @@ func (x *ReadSeriesResponse) GetWarnings() []string {
 	return nil
 }
 
-// Resource holds fields of the Go type entity.Resource.
+// Resource holds the fields of the Go type entity.Resource that identify a replica.
 type Resource struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	// "database", "queue" or "external". Empty for a service.
-	Kind        string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Instance    string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
-	Version     string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	Host        string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
-	Pod         string `protobuf:"bytes,6,opt,name=pod,proto3" json:"pod,omitempty"`
-	Container   string `protobuf:"bytes,7,opt,name=container,proto3" json:"container,omitempty"`
-	ContainerId string `protobuf:"bytes,8,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
-	Namespace   string `protobuf:"bytes,9,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Workload    string `protobuf:"bytes,10,opt,name=workload,proto3" json:"workload,omitempty"`
-	Ip          string `protobuf:"bytes,11,opt,name=ip,proto3" json:"ip,omitempty"`
-	Process     string `protobuf:"bytes,12,opt,name=process,proto3" json:"process,omitempty"`
-	Executable  string `protobuf:"bytes,13,opt,name=executable,proto3" json:"executable,omitempty"`
-	Target      string `protobuf:"bytes,14,opt,name=target,proto3" json:"target,omitempty"`
-	Cluster     string `protobuf:"bytes,15,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Commit      string `protobuf:"bytes,16,opt,name=commit,proto3" json:"commit,omitempty"`
-	// As in the Kubernetes API, such as "Deployment".
-	WorkloadKind string `protobuf:"bytes,17,opt,name=workload_kind,json=workloadKind,proto3" json:"workload_kind,omitempty"`
-	// service.criticality.
-	Criticality string `protobuf:"bytes,18,opt,name=criticality,proto3" json:"criticality,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ServiceId   string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Instance    string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	Host        string                 `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
+	Pod         string                 `protobuf:"bytes,6,opt,name=pod,proto3" json:"pod,omitempty"`
+	ContainerId string                 `protobuf:"bytes,8,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
+	Process     string                 `protobuf:"bytes,12,opt,name=process,proto3" json:"process,omitempty"`
+	Target      string                 `protobuf:"bytes,14,opt,name=target,proto3" json:"target,omitempty"`
 	// host.name, if it differs from host and no pod is named.
 	Hostname      string `protobuf:"bytes,19,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -447,23 +351,9 @@ func (x *Resource) GetServiceId() string {
 	return ""
 }
 
-func (x *Resource) GetKind() string {
-	if x != nil {
-		return x.Kind
-	}
-	return ""
-}
-
 func (x *Resource) GetInstance() string {
 	if x != nil {
 		return x.Instance
-	}
-	return ""
-}
-
-func (x *Resource) GetVersion() string {
-	if x != nil {
-		return x.Version
 	}
 	return ""
 }
@@ -482,37 +372,9 @@ func (x *Resource) GetPod() string {
 	return ""
 }
 
-func (x *Resource) GetContainer() string {
-	if x != nil {
-		return x.Container
-	}
-	return ""
-}
-
 func (x *Resource) GetContainerId() string {
 	if x != nil {
 		return x.ContainerId
-	}
-	return ""
-}
-
-func (x *Resource) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *Resource) GetWorkload() string {
-	if x != nil {
-		return x.Workload
-	}
-	return ""
-}
-
-func (x *Resource) GetIp() string {
-	if x != nil {
-		return x.Ip
 	}
 	return ""
 }
@@ -524,44 +386,9 @@ func (x *Resource) GetProcess() string {
 	return ""
 }
 
-func (x *Resource) GetExecutable() string {
-	if x != nil {
-		return x.Executable
-	}
-	return ""
-}
-
 func (x *Resource) GetTarget() string {
 	if x != nil {
 		return x.Target
-	}
-	return ""
-}
-
-func (x *Resource) GetCluster() string {
-	if x != nil {
-		return x.Cluster
-	}
-	return ""
-}
-
-func (x *Resource) GetCommit() string {
-	if x != nil {
-		return x.Commit
-	}
-	return ""
-}
-
-func (x *Resource) GetWorkloadKind() string {
-	if x != nil {
-		return x.WorkloadKind
-	}
-	return ""
-}
-
-func (x *Resource) GetCriticality() string {
-	if x != nil {
-		return x.Criticality
 	}
 	return ""
 }
@@ -573,31 +400,23 @@ func (x *Resource) GetHostname() string {
 	return ""
 }
 
-// Series is a time series.
+// Series is a stream of an OTLP metric.
 type Series struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Identifies the series within its tenant and source.
-	Id        uint64    `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
-	Resource  *Resource `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
-	Signal    string    `protobuf:"bytes,3,opt,name=signal,proto3" json:"signal,omitempty"`
-	Operation string    `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
-	Peer      *Resource `protobuf:"bytes,5,opt,name=peer,proto3" json:"peer,omitempty"`
-	// Whether the peer is reached through messaging.
-	Async      bool              `protobuf:"varint,6,opt,name=async,proto3" json:"async,omitempty"`
+	// Identifies the series within its tenant.
+	Id         uint64            `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Resource   *Resource         `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
 	Name       string            `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
 	Unit       string            `protobuf:"bytes,8,opt,name=unit,proto3" json:"unit,omitempty"`
 	Attributes map[string]string `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Rate       bool              `protobuf:"varint,10,opt,name=rate,proto3" json:"rate,omitempty"`
-	Times      []int64           `protobuf:"varint,11,rep,packed,name=times,proto3" json:"times,omitempty"`
-	Values     []float64         `protobuf:"fixed64,12,rep,packed,name=values,proto3" json:"values,omitempty"`
-	Counts     []float64         `protobuf:"fixed64,13,rep,packed,name=counts,proto3" json:"counts,omitempty"`
-	P50        []float64         `protobuf:"fixed64,14,rep,packed,name=p50,proto3" json:"p50,omitempty"`
-	P90        []float64         `protobuf:"fixed64,15,rep,packed,name=p90,proto3" json:"p90,omitempty"`
-	// For a rate of an OTLP metric, the value of the counter at the start of its first interval. It is 0
-	// for delta temporality, and unset if earlier points were omitted from the history.
-	InitialTotal *float64 `protobuf:"fixed64,16,opt,name=initial_total,json=initialTotal,proto3,oneof" json:"initial_total,omitempty"`
-	// For the successful entries of the request ledger, the durations at each time. Otherwise empty.
-	Durations     []*Durations `protobuf:"bytes,17,rep,name=durations,proto3" json:"durations,omitempty"`
+	// Whether the values are the increases of a sum per second.
+	Rate bool `protobuf:"varint,10,opt,name=rate,proto3" json:"rate,omitempty"`
+	// In Unix milliseconds.
+	Times []int64 `protobuf:"varint,11,rep,packed,name=times,proto3" json:"times,omitempty"`
+	// For a histogram or a summary, the means.
+	Values []float64 `protobuf:"fixed64,12,rep,packed,name=values,proto3" json:"values,omitempty"`
+	// For a histogram or a summary, the number of observations at each time. Otherwise empty.
+	Counts        []float64 `protobuf:"fixed64,13,rep,packed,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -644,34 +463,6 @@ func (x *Series) GetResource() *Resource {
 		return x.Resource
 	}
 	return nil
-}
-
-func (x *Series) GetSignal() string {
-	if x != nil {
-		return x.Signal
-	}
-	return ""
-}
-
-func (x *Series) GetOperation() string {
-	if x != nil {
-		return x.Operation
-	}
-	return ""
-}
-
-func (x *Series) GetPeer() *Resource {
-	if x != nil {
-		return x.Peer
-	}
-	return nil
-}
-
-func (x *Series) GetAsync() bool {
-	if x != nil {
-		return x.Async
-	}
-	return false
 }
 
 func (x *Series) GetName() string {
@@ -723,89 +514,6 @@ func (x *Series) GetCounts() []float64 {
 	return nil
 }
 
-func (x *Series) GetP50() []float64 {
-	if x != nil {
-		return x.P50
-	}
-	return nil
-}
-
-func (x *Series) GetP90() []float64 {
-	if x != nil {
-		return x.P90
-	}
-	return nil
-}
-
-func (x *Series) GetInitialTotal() float64 {
-	if x != nil && x.InitialTotal != nil {
-		return *x.InitialTotal
-	}
-	return 0
-}
-
-func (x *Series) GetDurations() []*Durations {
-	if x != nil {
-		return x.Durations
-	}
-	return nil
-}
-
-// Durations is a sparse histogram. The bucket with index i has the upper bound 2^(i/4) seconds.
-type Durations struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// In increasing order.
-	Indexes []int32 `protobuf:"zigzag32,1,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
-	// One count for each index.
-	Counts        []float64 `protobuf:"fixed64,2,rep,packed,name=counts,proto3" json:"counts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Durations) Reset() {
-	*x = Durations{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Durations) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Durations) ProtoMessage() {}
-
-func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Durations.ProtoReflect.Descriptor instead.
-func (*Durations) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *Durations) GetIndexes() []int32 {
-	if x != nil {
-		return x.Indexes
-	}
-	return nil
-}
-
-func (x *Durations) GetCounts() []float64 {
-	if x != nil {
-		return x.Counts
-	}
-	return nil
-}
-
 // ReadSummaryRequest selects windows.
 type ReadSummaryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -819,7 +527,7 @@ type ReadSummaryRequest struct {
 
 func (x *ReadSummaryRequest) Reset() {
 	*x = ReadSummaryRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +539,7 @@ func (x *ReadSummaryRequest) String() string {
 func (*ReadSummaryRequest) ProtoMessage() {}
 
 func (x *ReadSummaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +552,7 @@ func (x *ReadSummaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSummaryRequest.ProtoReflect.Descriptor instead.
 func (*ReadSummaryRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{6}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReadSummaryRequest) GetRanges() []*Range {
@@ -874,7 +582,7 @@ type ReadSummaryResponse struct {
 
 func (x *ReadSummaryResponse) Reset() {
 	*x = ReadSummaryResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +594,7 @@ func (x *ReadSummaryResponse) String() string {
 func (*ReadSummaryResponse) ProtoMessage() {}
 
 func (x *ReadSummaryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +607,7 @@ func (x *ReadSummaryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSummaryResponse.ProtoReflect.Descriptor instead.
 func (*ReadSummaryResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{7}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReadSummaryResponse) GetRows() []byte {
@@ -926,7 +634,7 @@ type ReadSummaryTotalsRequest struct {
 
 func (x *ReadSummaryTotalsRequest) Reset() {
 	*x = ReadSummaryTotalsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +646,7 @@ func (x *ReadSummaryTotalsRequest) String() string {
 func (*ReadSummaryTotalsRequest) ProtoMessage() {}
 
 func (x *ReadSummaryTotalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +659,7 @@ func (x *ReadSummaryTotalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSummaryTotalsRequest.ProtoReflect.Descriptor instead.
 func (*ReadSummaryTotalsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{8}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReadSummaryTotalsRequest) GetRanges() []*Range {
@@ -971,7 +679,7 @@ type ReadSummaryTotalsResponse struct {
 
 func (x *ReadSummaryTotalsResponse) Reset() {
 	*x = ReadSummaryTotalsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +691,7 @@ func (x *ReadSummaryTotalsResponse) String() string {
 func (*ReadSummaryTotalsResponse) ProtoMessage() {}
 
 func (x *ReadSummaryTotalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +704,7 @@ func (x *ReadSummaryTotalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSummaryTotalsResponse.ProtoReflect.Descriptor instead.
 func (*ReadSummaryTotalsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{9}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReadSummaryTotalsResponse) GetWindows() []*SummaryTotals {
@@ -1020,7 +728,7 @@ type SummaryTotals struct {
 
 func (x *SummaryTotals) Reset() {
 	*x = SummaryTotals{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +740,7 @@ func (x *SummaryTotals) String() string {
 func (*SummaryTotals) ProtoMessage() {}
 
 func (x *SummaryTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +753,7 @@ func (x *SummaryTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SummaryTotals.ProtoReflect.Descriptor instead.
 func (*SummaryTotals) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SummaryTotals) GetWindow() int64 {
@@ -1092,7 +800,7 @@ type ListMetricsRequest struct {
 
 func (x *ListMetricsRequest) Reset() {
 	*x = ListMetricsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +812,7 @@ func (x *ListMetricsRequest) String() string {
 func (*ListMetricsRequest) ProtoMessage() {}
 
 func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +825,7 @@ func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
 }
 
 // ListMetricsResponse lists metrics in any order.
@@ -1130,7 +838,7 @@ type ListMetricsResponse struct {
 
 func (x *ListMetricsResponse) Reset() {
 	*x = ListMetricsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +850,7 @@ func (x *ListMetricsResponse) String() string {
 func (*ListMetricsResponse) ProtoMessage() {}
 
 func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +863,7 @@ func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListMetricsResponse) GetMetrics() []*Metric {
@@ -1180,7 +888,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +900,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +913,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Metric) GetName() string {
@@ -1248,7 +956,7 @@ type ListUpdatesRequest struct {
 
 func (x *ListUpdatesRequest) Reset() {
 	*x = ListUpdatesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +968,7 @@ func (x *ListUpdatesRequest) String() string {
 func (*ListUpdatesRequest) ProtoMessage() {}
 
 func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +981,7 @@ func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*ListUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListUpdatesRequest) GetAfterRevision() uint64 {
@@ -1295,16 +1003,14 @@ type ListUpdatesResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Updates []*Update              `protobuf:"bytes,1,rep,name=updates,proto3" json:"updates,omitempty"`
 	// Later writes have higher revisions, also after a restart.
-	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The watermark of the caller's tenant in Unix milliseconds, or 0 if it is unknown.
-	Watermark     int64 `protobuf:"varint,3,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListUpdatesResponse) Reset() {
 	*x = ListUpdatesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1022,7 @@ func (x *ListUpdatesResponse) String() string {
 func (*ListUpdatesResponse) ProtoMessage() {}
 
 func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1035,7 @@ func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*ListUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListUpdatesResponse) GetUpdates() []*Update {
@@ -1342,13 +1048,6 @@ func (x *ListUpdatesResponse) GetUpdates() []*Update {
 func (x *ListUpdatesResponse) GetRevision() uint64 {
 	if x != nil {
 		return x.Revision
-	}
-	return 0
-}
-
-func (x *ListUpdatesResponse) GetWatermark() int64 {
-	if x != nil {
-		return x.Watermark
 	}
 	return 0
 }
@@ -1367,7 +1066,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1078,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1091,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Update) GetTenant() string {
@@ -1423,88 +1122,6 @@ func (x *Update) GetRevision() uint64 {
 	return 0
 }
 
-// ReportStoredTracesRequest covers the start times of newly stored traces.
-type ReportStoredTracesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ranges        []*Range               `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReportStoredTracesRequest) Reset() {
-	*x = ReportStoredTracesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReportStoredTracesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReportStoredTracesRequest) ProtoMessage() {}
-
-func (x *ReportStoredTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReportStoredTracesRequest.ProtoReflect.Descriptor instead.
-func (*ReportStoredTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
-}
-
-func (x *ReportStoredTracesRequest) GetRanges() []*Range {
-	if x != nil {
-		return x.Ranges
-	}
-	return nil
-}
-
-// ReportStoredTracesResponse is empty.
-type ReportStoredTracesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ReportStoredTracesResponse) Reset() {
-	*x = ReportStoredTracesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ReportStoredTracesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ReportStoredTracesResponse) ProtoMessage() {}
-
-func (x *ReportStoredTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ReportStoredTracesResponse.ProtoReflect.Descriptor instead.
-func (*ReportStoredTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
-}
-
 // SampleTracesRequest selects the traces that start in a range.
 type SampleTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1521,7 +1138,7 @@ type SampleTracesRequest struct {
 
 func (x *SampleTracesRequest) Reset() {
 	*x = SampleTracesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1150,7 @@ func (x *SampleTracesRequest) String() string {
 func (*SampleTracesRequest) ProtoMessage() {}
 
 func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1163,7 @@ func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesRequest.ProtoReflect.Descriptor instead.
 func (*SampleTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SampleTracesRequest) GetRange() *Range {
@@ -1579,19 +1196,15 @@ func (x *SampleTracesRequest) GetUntil() int64 {
 
 // SampleTracesResponse contains the sample.
 type SampleTracesResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Traces []*Trace               `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
-	// Whether the range has further traces.
-	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	// The earliest end of a span that was omitted because of until, in Unix milliseconds, or 0.
-	NextEnd       int64 `protobuf:"varint,3,opt,name=next_end,json=nextEnd,proto3" json:"next_end,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Traces        []*Trace               `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SampleTracesResponse) Reset() {
 	*x = SampleTracesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1216,7 @@ func (x *SampleTracesResponse) String() string {
 func (*SampleTracesResponse) ProtoMessage() {}
 
 func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1229,7 @@ func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesResponse.ProtoReflect.Descriptor instead.
 func (*SampleTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SampleTracesResponse) GetTraces() []*Trace {
@@ -1624,20 +1237,6 @@ func (x *SampleTracesResponse) GetTraces() []*Trace {
 		return x.Traces
 	}
 	return nil
-}
-
-func (x *SampleTracesResponse) GetMore() bool {
-	if x != nil {
-		return x.More
-	}
-	return false
-}
-
-func (x *SampleTracesResponse) GetNextEnd() int64 {
-	if x != nil {
-		return x.NextEnd
-	}
-	return 0
 }
 
 // Trace is a sampled trace.
@@ -1655,7 +1254,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1266,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1279,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Trace) GetId() []byte {
@@ -1758,7 +1357,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1369,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1382,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Span) GetId() uint64 {
@@ -1961,7 +1560,7 @@ type Attribute struct {
 
 func (x *Attribute) Reset() {
 	*x = Attribute{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +1572,7 @@ func (x *Attribute) String() string {
 func (*Attribute) ProtoMessage() {}
 
 func (x *Attribute) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +1585,7 @@ func (x *Attribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attribute.ProtoReflect.Descriptor instead.
 func (*Attribute) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Attribute) GetKey() string {
@@ -2020,7 +1619,7 @@ type ListKubernetesEventsRequest struct {
 
 func (x *ListKubernetesEventsRequest) Reset() {
 	*x = ListKubernetesEventsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2032,7 +1631,7 @@ func (x *ListKubernetesEventsRequest) String() string {
 func (*ListKubernetesEventsRequest) ProtoMessage() {}
 
 func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2045,7 +1644,7 @@ func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListKubernetesEventsRequest) GetRange() *Range {
@@ -2070,7 +1669,7 @@ type ListKubernetesEventsResponse struct {
 
 func (x *ListKubernetesEventsResponse) Reset() {
 	*x = ListKubernetesEventsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +1681,7 @@ func (x *ListKubernetesEventsResponse) String() string {
 func (*ListKubernetesEventsResponse) ProtoMessage() {}
 
 func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +1694,7 @@ func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListKubernetesEventsResponse) GetEvents() []*KubernetesEvent {
@@ -2146,7 +1745,7 @@ type KubernetesReport struct {
 
 func (x *KubernetesReport) Reset() {
 	*x = KubernetesReport{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2158,7 +1757,7 @@ func (x *KubernetesReport) String() string {
 func (*KubernetesReport) ProtoMessage() {}
 
 func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2171,7 +1770,7 @@ func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesReport.ProtoReflect.Descriptor instead.
 func (*KubernetesReport) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KubernetesReport) GetData() []byte {
@@ -2208,7 +1807,7 @@ type KubernetesEvent struct {
 
 func (x *KubernetesEvent) Reset() {
 	*x = KubernetesEvent{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2220,7 +1819,7 @@ func (x *KubernetesEvent) String() string {
 func (*KubernetesEvent) ProtoMessage() {}
 
 func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2233,7 +1832,7 @@ func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesEvent.ProtoReflect.Descriptor instead.
 func (*KubernetesEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{27}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *KubernetesEvent) GetTime() int64 {
@@ -2303,7 +1902,7 @@ type ListLoopsRequest struct {
 
 func (x *ListLoopsRequest) Reset() {
 	*x = ListLoopsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2315,7 +1914,7 @@ func (x *ListLoopsRequest) String() string {
 func (*ListLoopsRequest) ProtoMessage() {}
 
 func (x *ListLoopsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2328,7 +1927,7 @@ func (x *ListLoopsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLoopsRequest.ProtoReflect.Descriptor instead.
 func (*ListLoopsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListLoopsRequest) GetInputEnded() bool {
@@ -2348,7 +1947,7 @@ type ListLoopsResponse struct {
 
 func (x *ListLoopsResponse) Reset() {
 	*x = ListLoopsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +1959,7 @@ func (x *ListLoopsResponse) String() string {
 func (*ListLoopsResponse) ProtoMessage() {}
 
 func (x *ListLoopsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +1972,7 @@ func (x *ListLoopsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLoopsResponse.ProtoReflect.Descriptor instead.
 func (*ListLoopsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListLoopsResponse) GetLoops() []*LoopPosition {
@@ -2401,7 +2000,7 @@ type LoopPosition struct {
 
 func (x *LoopPosition) Reset() {
 	*x = LoopPosition{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2413,7 +2012,7 @@ func (x *LoopPosition) String() string {
 func (*LoopPosition) ProtoMessage() {}
 
 func (x *LoopPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2426,7 +2025,7 @@ func (x *LoopPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoopPosition.ProtoReflect.Descriptor instead.
 func (*LoopPosition) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{30}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LoopPosition) GetTenant() string {
@@ -2479,7 +2078,7 @@ type ReadAlertsRequest struct {
 
 func (x *ReadAlertsRequest) Reset() {
 	*x = ReadAlertsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2090,7 @@ func (x *ReadAlertsRequest) String() string {
 func (*ReadAlertsRequest) ProtoMessage() {}
 
 func (x *ReadAlertsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2103,7 @@ func (x *ReadAlertsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsRequest.ProtoReflect.Descriptor instead.
 func (*ReadAlertsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReadAlertsRequest) GetAfter() int64 {
@@ -2547,7 +2146,7 @@ type ReadAlertsResponse struct {
 
 func (x *ReadAlertsResponse) Reset() {
 	*x = ReadAlertsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +2158,7 @@ func (x *ReadAlertsResponse) String() string {
 func (*ReadAlertsResponse) ProtoMessage() {}
 
 func (x *ReadAlertsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +2171,7 @@ func (x *ReadAlertsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsResponse.ProtoReflect.Descriptor instead.
 func (*ReadAlertsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{32}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReadAlertsResponse) GetUpdates() []*ReadAlertsResponse_Update {
@@ -2600,7 +2199,7 @@ type ReadAlertsRequest_File struct {
 
 func (x *ReadAlertsRequest_File) Reset() {
 	*x = ReadAlertsRequest_File{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[34]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +2211,7 @@ func (x *ReadAlertsRequest_File) String() string {
 func (*ReadAlertsRequest_File) ProtoMessage() {}
 
 func (x *ReadAlertsRequest_File) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[34]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +2224,7 @@ func (x *ReadAlertsRequest_File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsRequest_File.ProtoReflect.Descriptor instead.
 func (*ReadAlertsRequest_File) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31, 0}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28, 0}
 }
 
 func (x *ReadAlertsRequest_File) GetName() string {
@@ -2654,7 +2253,7 @@ type ReadAlertsRequest_Link struct {
 
 func (x *ReadAlertsRequest_Link) Reset() {
 	*x = ReadAlertsRequest_Link{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[35]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2666,7 +2265,7 @@ func (x *ReadAlertsRequest_Link) String() string {
 func (*ReadAlertsRequest_Link) ProtoMessage() {}
 
 func (x *ReadAlertsRequest_Link) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[35]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2679,7 +2278,7 @@ func (x *ReadAlertsRequest_Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsRequest_Link.ProtoReflect.Descriptor instead.
 func (*ReadAlertsRequest_Link) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31, 1}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28, 1}
 }
 
 func (x *ReadAlertsRequest_Link) GetKind() int32 {
@@ -2720,7 +2319,7 @@ type ReadAlertsResponse_Update struct {
 
 func (x *ReadAlertsResponse_Update) Reset() {
 	*x = ReadAlertsResponse_Update{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[36]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2331,7 @@ func (x *ReadAlertsResponse_Update) String() string {
 func (*ReadAlertsResponse_Update) ProtoMessage() {}
 
 func (x *ReadAlertsResponse_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[36]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2344,7 @@ func (x *ReadAlertsResponse_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsResponse_Update.ProtoReflect.Descriptor instead.
 func (*ReadAlertsResponse_Update) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{32, 0}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29, 0}
 }
 
 func (x *ReadAlertsResponse_Update) GetTime() int64 {
@@ -2783,55 +2382,32 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\x1a\x1etriflow/api/v1/stability.proto\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xeb\x03\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\x86\x03\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
-	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
-	"\ahistory\x18\x03 \x01(\bR\ahistory\x12\x1a\n" +
-	"\bservices\x18\x04 \x03(\tR\bservices\x12\x1c\n" +
-	"\texclusive\x18\x06 \x01(\bR\texclusive\x12#\n" +
-	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\x121\n" +
-	"\x04view\x18\b \x01(\x0e2\x1d.triflow.evidence.v1.SpanViewR\x04view\x12%\n" +
+	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x1a\n" +
+	"\bservices\x18\x04 \x03(\tR\bservices\x12#\n" +
+	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\x12%\n" +
 	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x120\n" +
 	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\x12'\n" +
 	"\x0fquantiles_after\x18\x0f \x01(\x03R\x0equantilesAfter\x12#\n" +
-	"\romit_constant\x18\x10 \x01(\bR\fomitConstantJ\x04\b\x05\x10\x06J\x04\b\t\x10\n" +
-	"J\x04\b\n" +
-	"\x10\vJ\x04\b\f\x10\rJ\x04\b\r\x10\x0e\"k\n" +
+	"\romit_constant\x18\x10 \x01(\bR\fomitConstantJ\x04\b\x03\x10\x04J\x04\b\x05\x10\x06J\x04\b\x06\x10\aJ\x04\b\b\x10\vJ\x04\b\f\x10\rJ\x04\b\r\x10\x0e\"k\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarningsJ\x04\b\x03\x10\x04\"\x8b\x04\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarningsJ\x04\b\x03\x10\x04\"\x80\x02\n" +
 	"\bResource\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
-	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1a\n" +
-	"\binstance\x18\x03 \x01(\tR\binstance\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\tR\aversion\x12\x12\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
+	"\binstance\x18\x03 \x01(\tR\binstance\x12\x12\n" +
 	"\x04host\x18\x05 \x01(\tR\x04host\x12\x10\n" +
-	"\x03pod\x18\x06 \x01(\tR\x03pod\x12\x1c\n" +
-	"\tcontainer\x18\a \x01(\tR\tcontainer\x12!\n" +
-	"\fcontainer_id\x18\b \x01(\tR\vcontainerId\x12\x1c\n" +
-	"\tnamespace\x18\t \x01(\tR\tnamespace\x12\x1a\n" +
-	"\bworkload\x18\n" +
-	" \x01(\tR\bworkload\x12\x0e\n" +
-	"\x02ip\x18\v \x01(\tR\x02ip\x12\x18\n" +
-	"\aprocess\x18\f \x01(\tR\aprocess\x12\x1e\n" +
-	"\n" +
-	"executable\x18\r \x01(\tR\n" +
-	"executable\x12\x16\n" +
-	"\x06target\x18\x0e \x01(\tR\x06target\x12\x18\n" +
-	"\acluster\x18\x0f \x01(\tR\acluster\x12\x16\n" +
-	"\x06commit\x18\x10 \x01(\tR\x06commit\x12#\n" +
-	"\rworkload_kind\x18\x11 \x01(\tR\fworkloadKind\x12 \n" +
-	"\vcriticality\x18\x12 \x01(\tR\vcriticality\x12\x1a\n" +
-	"\bhostname\x18\x13 \x01(\tR\bhostname\"\xfe\x04\n" +
+	"\x03pod\x18\x06 \x01(\tR\x03pod\x12!\n" +
+	"\fcontainer_id\x18\b \x01(\tR\vcontainerId\x12\x18\n" +
+	"\aprocess\x18\f \x01(\tR\aprocess\x12\x16\n" +
+	"\x06target\x18\x0e \x01(\tR\x06target\x12\x1a\n" +
+	"\bhostname\x18\x13 \x01(\tR\bhostnameJ\x04\b\x02\x10\x03J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\fJ\x04\b\r\x10\x0eJ\x04\b\x0f\x10\x13\"\xed\x02\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
-	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +
-	"\x06signal\x18\x03 \x01(\tR\x06signal\x12\x1c\n" +
-	"\toperation\x18\x04 \x01(\tR\toperation\x121\n" +
-	"\x04peer\x18\x05 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\x04peer\x12\x14\n" +
-	"\x05async\x18\x06 \x01(\bR\x05async\x12\x12\n" +
+	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x12\x12\n" +
 	"\x04unit\x18\b \x01(\tR\x04unit\x12K\n" +
 	"\n" +
@@ -2841,18 +2417,10 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	" \x01(\bR\x04rate\x12\x14\n" +
 	"\x05times\x18\v \x03(\x03R\x05times\x12\x16\n" +
 	"\x06values\x18\f \x03(\x01R\x06values\x12\x16\n" +
-	"\x06counts\x18\r \x03(\x01R\x06counts\x12\x10\n" +
-	"\x03p50\x18\x0e \x03(\x01R\x03p50\x12\x10\n" +
-	"\x03p90\x18\x0f \x03(\x01R\x03p90\x12(\n" +
-	"\rinitial_total\x18\x10 \x01(\x01H\x00R\finitialTotal\x88\x01\x01\x12<\n" +
-	"\tdurations\x18\x11 \x03(\v2\x1e.triflow.evidence.v1.DurationsR\tdurations\x1a=\n" +
+	"\x06counts\x18\r \x03(\x01R\x06counts\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
-	"\x0e_initial_total\"=\n" +
-	"\tDurations\x12\x18\n" +
-	"\aindexes\x18\x01 \x03(\x11R\aindexes\x12\x16\n" +
-	"\x06counts\x18\x02 \x03(\x01R\x06counts\"b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x03\x10\aJ\x04\b\x0e\x10\x12\"b\n" +
 	"\x12ReadSummaryRequest\x122\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\x12\x18\n" +
 	"\asettled\x18\x02 \x01(\x03R\asettled\"I\n" +
@@ -2882,28 +2450,22 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x12ListUpdatesRequest\x12%\n" +
 	"\x0eafter_revision\x18\x01 \x01(\x04R\rafterRevision\x12\x1f\n" +
 	"\vall_tenants\x18\x02 \x01(\bR\n" +
-	"allTenants\"\x86\x01\n" +
+	"allTenants\"n\n" +
 	"\x13ListUpdatesResponse\x125\n" +
 	"\aupdates\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.UpdateR\aupdates\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1c\n" +
-	"\twatermark\x18\x03 \x01(\x03R\twatermark\"\xa3\x01\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevisionJ\x04\b\x03\x10\x04\"\xa3\x01\n" +
 	"\x06Update\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x123\n" +
 	"\x06source\x18\x02 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x03 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x04R\brevision\"O\n" +
-	"\x19ReportStoredTracesRequest\x122\n" +
-	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\"\x1c\n" +
-	"\x1aReportStoredTracesResponse\"\xad\x01\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\"\xad\x01\n" +
 	"\x13SampleTracesRequest\x120\n" +
 	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12'\n" +
 	"\x0fwith_attributes\x18\x03 \x01(\bR\x0ewithAttributes\x12\x14\n" +
-	"\x05until\x18\x05 \x01(\x03R\x05untilJ\x04\b\x04\x10\x05R\ttrace_ids\"y\n" +
+	"\x05until\x18\x05 \x01(\x03R\x05untilJ\x04\b\x04\x10\x05R\ttrace_ids\"V\n" +
 	"\x14SampleTracesResponse\x122\n" +
-	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06traces\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\x12\x19\n" +
-	"\bnext_end\x18\x03 \x01(\x03R\anextEnd\"\x90\x01\n" +
+	"\x06traces\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.TraceR\x06tracesJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"\x90\x01\n" +
 	"\x05Trace\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x16\n" +
@@ -2998,19 +2560,14 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\fSOURCE_SPANS\x10\x01\x12\x12\n" +
 	"\x0eSOURCE_METRICS\x10\x02\x12\x0f\n" +
 	"\vSOURCE_LOGS\x10\x03\x12\x18\n" +
-	"\x14SOURCE_STORED_TRACES\x10\x04*Y\n" +
-	"\bSpanView\x12\x19\n" +
-	"\x15SPAN_VIEW_UNSPECIFIED\x10\x00\x12\x14\n" +
-	"\x10SPAN_VIEW_LEDGER\x10\x02\x12\x16\n" +
-	"\x12SPAN_VIEW_SERVICES\x10\x03\"\x04\b\x01\x10\x012\xab\x05\n" +
+	"\x14SOURCE_STORED_TRACES\x10\x042\xae\x04\n" +
 	"\x15SeriesEvidenceService\x12c\n" +
 	"\n" +
 	"ReadSeries\x12&.triflow.evidence.v1.ReadSeriesRequest\x1a'.triflow.evidence.v1.ReadSeriesResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vReadSummary\x12'.triflow.evidence.v1.ReadSummaryRequest\x1a(.triflow.evidence.v1.ReadSummaryResponse\"\x04ب\x19\x02\x12x\n" +
 	"\x11ReadSummaryTotals\x12-.triflow.evidence.v1.ReadSummaryTotalsRequest\x1a..triflow.evidence.v1.ReadSummaryTotalsResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vListMetrics\x12'.triflow.evidence.v1.ListMetricsRequest\x1a(.triflow.evidence.v1.ListMetricsResponse\"\x04ب\x19\x02\x12f\n" +
-	"\vListUpdates\x12'.triflow.evidence.v1.ListUpdatesRequest\x1a(.triflow.evidence.v1.ListUpdatesResponse\"\x04ب\x19\x02\x12{\n" +
-	"\x12ReportStoredTraces\x12..triflow.evidence.v1.ReportStoredTracesRequest\x1a/.triflow.evidence.v1.ReportStoredTracesResponse\"\x04ب\x19\x022\xdd\x01\n" +
+	"\vListUpdates\x12'.triflow.evidence.v1.ListUpdatesRequest\x1a(.triflow.evidence.v1.ListUpdatesResponse\"\x04ب\x19\x022\xdd\x01\n" +
 	"\x14AlertEvidenceService\x12`\n" +
 	"\tListLoops\x12%.triflow.evidence.v1.ListLoopsRequest\x1a&.triflow.evidence.v1.ListLoopsResponse\"\x04ب\x19\x02\x12c\n" +
 	"\n" +
@@ -3033,104 +2590,94 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 	return file_triflow_evidence_v1_evidence_proto_rawDescData
 }
 
-var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
-	(SpanView)(0),                        // 1: triflow.evidence.v1.SpanView
-	(*Range)(nil),                        // 2: triflow.evidence.v1.Range
-	(*ReadSeriesRequest)(nil),            // 3: triflow.evidence.v1.ReadSeriesRequest
-	(*ReadSeriesResponse)(nil),           // 4: triflow.evidence.v1.ReadSeriesResponse
-	(*Resource)(nil),                     // 5: triflow.evidence.v1.Resource
-	(*Series)(nil),                       // 6: triflow.evidence.v1.Series
-	(*Durations)(nil),                    // 7: triflow.evidence.v1.Durations
-	(*ReadSummaryRequest)(nil),           // 8: triflow.evidence.v1.ReadSummaryRequest
-	(*ReadSummaryResponse)(nil),          // 9: triflow.evidence.v1.ReadSummaryResponse
-	(*ReadSummaryTotalsRequest)(nil),     // 10: triflow.evidence.v1.ReadSummaryTotalsRequest
-	(*ReadSummaryTotalsResponse)(nil),    // 11: triflow.evidence.v1.ReadSummaryTotalsResponse
-	(*SummaryTotals)(nil),                // 12: triflow.evidence.v1.SummaryTotals
-	(*ListMetricsRequest)(nil),           // 13: triflow.evidence.v1.ListMetricsRequest
-	(*ListMetricsResponse)(nil),          // 14: triflow.evidence.v1.ListMetricsResponse
-	(*Metric)(nil),                       // 15: triflow.evidence.v1.Metric
-	(*ListUpdatesRequest)(nil),           // 16: triflow.evidence.v1.ListUpdatesRequest
-	(*ListUpdatesResponse)(nil),          // 17: triflow.evidence.v1.ListUpdatesResponse
-	(*Update)(nil),                       // 18: triflow.evidence.v1.Update
-	(*ReportStoredTracesRequest)(nil),    // 19: triflow.evidence.v1.ReportStoredTracesRequest
-	(*ReportStoredTracesResponse)(nil),   // 20: triflow.evidence.v1.ReportStoredTracesResponse
-	(*SampleTracesRequest)(nil),          // 21: triflow.evidence.v1.SampleTracesRequest
-	(*SampleTracesResponse)(nil),         // 22: triflow.evidence.v1.SampleTracesResponse
-	(*Trace)(nil),                        // 23: triflow.evidence.v1.Trace
-	(*Span)(nil),                         // 24: triflow.evidence.v1.Span
-	(*Attribute)(nil),                    // 25: triflow.evidence.v1.Attribute
-	(*ListKubernetesEventsRequest)(nil),  // 26: triflow.evidence.v1.ListKubernetesEventsRequest
-	(*ListKubernetesEventsResponse)(nil), // 27: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesReport)(nil),             // 28: triflow.evidence.v1.KubernetesReport
-	(*KubernetesEvent)(nil),              // 29: triflow.evidence.v1.KubernetesEvent
-	(*ListLoopsRequest)(nil),             // 30: triflow.evidence.v1.ListLoopsRequest
-	(*ListLoopsResponse)(nil),            // 31: triflow.evidence.v1.ListLoopsResponse
-	(*LoopPosition)(nil),                 // 32: triflow.evidence.v1.LoopPosition
-	(*ReadAlertsRequest)(nil),            // 33: triflow.evidence.v1.ReadAlertsRequest
-	(*ReadAlertsResponse)(nil),           // 34: triflow.evidence.v1.ReadAlertsResponse
-	nil,                                  // 35: triflow.evidence.v1.Series.AttributesEntry
-	(*ReadAlertsRequest_File)(nil),       // 36: triflow.evidence.v1.ReadAlertsRequest.File
-	(*ReadAlertsRequest_Link)(nil),       // 37: triflow.evidence.v1.ReadAlertsRequest.Link
-	(*ReadAlertsResponse_Update)(nil),    // 38: triflow.evidence.v1.ReadAlertsResponse.Update
+	(*Range)(nil),                        // 1: triflow.evidence.v1.Range
+	(*ReadSeriesRequest)(nil),            // 2: triflow.evidence.v1.ReadSeriesRequest
+	(*ReadSeriesResponse)(nil),           // 3: triflow.evidence.v1.ReadSeriesResponse
+	(*Resource)(nil),                     // 4: triflow.evidence.v1.Resource
+	(*Series)(nil),                       // 5: triflow.evidence.v1.Series
+	(*ReadSummaryRequest)(nil),           // 6: triflow.evidence.v1.ReadSummaryRequest
+	(*ReadSummaryResponse)(nil),          // 7: triflow.evidence.v1.ReadSummaryResponse
+	(*ReadSummaryTotalsRequest)(nil),     // 8: triflow.evidence.v1.ReadSummaryTotalsRequest
+	(*ReadSummaryTotalsResponse)(nil),    // 9: triflow.evidence.v1.ReadSummaryTotalsResponse
+	(*SummaryTotals)(nil),                // 10: triflow.evidence.v1.SummaryTotals
+	(*ListMetricsRequest)(nil),           // 11: triflow.evidence.v1.ListMetricsRequest
+	(*ListMetricsResponse)(nil),          // 12: triflow.evidence.v1.ListMetricsResponse
+	(*Metric)(nil),                       // 13: triflow.evidence.v1.Metric
+	(*ListUpdatesRequest)(nil),           // 14: triflow.evidence.v1.ListUpdatesRequest
+	(*ListUpdatesResponse)(nil),          // 15: triflow.evidence.v1.ListUpdatesResponse
+	(*Update)(nil),                       // 16: triflow.evidence.v1.Update
+	(*SampleTracesRequest)(nil),          // 17: triflow.evidence.v1.SampleTracesRequest
+	(*SampleTracesResponse)(nil),         // 18: triflow.evidence.v1.SampleTracesResponse
+	(*Trace)(nil),                        // 19: triflow.evidence.v1.Trace
+	(*Span)(nil),                         // 20: triflow.evidence.v1.Span
+	(*Attribute)(nil),                    // 21: triflow.evidence.v1.Attribute
+	(*ListKubernetesEventsRequest)(nil),  // 22: triflow.evidence.v1.ListKubernetesEventsRequest
+	(*ListKubernetesEventsResponse)(nil), // 23: triflow.evidence.v1.ListKubernetesEventsResponse
+	(*KubernetesReport)(nil),             // 24: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 25: triflow.evidence.v1.KubernetesEvent
+	(*ListLoopsRequest)(nil),             // 26: triflow.evidence.v1.ListLoopsRequest
+	(*ListLoopsResponse)(nil),            // 27: triflow.evidence.v1.ListLoopsResponse
+	(*LoopPosition)(nil),                 // 28: triflow.evidence.v1.LoopPosition
+	(*ReadAlertsRequest)(nil),            // 29: triflow.evidence.v1.ReadAlertsRequest
+	(*ReadAlertsResponse)(nil),           // 30: triflow.evidence.v1.ReadAlertsResponse
+	nil,                                  // 31: triflow.evidence.v1.Series.AttributesEntry
+	(*ReadAlertsRequest_File)(nil),       // 32: triflow.evidence.v1.ReadAlertsRequest.File
+	(*ReadAlertsRequest_Link)(nil),       // 33: triflow.evidence.v1.ReadAlertsRequest.Link
+	(*ReadAlertsResponse_Update)(nil),    // 34: triflow.evidence.v1.ReadAlertsResponse.Update
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
-	2,  // 1: triflow.evidence.v1.ReadSeriesRequest.range:type_name -> triflow.evidence.v1.Range
-	1,  // 2: triflow.evidence.v1.ReadSeriesRequest.view:type_name -> triflow.evidence.v1.SpanView
-	6,  // 3: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
-	5,  // 4: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
-	5,  // 5: triflow.evidence.v1.Series.peer:type_name -> triflow.evidence.v1.Resource
-	35, // 6: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
-	7,  // 7: triflow.evidence.v1.Series.durations:type_name -> triflow.evidence.v1.Durations
-	2,  // 8: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
-	2,  // 9: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
-	12, // 10: triflow.evidence.v1.ReadSummaryTotalsResponse.windows:type_name -> triflow.evidence.v1.SummaryTotals
-	15, // 11: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
-	18, // 12: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
-	0,  // 13: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
-	2,  // 14: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
-	2,  // 15: triflow.evidence.v1.ReportStoredTracesRequest.ranges:type_name -> triflow.evidence.v1.Range
-	2,  // 16: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
-	23, // 17: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
-	24, // 18: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
-	25, // 19: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
-	2,  // 20: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	29, // 21: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	28, // 22: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	28, // 23: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	32, // 24: triflow.evidence.v1.ListLoopsResponse.loops:type_name -> triflow.evidence.v1.LoopPosition
-	36, // 25: triflow.evidence.v1.ReadAlertsRequest.knowledge:type_name -> triflow.evidence.v1.ReadAlertsRequest.File
-	37, // 26: triflow.evidence.v1.ReadAlertsRequest.links:type_name -> triflow.evidence.v1.ReadAlertsRequest.Link
-	38, // 27: triflow.evidence.v1.ReadAlertsResponse.updates:type_name -> triflow.evidence.v1.ReadAlertsResponse.Update
-	32, // 28: triflow.evidence.v1.ReadAlertsResponse.position:type_name -> triflow.evidence.v1.LoopPosition
-	3,  // 29: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	8,  // 30: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
-	10, // 31: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
-	13, // 32: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	16, // 33: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	19, // 34: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:input_type -> triflow.evidence.v1.ReportStoredTracesRequest
-	30, // 35: triflow.evidence.v1.AlertEvidenceService.ListLoops:input_type -> triflow.evidence.v1.ListLoopsRequest
-	33, // 36: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:input_type -> triflow.evidence.v1.ReadAlertsRequest
-	21, // 37: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	26, // 38: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	4,  // 39: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	9,  // 40: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
-	11, // 41: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
-	14, // 42: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	17, // 43: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	20, // 44: triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces:output_type -> triflow.evidence.v1.ReportStoredTracesResponse
-	31, // 45: triflow.evidence.v1.AlertEvidenceService.ListLoops:output_type -> triflow.evidence.v1.ListLoopsResponse
-	34, // 46: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:output_type -> triflow.evidence.v1.ReadAlertsResponse
-	22, // 47: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	27, // 48: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	39, // [39:49] is the sub-list for method output_type
-	29, // [29:39] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	1,  // 1: triflow.evidence.v1.ReadSeriesRequest.range:type_name -> triflow.evidence.v1.Range
+	5,  // 2: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
+	4,  // 3: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
+	31, // 4: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	1,  // 5: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
+	1,  // 6: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
+	10, // 7: triflow.evidence.v1.ReadSummaryTotalsResponse.windows:type_name -> triflow.evidence.v1.SummaryTotals
+	13, // 8: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
+	16, // 9: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
+	0,  // 10: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
+	1,  // 11: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
+	1,  // 12: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
+	19, // 13: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
+	20, // 14: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
+	21, // 15: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
+	1,  // 16: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	25, // 17: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	24, // 18: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	24, // 19: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	28, // 20: triflow.evidence.v1.ListLoopsResponse.loops:type_name -> triflow.evidence.v1.LoopPosition
+	32, // 21: triflow.evidence.v1.ReadAlertsRequest.knowledge:type_name -> triflow.evidence.v1.ReadAlertsRequest.File
+	33, // 22: triflow.evidence.v1.ReadAlertsRequest.links:type_name -> triflow.evidence.v1.ReadAlertsRequest.Link
+	34, // 23: triflow.evidence.v1.ReadAlertsResponse.updates:type_name -> triflow.evidence.v1.ReadAlertsResponse.Update
+	28, // 24: triflow.evidence.v1.ReadAlertsResponse.position:type_name -> triflow.evidence.v1.LoopPosition
+	2,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	6,  // 26: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
+	8,  // 27: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
+	11, // 28: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	14, // 29: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	26, // 30: triflow.evidence.v1.AlertEvidenceService.ListLoops:input_type -> triflow.evidence.v1.ListLoopsRequest
+	29, // 31: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:input_type -> triflow.evidence.v1.ReadAlertsRequest
+	17, // 32: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	22, // 33: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	3,  // 34: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	7,  // 35: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
+	9,  // 36: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
+	12, // 37: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	15, // 38: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	27, // 39: triflow.evidence.v1.AlertEvidenceService.ListLoops:output_type -> triflow.evidence.v1.ListLoopsResponse
+	30, // 40: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:output_type -> triflow.evidence.v1.ReadAlertsResponse
+	18, // 41: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	23, // 42: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	34, // [34:43] is the sub-list for method output_type
+	25, // [25:34] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -3138,14 +2685,13 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 	if File_triflow_evidence_v1_evidence_proto != nil {
 		return
 	}
-	file_triflow_evidence_v1_evidence_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   37,
+			NumEnums:      1,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -23,12 +23,11 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SeriesEvidenceService_ReadSeries_FullMethodName         = "/triflow.evidence.v1.SeriesEvidenceService/ReadSeries"
-	SeriesEvidenceService_ReadSummary_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummary"
-	SeriesEvidenceService_ReadSummaryTotals_FullMethodName  = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummaryTotals"
-	SeriesEvidenceService_ListMetrics_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ListMetrics"
-	SeriesEvidenceService_ListUpdates_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ListUpdates"
-	SeriesEvidenceService_ReportStoredTraces_FullMethodName = "/triflow.evidence.v1.SeriesEvidenceService/ReportStoredTraces"
+	SeriesEvidenceService_ReadSeries_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ReadSeries"
+	SeriesEvidenceService_ReadSummary_FullMethodName       = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummary"
+	SeriesEvidenceService_ReadSummaryTotals_FullMethodName = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummaryTotals"
+	SeriesEvidenceService_ListMetrics_FullMethodName       = "/triflow.evidence.v1.SeriesEvidenceService/ListMetrics"
+	SeriesEvidenceService_ListUpdates_FullMethodName       = "/triflow.evidence.v1.SeriesEvidenceService/ListUpdates"
 )
 
 // SeriesEvidenceServiceClient is the client API for SeriesEvidenceService service.
@@ -37,8 +36,8 @@ const (
 //
 // SeriesEvidenceService is served by the anomaly service.
 type SeriesEvidenceServiceClient interface {
-	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
-	// the range has too many points.
+	// ReadSeries returns the points of OTLP metrics. Errors: RESOURCE_EXHAUSTED if the range has too
+	// many points.
 	ReadSeries(ctx context.Context, in *ReadSeriesRequest, opts ...grpc.CallOption) (*ReadSeriesResponse, error)
 	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
 	// RESOURCE_EXHAUSTED if there are too many rows.
@@ -49,8 +48,6 @@ type SeriesEvidenceServiceClient interface {
 	ListMetrics(ctx context.Context, in *ListMetricsRequest, opts ...grpc.CallOption) (*ListMetricsResponse, error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
 	ListUpdates(ctx context.Context, in *ListUpdatesRequest, opts ...grpc.CallOption) (*ListUpdatesResponse, error)
-	// ReportStoredTraces records an update of SOURCE_STORED_TRACES.
-	ReportStoredTraces(ctx context.Context, in *ReportStoredTracesRequest, opts ...grpc.CallOption) (*ReportStoredTracesResponse, error)
 }
 
 type seriesEvidenceServiceClient struct {
@@ -111,24 +108,14 @@ func (c *seriesEvidenceServiceClient) ListUpdates(ctx context.Context, in *ListU
 	return out, nil
 }
 
-func (c *seriesEvidenceServiceClient) ReportStoredTraces(ctx context.Context, in *ReportStoredTracesRequest, opts ...grpc.CallOption) (*ReportStoredTracesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReportStoredTracesResponse)
-	err := c.cc.Invoke(ctx, SeriesEvidenceService_ReportStoredTraces_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // SeriesEvidenceServiceServer is the server API for SeriesEvidenceService service.
 // All implementations must embed UnimplementedSeriesEvidenceServiceServer
 // for forward compatibility.
 //
 // SeriesEvidenceService is served by the anomaly service.
 type SeriesEvidenceServiceServer interface {
-	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
-	// the range has too many points.
+	// ReadSeries returns the points of OTLP metrics. Errors: RESOURCE_EXHAUSTED if the range has too
+	// many points.
 	ReadSeries(context.Context, *ReadSeriesRequest) (*ReadSeriesResponse, error)
 	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
 	// RESOURCE_EXHAUSTED if there are too many rows.
@@ -139,8 +126,6 @@ type SeriesEvidenceServiceServer interface {
 	ListMetrics(context.Context, *ListMetricsRequest) (*ListMetricsResponse, error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
 	ListUpdates(context.Context, *ListUpdatesRequest) (*ListUpdatesResponse, error)
-	// ReportStoredTraces records an update of SOURCE_STORED_TRACES.
-	ReportStoredTraces(context.Context, *ReportStoredTracesRequest) (*ReportStoredTracesResponse, error)
 	mustEmbedUnimplementedSeriesEvidenceServiceServer()
 }
 
@@ -165,9 +150,6 @@ func (UnimplementedSeriesEvidenceServiceServer) ListMetrics(context.Context, *Li
 }
 func (UnimplementedSeriesEvidenceServiceServer) ListUpdates(context.Context, *ListUpdatesRequest) (*ListUpdatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListUpdates not implemented")
-}
-func (UnimplementedSeriesEvidenceServiceServer) ReportStoredTraces(context.Context, *ReportStoredTracesRequest) (*ReportStoredTracesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReportStoredTraces not implemented")
 }
 func (UnimplementedSeriesEvidenceServiceServer) mustEmbedUnimplementedSeriesEvidenceServiceServer() {}
 func (UnimplementedSeriesEvidenceServiceServer) testEmbeddedByValue()                               {}
@@ -280,24 +262,6 @@ func _SeriesEvidenceService_ListUpdates_Handler(srv interface{}, ctx context.Con
 	return interceptor(ctx, in, info, handler)
 }
 
-func _SeriesEvidenceService_ReportStoredTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReportStoredTracesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesEvidenceServiceServer).ReportStoredTraces(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesEvidenceService_ReportStoredTraces_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesEvidenceServiceServer).ReportStoredTraces(ctx, req.(*ReportStoredTracesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // SeriesEvidenceService_ServiceDesc is the grpc.ServiceDesc for SeriesEvidenceService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -324,10 +288,6 @@ var SeriesEvidenceService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListUpdates",
 			Handler:    _SeriesEvidenceService_ListUpdates_Handler,
-		},
-		{
-			MethodName: "ReportStoredTraces",
-			Handler:    _SeriesEvidenceService_ReportStoredTraces_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -57,9 +57,6 @@ const (
 	// SeriesEvidenceServiceListUpdatesProcedure is the fully-qualified name of the
 	// SeriesEvidenceService's ListUpdates RPC.
 	SeriesEvidenceServiceListUpdatesProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ListUpdates"
-	// SeriesEvidenceServiceReportStoredTracesProcedure is the fully-qualified name of the
-	// SeriesEvidenceService's ReportStoredTraces RPC.
-	SeriesEvidenceServiceReportStoredTracesProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ReportStoredTraces"
 	// AlertEvidenceServiceListLoopsProcedure is the fully-qualified name of the AlertEvidenceService's
 	// ListLoops RPC.
 	AlertEvidenceServiceListLoopsProcedure = "/triflow.evidence.v1.AlertEvidenceService/ListLoops"
@@ -77,8 +74,8 @@ const (
 // SeriesEvidenceServiceClient is a client for the triflow.evidence.v1.SeriesEvidenceService
 // service.
 type SeriesEvidenceServiceClient interface {
-	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
-	// the range has too many points.
+	// ReadSeries returns the points of OTLP metrics. Errors: RESOURCE_EXHAUSTED if the range has too
+	// many points.
 	ReadSeries(context.Context, *connect.Request[v1.ReadSeriesRequest]) (*connect.Response[v1.ReadSeriesResponse], error)
 	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
 	// RESOURCE_EXHAUSTED if there are too many rows.
@@ -89,8 +86,6 @@ type SeriesEvidenceServiceClient interface {
 	ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
 	ListUpdates(context.Context, *connect.Request[v1.ListUpdatesRequest]) (*connect.Response[v1.ListUpdatesResponse], error)
-	// ReportStoredTraces records an update of SOURCE_STORED_TRACES.
-	ReportStoredTraces(context.Context, *connect.Request[v1.ReportStoredTracesRequest]) (*connect.Response[v1.ReportStoredTracesResponse], error)
 }
 
 // NewSeriesEvidenceServiceClient constructs a client for the
@@ -134,23 +129,16 @@ func NewSeriesEvidenceServiceClient(httpClient connect.HTTPClient, baseURL strin
 			connect.WithSchema(seriesEvidenceServiceMethods.ByName("ListUpdates")),
 			connect.WithClientOptions(opts...),
 		),
-		reportStoredTraces: connect.NewClient[v1.ReportStoredTracesRequest, v1.ReportStoredTracesResponse](
-			httpClient,
-			baseURL+SeriesEvidenceServiceReportStoredTracesProcedure,
-			connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReportStoredTraces")),
-			connect.WithClientOptions(opts...),
-		),
 	}
 }
 
 // seriesEvidenceServiceClient implements SeriesEvidenceServiceClient.
 type seriesEvidenceServiceClient struct {
-	readSeries         *connect.Client[v1.ReadSeriesRequest, v1.ReadSeriesResponse]
-	readSummary        *connect.Client[v1.ReadSummaryRequest, v1.ReadSummaryResponse]
-	readSummaryTotals  *connect.Client[v1.ReadSummaryTotalsRequest, v1.ReadSummaryTotalsResponse]
-	listMetrics        *connect.Client[v1.ListMetricsRequest, v1.ListMetricsResponse]
-	listUpdates        *connect.Client[v1.ListUpdatesRequest, v1.ListUpdatesResponse]
-	reportStoredTraces *connect.Client[v1.ReportStoredTracesRequest, v1.ReportStoredTracesResponse]
+	readSeries        *connect.Client[v1.ReadSeriesRequest, v1.ReadSeriesResponse]
+	readSummary       *connect.Client[v1.ReadSummaryRequest, v1.ReadSummaryResponse]
+	readSummaryTotals *connect.Client[v1.ReadSummaryTotalsRequest, v1.ReadSummaryTotalsResponse]
+	listMetrics       *connect.Client[v1.ListMetricsRequest, v1.ListMetricsResponse]
+	listUpdates       *connect.Client[v1.ListUpdatesRequest, v1.ListUpdatesResponse]
 }
 
 // ReadSeries calls triflow.evidence.v1.SeriesEvidenceService.ReadSeries.
@@ -178,16 +166,11 @@ func (c *seriesEvidenceServiceClient) ListUpdates(ctx context.Context, req *conn
 	return c.listUpdates.CallUnary(ctx, req)
 }
 
-// ReportStoredTraces calls triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces.
-func (c *seriesEvidenceServiceClient) ReportStoredTraces(ctx context.Context, req *connect.Request[v1.ReportStoredTracesRequest]) (*connect.Response[v1.ReportStoredTracesResponse], error) {
-	return c.reportStoredTraces.CallUnary(ctx, req)
-}
-
 // SeriesEvidenceServiceHandler is an implementation of the
 // triflow.evidence.v1.SeriesEvidenceService service.
 type SeriesEvidenceServiceHandler interface {
-	// ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
-	// the range has too many points.
+	// ReadSeries returns the points of OTLP metrics. Errors: RESOURCE_EXHAUSTED if the range has too
+	// many points.
 	ReadSeries(context.Context, *connect.Request[v1.ReadSeriesRequest]) (*connect.Response[v1.ReadSeriesResponse], error)
 	// ReadSummary returns the merged summaries of spans and logs. Errors: INVALID_ARGUMENT;
 	// RESOURCE_EXHAUSTED if there are too many rows.
@@ -198,8 +181,6 @@ type SeriesEvidenceServiceHandler interface {
 	ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
 	ListUpdates(context.Context, *connect.Request[v1.ListUpdatesRequest]) (*connect.Response[v1.ListUpdatesResponse], error)
-	// ReportStoredTraces records an update of SOURCE_STORED_TRACES.
-	ReportStoredTraces(context.Context, *connect.Request[v1.ReportStoredTracesRequest]) (*connect.Response[v1.ReportStoredTracesResponse], error)
 }
 
 // NewSeriesEvidenceServiceHandler builds an HTTP handler from the service implementation. It
@@ -239,12 +220,6 @@ func NewSeriesEvidenceServiceHandler(svc SeriesEvidenceServiceHandler, opts ...c
 		connect.WithSchema(seriesEvidenceServiceMethods.ByName("ListUpdates")),
 		connect.WithHandlerOptions(opts...),
 	)
-	seriesEvidenceServiceReportStoredTracesHandler := connect.NewUnaryHandler(
-		SeriesEvidenceServiceReportStoredTracesProcedure,
-		svc.ReportStoredTraces,
-		connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReportStoredTraces")),
-		connect.WithHandlerOptions(opts...),
-	)
 	return "/triflow.evidence.v1.SeriesEvidenceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case SeriesEvidenceServiceReadSeriesProcedure:
@@ -257,8 +232,6 @@ func NewSeriesEvidenceServiceHandler(svc SeriesEvidenceServiceHandler, opts ...c
 			seriesEvidenceServiceListMetricsHandler.ServeHTTP(w, r)
 		case SeriesEvidenceServiceListUpdatesProcedure:
 			seriesEvidenceServiceListUpdatesHandler.ServeHTTP(w, r)
-		case SeriesEvidenceServiceReportStoredTracesProcedure:
-			seriesEvidenceServiceReportStoredTracesHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -286,10 +259,6 @@ func (UnimplementedSeriesEvidenceServiceHandler) ListMetrics(context.Context, *c
 
 func (UnimplementedSeriesEvidenceServiceHandler) ListUpdates(context.Context, *connect.Request[v1.ListUpdatesRequest]) (*connect.Response[v1.ListUpdatesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ListUpdates is not implemented"))
-}
-
-func (UnimplementedSeriesEvidenceServiceHandler) ReportStoredTraces(context.Context, *connect.Request[v1.ReportStoredTracesRequest]) (*connect.Response[v1.ReportStoredTracesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces is not implemented"))
 }
 
 // AlertEvidenceServiceClient is a client for the triflow.evidence.v1.AlertEvidenceService service.

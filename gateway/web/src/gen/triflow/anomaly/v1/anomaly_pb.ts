@@ -79,8 +79,8 @@ export const SeriesSchema: GenMessage<Series> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 0);
 
 /**
- * Anomaly is an interval during which a series deviated from its baseline. Late data can revise
- * an anomaly, or delete it if it was caused by the absence of that data.
+ * Anomaly is an interval during which a series deviated from its baseline. Each point is judged
+ * once, so late data does not change an anomaly.
  *
  * @generated from message triflow.anomaly.v1.Anomaly
  */
@@ -395,7 +395,8 @@ export type ChartPoint = Message<"triflow.anomaly.v1.ChartPoint"> & {
   value: number;
 
   /**
-   * Unset if the point was not scored, for example during warm-up.
+   * Unset if the point was not scored, for example during warm-up. Before the anomaly, it is an
+   * estimate from the preceding points.
    *
    * @generated from field: triflow.anomaly.v1.Band band = 3;
    */

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/evidence/v1/evidence.proto.
  */
 export const file_triflow_evidence_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyLpAgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB2hpc3RvcnkYAyABKAgSEAoIc2VydmljZXMYBCADKAkSEQoJZXhjbHVzaXZlGAYgASgIEhUKDXN0YXRlX21ldHJpY3MYByADKAkSKwoEdmlldxgIIAEoDjIdLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhblZpZXcSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSHAoUb21pdF90ZWxlbWV0cnlfcmF0ZXMYDiABKAgSFwoPcXVhbnRpbGVzX2FmdGVyGA8gASgDEhUKDW9taXRfY29uc3RhbnQYECABKAhKBAgFEAZKBAgJEApKBAgKEAtKBAgMEA1KBAgNEA4iWQoSUmVhZFNlcmllc1Jlc3BvbnNlEisKBnNlcmllcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzEhAKCHdhcm5pbmdzGAIgAygJSgQIAxAEItgCCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIMCgRob3N0GAUgASgJEgsKA3BvZBgGIAEoCRIRCgljb250YWluZXIYByABKAkSFAoMY29udGFpbmVyX2lkGAggASgJEhEKCW5hbWVzcGFjZRgJIAEoCRIQCgh3b3JrbG9hZBgKIAEoCRIKCgJpcBgLIAEoCRIPCgdwcm9jZXNzGAwgASgJEhIKCmV4ZWN1dGFibGUYDSABKAkSDgoGdGFyZ2V0GA4gASgJEg8KB2NsdXN0ZXIYDyABKAkSDgoGY29tbWl0GBAgASgJEhUKDXdvcmtsb2FkX2tpbmQYESABKAkSEwoLY3JpdGljYWxpdHkYEiABKAkSEAoIaG9zdG5hbWUYEyABKAki7AMKBlNlcmllcxIKCgJpZBgBIAEoBhIvCghyZXNvdXJjZRgCIAEoCzIdLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVzb3VyY2USDgoGc2lnbmFsGAMgASgJEhEKCW9wZXJhdGlvbhgEIAEoCRIrCgRwZWVyGAUgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRINCgVhc3luYxgGIAEoCBIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAESCwoDcDUwGA4gAygBEgsKA3A5MBgPIAMoARIaCg1pbml0aWFsX3RvdGFsGBAgASgBSACIAQESMQoJZHVyYXRpb25zGBEgAygLMh4udHJpZmxvdy5ldmlkZW5jZS52MS5EdXJhdGlvbnMaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFCEAoOX2luaXRpYWxfdG90YWwiLAoJRHVyYXRpb25zEg8KB2luZGV4ZXMYASADKBESDgoGY291bnRzGAIgAygBIlEKElJlYWRTdW1tYXJ5UmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEg8KB3NldHRsZWQYAiABKAMiNwoTUmVhZFN1bW1hcnlSZXNwb25zZRIMCgRyb3dzGAEgASgMEhIKCmluY29tcGxldGUYAiABKAgiRgoYUmVhZFN1bW1hcnlUb3RhbHNSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2UiUAoZUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZRIzCgd3aW5kb3dzGAEgAygLMiIudHJpZmxvdy5ldmlkZW5jZS52MS5TdW1tYXJ5VG90YWxzImgKDVN1bW1hcnlUb3RhbHMSDgoGd2luZG93GAEgASgDEg8KB2VudHJpZXMYAiABKAESFQoNZW50cnlfc2Vjb25kcxgDIAEoARIOCgZlcnJvcnMYBCABKAESDwoHc3RhbGxlZBgFIAEoASIUChJMaXN0TWV0cmljc1JlcXVlc3QiQwoTTGlzdE1ldHJpY3NSZXNwb25zZRIsCgdtZXRyaWNzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5NZXRyaWMiUgoGTWV0cmljEgwKBG5hbWUYASABKAkSDAoEdW5pdBgCIAEoCRIUCgxkaXN0cmlidXRpb24YAyABKAgSFgoOYXR0cmlidXRlX2tleXMYBCADKAkiQQoSTGlzdFVwZGF0ZXNSZXF1ZXN0EhYKDmFmdGVyX3JldmlzaW9uGAEgASgEEhMKC2FsbF90ZW5hbnRzGAIgASgIImgKE0xpc3RVcGRhdGVzUmVzcG9uc2USLAoHdXBkYXRlcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuVXBkYXRlEhAKCHJldmlzaW9uGAIgASgEEhEKCXdhdGVybWFyaxgDIAEoAyKCAQoGVXBkYXRlEg4KBnRlbmFudBgBIAEoCRIrCgZzb3VyY2UYAiABKA4yGy50cmlmbG93LmV2aWRlbmNlLnYxLlNvdXJjZRIpCgVyYW5nZRgDIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USEAoIcmV2aXNpb24YBCABKAQiRwoZUmVwb3J0U3RvcmVkVHJhY2VzUmVxdWVzdBIqCgZyYW5nZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIhwKGlJlcG9ydFN0b3JlZFRyYWNlc1Jlc3BvbnNlIogBChNTYW1wbGVUcmFjZXNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRINCgVsaW1pdBgCIAEoBRIXCg93aXRoX2F0dHJpYnV0ZXMYAyABKAgSDQoFdW50aWwYBSABKANKBAgEEAVSCXRyYWNlX2lkcyJiChRTYW1wbGVUcmFjZXNSZXNwb25zZRIqCgZ0cmFjZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlEgwKBG1vcmUYAiABKAgSEAoIbmV4dF9lbmQYAyABKAMibQoFVHJhY2USCgoCaWQYASABKAwSDQoFc3RhcnQYAiABKAMSDgoGd2VpZ2h0GAMgASgBEigKBXNwYW5zGAQgAygLMhkudHJpZmxvdy5ldmlkZW5jZS52MS5TcGFuEg8KB2Ryb3BwZWQYBSABKAgimAMKBFNwYW4SCgoCaWQYASABKAYSDgoGcGFyZW50GAIgASgREg4KBmVudGl0eRgDIAEoCRIQCghpbnN0YW5jZRgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBGtpbmQYBiABKAUSDwoHYWRkcmVzcxgHIAEoCRIOCgZjYWxsZWUYCCABKAkSDgoGb2Zmc2V0GAkgASgDEhAKCGR1cmF0aW9uGAogASgDEhAKCGNyaXRpY2FsGAsgASgDEg8KB2Nvbm5lY3QYDCABKAgSDgoGZmFpbGVkGA0gASgIEg0KBWVycm9yGA4gASgJEg0KBXF1ZXJ5GA8gASgJEg0KBW1hcmtzGBAgASgNEhQKDHVuaWRlbnRpZmllZBgRIAEoCBIOCgZvcnBoYW4YEiABKAgSMgoKYXR0cmlidXRlcxgTIAMoCzIeLnRyaWZsb3cuZXZpZGVuY2UudjEuQXR0cmlidXRlEg4KBmRlbmllZBgUIAEoCBINCgVmcmFtZRgVIAEoCRINCgVyb3V0ZRgWIAEoCRILCgN1cmwYFyABKAkiOQoJQXR0cmlidXRlEgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCRIQCghyZXNvdXJjZRgDIAEoCCJIChtMaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QSKQoFcmFuZ2UYASABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIu4BChxMaXN0S3ViZXJuZXRlc0V2ZW50c1Jlc3BvbnNlEjQKBmV2ZW50cxgBIAMoCzIkLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc0V2ZW50EhEKCXRydW5jYXRlZBgCIAEoCBI0CgVlZGl0cxgDIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBI3Cghwcm9ibGVtcxgEIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBIWCg5pbnZhbGlkX3JlcG9ydBgFIAEoCSIxChBLdWJlcm5ldGVzUmVwb3J0EgwKBGRhdGEYASABKAwSDwoHY2x1c3RlchgCIAEoCSKPAQoPS3ViZXJuZXRlc0V2ZW50EgwKBHRpbWUYASABKAMSDAoEa2luZBgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDAoEbmFtZRgEIAEoCRIOCgZyZWFzb24YBSABKAkSDwoHbWVzc2FnZRgGIAEoCRIPCgd3YXJuaW5nGAcgASgIEg0KBWNvdW50GAggASgDIicKEExpc3RMb29wc1JlcXVlc3QSEwoLaW5wdXRfZW5kZWQYASABKAgiRQoRTGlzdExvb3BzUmVzcG9uc2USMAoFbG9vcHMYASADKAsyIS50cmlmbG93LmV2aWRlbmNlLnYxLkxvb3BQb3NpdGlvbiJaCgxMb29wUG9zaXRpb24SDgoGdGVuYW50GAEgASgJEg4KBmp1ZGdlZBgCIAEoAxILCgNkdWUYAyABKAgSDQoFZGVsYXkYBCABKAMSDgoGc3RvcmVkGAUgASgDIocCChFSZWFkQWxlcnRzUmVxdWVzdBINCgVhZnRlchgBIAEoAxITCgtpbnB1dF9lbmRlZBgCIAEoCBI+Cglrbm93bGVkZ2UYAyADKAsyKy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRBbGVydHNSZXF1ZXN0LkZpbGUSOgoFbGlua3MYBCADKAsyKy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRBbGVydHNSZXF1ZXN0LkxpbmsaIgoERmlsZRIMCgRuYW1lGAEgASgJEgwKBHRleHQYAiABKAkaLgoETGluaxIMCgRraW5kGAEgASgFEgwKBGZyb20YAiABKAkSCgoCdG8YAyABKAkizQEKElJlYWRBbGVydHNSZXNwb25zZRI/Cgd1cGRhdGVzGAEgAygLMi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVzcG9uc2UuVXBkYXRlEjMKCHBvc2l0aW9uGAIgASgLMiEudHJpZmxvdy5ldmlkZW5jZS52MS5Mb29wUG9zaXRpb24aQQoGVXBkYXRlEgwKBHRpbWUYASABKAMSDAoEZGF0YRgCIAEoDBIMCgRsaXZlGAMgASgIEg0KBWRlbGF5GAQgASgDKnEKBlNvdXJjZRIWChJTT1VSQ0VfVU5TUEVDSUZJRUQQABIQCgxTT1VSQ0VfU1BBTlMQARISCg5TT1VSQ0VfTUVUUklDUxACEg8KC1NPVVJDRV9MT0dTEAMSGAoUU09VUkNFX1NUT1JFRF9UUkFDRVMQBCpZCghTcGFuVmlldxIZChVTUEFOX1ZJRVdfVU5TUEVDSUZJRUQQABIUChBTUEFOX1ZJRVdfTEVER0VSEAISFgoSU1BBTl9WSUVXX1NFUlZJQ0VTEAMiBAgBEAEyqwUKFVNlcmllc0V2aWRlbmNlU2VydmljZRJjCgpSZWFkU2VyaWVzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1Jlc3BvbnNlIgTYqBkCEmYKC1JlYWRTdW1tYXJ5EicudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVJlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5UmVzcG9uc2UiBNioGQISeAoRUmVhZFN1bW1hcnlUb3RhbHMSLS50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5VG90YWxzUmVxdWVzdBouLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZSIE2KgZAhJmCgtMaXN0TWV0cmljcxInLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdE1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1Jlc3BvbnNlIgTYqBkCEmYKC0xpc3RVcGRhdGVzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0VXBkYXRlc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVzcG9uc2UiBNioGQISewoSUmVwb3J0U3RvcmVkVHJhY2VzEi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXF1ZXN0Gi8udHJpZmxvdy5ldmlkZW5jZS52MS5SZXBvcnRTdG9yZWRUcmFjZXNSZXNwb25zZSIE2KgZAjLdAQoUQWxlcnRFdmlkZW5jZVNlcnZpY2USYAoJTGlzdExvb3BzEiUudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXF1ZXN0GiYudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXNwb25zZSIE2KgZAhJjCgpSZWFkQWxlcnRzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZEFsZXJ0c1Jlc3BvbnNlIgTYqBkCMoEBChRUcmFjZUV2aWRlbmNlU2VydmljZRJpCgxTYW1wbGVUcmFjZXMSKC50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1JlcXVlc3QaKS50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1Jlc3BvbnNlIgTYqBkCMpgBChJMb2dFdmlkZW5jZVNlcnZpY2USgQEKFExpc3RLdWJlcm5ldGVzRXZlbnRzEjAudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QaMS50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2UiBNioGQJC2wEKF2NvbS50cmlmbG93LmV2aWRlbmNlLnYxQg1FdmlkZW5jZVByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2V2aWRlbmNlL3YxO2V2aWRlbmNldjGiAgNURViqAhNUcmlmbG93LkV2aWRlbmNlLlYxygITVHJpZmxvd1xFdmlkZW5jZVxWMeICH1RyaWZsb3dcRXZpZGVuY2VcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpFdmlkZW5jZTo6VjFiBnByb3RvMw", [file_triflow_api_v1_stability]);
+  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyKeAgoRUmVhZFNlcmllc1JlcXVlc3QSKwoGc291cmNlGAEgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEhAKCHNlcnZpY2VzGAQgAygJEhUKDXN0YXRlX21ldHJpY3MYByADKAkSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSHAoUb21pdF90ZWxlbWV0cnlfcmF0ZXMYDiABKAgSFwoPcXVhbnRpbGVzX2FmdGVyGA8gASgDEhUKDW9taXRfY29uc3RhbnQYECABKAhKBAgDEARKBAgFEAZKBAgGEAdKBAgIEAtKBAgMEA1KBAgNEA4iWQoSUmVhZFNlcmllc1Jlc3BvbnNlEisKBnNlcmllcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzEhAKCHdhcm5pbmdzGAIgAygJSgQIAxAEIrgBCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEhAKCGluc3RhbmNlGAMgASgJEgwKBGhvc3QYBSABKAkSCwoDcG9kGAYgASgJEhQKDGNvbnRhaW5lcl9pZBgIIAEoCRIPCgdwcm9jZXNzGAwgASgJEg4KBnRhcmdldBgOIAEoCRIQCghob3N0bmFtZRgTIAEoCUoECAIQA0oECAQQBUoECAcQCEoECAkQDEoECA0QDkoECA8QEyKeAgoGU2VyaWVzEgoKAmlkGAEgASgGEi8KCHJlc291cmNlGAIgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAEaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFKBAgDEAdKBAgOEBIiUQoSUmVhZFN1bW1hcnlSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USDwoHc2V0dGxlZBgCIAEoAyI3ChNSZWFkU3VtbWFyeVJlc3BvbnNlEgwKBHJvd3MYASABKAwSEgoKaW5jb21wbGV0ZRgCIAEoCCJGChhSZWFkU3VtbWFyeVRvdGFsc1JlcXVlc3QSKgoGcmFuZ2VzGAEgAygLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSJQChlSZWFkU3VtbWFyeVRvdGFsc1Jlc3BvbnNlEjMKB3dpbmRvd3MYASADKAsyIi50cmlmbG93LmV2aWRlbmNlLnYxLlN1bW1hcnlUb3RhbHMiaAoNU3VtbWFyeVRvdGFscxIOCgZ3aW5kb3cYASABKAMSDwoHZW50cmllcxgCIAEoARIVCg1lbnRyeV9zZWNvbmRzGAMgASgBEg4KBmVycm9ycxgEIAEoARIPCgdzdGFsbGVkGAUgASgBIhQKEkxpc3RNZXRyaWNzUmVxdWVzdCJDChNMaXN0TWV0cmljc1Jlc3BvbnNlEiwKB21ldHJpY3MYASADKAsyGy50cmlmbG93LmV2aWRlbmNlLnYxLk1ldHJpYyJSCgZNZXRyaWMSDAoEbmFtZRgBIAEoCRIMCgR1bml0GAIgASgJEhQKDGRpc3RyaWJ1dGlvbhgDIAEoCBIWCg5hdHRyaWJ1dGVfa2V5cxgEIAMoCSJBChJMaXN0VXBkYXRlc1JlcXVlc3QSFgoOYWZ0ZXJfcmV2aXNpb24YASABKAQSEwoLYWxsX3RlbmFudHMYAiABKAgiWwoTTGlzdFVwZGF0ZXNSZXNwb25zZRIsCgd1cGRhdGVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5VcGRhdGUSEAoIcmV2aXNpb24YAiABKARKBAgDEAQiggEKBlVwZGF0ZRIOCgZ0ZW5hbnQYASABKAkSKwoGc291cmNlGAIgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAyABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEhAKCHJldmlzaW9uGAQgASgEIogBChNTYW1wbGVUcmFjZXNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRINCgVsaW1pdBgCIAEoBRIXCg93aXRoX2F0dHJpYnV0ZXMYAyABKAgSDQoFdW50aWwYBSABKANKBAgEEAVSCXRyYWNlX2lkcyJOChRTYW1wbGVUcmFjZXNSZXNwb25zZRIqCgZ0cmFjZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlSgQIAhADSgQIAxAEIm0KBVRyYWNlEgoKAmlkGAEgASgMEg0KBXN0YXJ0GAIgASgDEg4KBndlaWdodBgDIAEoARIoCgVzcGFucxgEIAMoCzIZLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhbhIPCgdkcm9wcGVkGAUgASgIIpgDCgRTcGFuEgoKAmlkGAEgASgGEg4KBnBhcmVudBgCIAEoERIOCgZlbnRpdHkYAyABKAkSEAoIaW5zdGFuY2UYBCABKAkSDAoEbmFtZRgFIAEoCRIMCgRraW5kGAYgASgFEg8KB2FkZHJlc3MYByABKAkSDgoGY2FsbGVlGAggASgJEg4KBm9mZnNldBgJIAEoAxIQCghkdXJhdGlvbhgKIAEoAxIQCghjcml0aWNhbBgLIAEoAxIPCgdjb25uZWN0GAwgASgIEg4KBmZhaWxlZBgNIAEoCBINCgVlcnJvchgOIAEoCRINCgVxdWVyeRgPIAEoCRINCgVtYXJrcxgQIAEoDRIUCgx1bmlkZW50aWZpZWQYESABKAgSDgoGb3JwaGFuGBIgASgIEjIKCmF0dHJpYnV0ZXMYEyADKAsyHi50cmlmbG93LmV2aWRlbmNlLnYxLkF0dHJpYnV0ZRIOCgZkZW5pZWQYFCABKAgSDQoFZnJhbWUYFSABKAkSDQoFcm91dGUYFiABKAkSCwoDdXJsGBcgASgJIjkKCUF0dHJpYnV0ZRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAkSEAoIcmVzb3VyY2UYAyABKAgiSAobTGlzdEt1YmVybmV0ZXNFdmVudHNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSLuAQocTGlzdEt1YmVybmV0ZXNFdmVudHNSZXNwb25zZRI0CgZldmVudHMYASADKAsyJC50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNFdmVudBIRCgl0cnVuY2F0ZWQYAiABKAgSNAoFZWRpdHMYAyADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSNwoIcHJvYmxlbXMYBCADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSFgoOaW52YWxpZF9yZXBvcnQYBSABKAkiMQoQS3ViZXJuZXRlc1JlcG9ydBIMCgRkYXRhGAEgASgMEg8KB2NsdXN0ZXIYAiABKAkijwEKD0t1YmVybmV0ZXNFdmVudBIMCgR0aW1lGAEgASgDEgwKBGtpbmQYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEgwKBG5hbWUYBCABKAkSDgoGcmVhc29uGAUgASgJEg8KB21lc3NhZ2UYBiABKAkSDwoHd2FybmluZxgHIAEoCBINCgVjb3VudBgIIAEoAyInChBMaXN0TG9vcHNSZXF1ZXN0EhMKC2lucHV0X2VuZGVkGAEgASgIIkUKEUxpc3RMb29wc1Jlc3BvbnNlEjAKBWxvb3BzGAEgAygLMiEudHJpZmxvdy5ldmlkZW5jZS52MS5Mb29wUG9zaXRpb24iWgoMTG9vcFBvc2l0aW9uEg4KBnRlbmFudBgBIAEoCRIOCgZqdWRnZWQYAiABKAMSCwoDZHVlGAMgASgIEg0KBWRlbGF5GAQgASgDEg4KBnN0b3JlZBgFIAEoAyKHAgoRUmVhZEFsZXJ0c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAMSEwoLaW5wdXRfZW5kZWQYAiABKAgSPgoJa25vd2xlZGdlGAMgAygLMisudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdC5GaWxlEjoKBWxpbmtzGAQgAygLMisudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdC5MaW5rGiIKBEZpbGUSDAoEbmFtZRgBIAEoCRIMCgR0ZXh0GAIgASgJGi4KBExpbmsSDAoEa2luZBgBIAEoBRIMCgRmcm9tGAIgASgJEgoKAnRvGAMgASgJIs0BChJSZWFkQWxlcnRzUmVzcG9uc2USPwoHdXBkYXRlcxgBIAMoCzIuLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZEFsZXJ0c1Jlc3BvbnNlLlVwZGF0ZRIzCghwb3NpdGlvbhgCIAEoCzIhLnRyaWZsb3cuZXZpZGVuY2UudjEuTG9vcFBvc2l0aW9uGkEKBlVwZGF0ZRIMCgR0aW1lGAEgASgDEgwKBGRhdGEYAiABKAwSDAoEbGl2ZRgDIAEoCBINCgVkZWxheRgEIAEoAypxCgZTb3VyY2USFgoSU09VUkNFX1VOU1BFQ0lGSUVEEAASEAoMU09VUkNFX1NQQU5TEAESEgoOU09VUkNFX01FVFJJQ1MQAhIPCgtTT1VSQ0VfTE9HUxADEhgKFFNPVVJDRV9TVE9SRURfVFJBQ0VTEAQyrgQKFVNlcmllc0V2aWRlbmNlU2VydmljZRJjCgpSZWFkU2VyaWVzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1Jlc3BvbnNlIgTYqBkCEmYKC1JlYWRTdW1tYXJ5EicudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVJlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5UmVzcG9uc2UiBNioGQISeAoRUmVhZFN1bW1hcnlUb3RhbHMSLS50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5VG90YWxzUmVxdWVzdBouLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZSIE2KgZAhJmCgtMaXN0TWV0cmljcxInLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdE1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1Jlc3BvbnNlIgTYqBkCEmYKC0xpc3RVcGRhdGVzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0VXBkYXRlc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVzcG9uc2UiBNioGQIy3QEKFEFsZXJ0RXZpZGVuY2VTZXJ2aWNlEmAKCUxpc3RMb29wcxIlLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdExvb3BzUmVxdWVzdBomLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdExvb3BzUmVzcG9uc2UiBNioGQISYwoKUmVhZEFsZXJ0cxImLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZEFsZXJ0c1JlcXVlc3QaJy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRBbGVydHNSZXNwb25zZSIE2KgZAjKBAQoUVHJhY2VFdmlkZW5jZVNlcnZpY2USaQoMU2FtcGxlVHJhY2VzEigudHJpZmxvdy5ldmlkZW5jZS52MS5TYW1wbGVUcmFjZXNSZXF1ZXN0GikudHJpZmxvdy5ldmlkZW5jZS52MS5TYW1wbGVUcmFjZXNSZXNwb25zZSIE2KgZAjKYAQoSTG9nRXZpZGVuY2VTZXJ2aWNlEoEBChRMaXN0S3ViZXJuZXRlc0V2ZW50cxIwLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdEt1YmVybmV0ZXNFdmVudHNSZXF1ZXN0GjEudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1Jlc3BvbnNlIgTYqBkCQtsBChdjb20udHJpZmxvdy5ldmlkZW5jZS52MUINRXZpZGVuY2VQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9ldmlkZW5jZS92MTtldmlkZW5jZXYxogIDVEVYqgITVHJpZmxvdy5FdmlkZW5jZS5WMcoCE1RyaWZsb3dcRXZpZGVuY2VcVjHiAh9UcmlmbG93XEV2aWRlbmNlXFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6RXZpZGVuY2U6OlYxYgZwcm90bzM", [file_triflow_api_v1_stability]);
 
 /**
  * Range is the event-time range (start, end] in Unix milliseconds.
@@ -42,12 +42,14 @@ export const RangeSchema: GenMessage<Range> = /*@__PURE__*/
   messageDesc(file_triflow_evidence_v1_evidence, 0);
 
 /**
- * ReadSeriesRequest selects series.
+ * ReadSeriesRequest selects OTLP metrics.
  *
  * @generated from message triflow.evidence.v1.ReadSeriesRequest
  */
 export type ReadSeriesRequest = Message<"triflow.evidence.v1.ReadSeriesRequest"> & {
   /**
+   * Ignored.
+   *
    * @generated from field: triflow.evidence.v1.Source source = 1;
    */
   source: Source;
@@ -58,26 +60,11 @@ export type ReadSeriesRequest = Message<"triflow.evidence.v1.ReadSeriesRequest">
   range?: Range | undefined;
 
   /**
-   * Whether to add the latest data before the range.
-   *
-   * @generated from field: bool history = 3;
-   */
-  history: boolean;
-
-  /**
-   * IDs of the entities whose series are preferred if a limit is reached, most important first. Only these have
-   * request series for each instance and operation.
+   * IDs of the entities whose series are preferred if a limit is reached, most important first.
    *
    * @generated from field: repeated string services = 4;
    */
   services: string[];
-
-  /**
-   * Whether to omit the series that are derived from the spans and logs of other services.
-   *
-   * @generated from field: bool exclusive = 6;
-   */
-  exclusive: boolean;
 
   /**
    * Names of the OTLP metrics that bad states depend on, in order of priority. The caller has the table
@@ -88,13 +75,6 @@ export type ReadSeriesRequest = Message<"triflow.evidence.v1.ReadSeriesRequest">
   stateMetrics: string[];
 
   /**
-   * The part of SOURCE_SPANS to read.
-   *
-   * @generated from field: triflow.evidence.v1.SpanView view = 8;
-   */
-  view: SpanView;
-
-  /**
    * If set, the names of the only OTLP metrics to return, besides the state metrics.
    *
    * @generated from field: repeated string health_metrics = 11;
@@ -102,23 +82,21 @@ export type ReadSeriesRequest = Message<"triflow.evidence.v1.ReadSeriesRequest">
   healthMetrics: string[];
 
   /**
-   * Whether SOURCE_METRICS omits the series that count the points of each sender.
+   * Ignored.
    *
    * @generated from field: bool omit_telemetry_rates = 14;
    */
   omitTelemetryRates: boolean;
 
   /**
-   * A time in Unix milliseconds. Until then, the quantiles of OTLP histograms may equal their means, and histograms
-   * without a sum may have no points.
+   * A time in Unix milliseconds. Until then, histograms without a sum may have no points.
    *
    * @generated from field: int64 quantiles_after = 15;
    */
   quantilesAfter: bigint;
 
   /**
-   * Whether SOURCE_METRICS omits the gauges that have one value throughout, and the sums that do not increase. It must not be
-   * set with history.
+   * Whether to omit the gauges that have one value throughout, and the sums that do not increase.
    *
    * @generated from field: bool omit_constant = 16;
    */
@@ -157,7 +135,7 @@ export const ReadSeriesResponseSchema: GenMessage<ReadSeriesResponse> = /*@__PUR
   messageDesc(file_triflow_evidence_v1_evidence, 2);
 
 /**
- * Resource holds fields of the Go type entity.Resource.
+ * Resource holds the fields of the Go type entity.Resource that identify a replica.
  *
  * @generated from message triflow.evidence.v1.Resource
  */
@@ -168,21 +146,9 @@ export type Resource = Message<"triflow.evidence.v1.Resource"> & {
   serviceId: string;
 
   /**
-   * "database", "queue" or "external". Empty for a service.
-   *
-   * @generated from field: string kind = 2;
-   */
-  kind: string;
-
-  /**
    * @generated from field: string instance = 3;
    */
   instance: string;
-
-  /**
-   * @generated from field: string version = 4;
-   */
-  version: string;
 
   /**
    * @generated from field: string host = 5;
@@ -195,29 +161,9 @@ export type Resource = Message<"triflow.evidence.v1.Resource"> & {
   pod: string;
 
   /**
-   * @generated from field: string container = 7;
-   */
-  container: string;
-
-  /**
    * @generated from field: string container_id = 8;
    */
   containerId: string;
-
-  /**
-   * @generated from field: string namespace = 9;
-   */
-  namespace: string;
-
-  /**
-   * @generated from field: string workload = 10;
-   */
-  workload: string;
-
-  /**
-   * @generated from field: string ip = 11;
-   */
-  ip: string;
 
   /**
    * @generated from field: string process = 12;
@@ -225,38 +171,9 @@ export type Resource = Message<"triflow.evidence.v1.Resource"> & {
   process: string;
 
   /**
-   * @generated from field: string executable = 13;
-   */
-  executable: string;
-
-  /**
    * @generated from field: string target = 14;
    */
   target: string;
-
-  /**
-   * @generated from field: string cluster = 15;
-   */
-  cluster: string;
-
-  /**
-   * @generated from field: string commit = 16;
-   */
-  commit: string;
-
-  /**
-   * As in the Kubernetes API, such as "Deployment".
-   *
-   * @generated from field: string workload_kind = 17;
-   */
-  workloadKind: string;
-
-  /**
-   * service.criticality.
-   *
-   * @generated from field: string criticality = 18;
-   */
-  criticality: string;
 
   /**
    * host.name, if it differs from host and no pod is named.
@@ -274,13 +191,13 @@ export const ResourceSchema: GenMessage<Resource> = /*@__PURE__*/
   messageDesc(file_triflow_evidence_v1_evidence, 3);
 
 /**
- * Series is a time series.
+ * Series is a stream of an OTLP metric.
  *
  * @generated from message triflow.evidence.v1.Series
  */
 export type Series = Message<"triflow.evidence.v1.Series"> & {
   /**
-   * Identifies the series within its tenant and source.
+   * Identifies the series within its tenant.
    *
    * @generated from field: fixed64 id = 1;
    */
@@ -290,28 +207,6 @@ export type Series = Message<"triflow.evidence.v1.Series"> & {
    * @generated from field: triflow.evidence.v1.Resource resource = 2;
    */
   resource?: Resource | undefined;
-
-  /**
-   * @generated from field: string signal = 3;
-   */
-  signal: string;
-
-  /**
-   * @generated from field: string operation = 4;
-   */
-  operation: string;
-
-  /**
-   * @generated from field: triflow.evidence.v1.Resource peer = 5;
-   */
-  peer?: Resource | undefined;
-
-  /**
-   * Whether the peer is reached through messaging.
-   *
-   * @generated from field: bool async = 6;
-   */
-  async: boolean;
 
   /**
    * @generated from field: string name = 7;
@@ -329,49 +224,32 @@ export type Series = Message<"triflow.evidence.v1.Series"> & {
   attributes: { [key: string]: string };
 
   /**
+   * Whether the values are the increases of a sum per second.
+   *
    * @generated from field: bool rate = 10;
    */
   rate: boolean;
 
   /**
+   * In Unix milliseconds.
+   *
    * @generated from field: repeated int64 times = 11;
    */
   times: bigint[];
 
   /**
+   * For a histogram or a summary, the means.
+   *
    * @generated from field: repeated double values = 12;
    */
   values: number[];
 
   /**
+   * For a histogram or a summary, the number of observations at each time. Otherwise empty.
+   *
    * @generated from field: repeated double counts = 13;
    */
   counts: number[];
-
-  /**
-   * @generated from field: repeated double p50 = 14;
-   */
-  p50: number[];
-
-  /**
-   * @generated from field: repeated double p90 = 15;
-   */
-  p90: number[];
-
-  /**
-   * For a rate of an OTLP metric, the value of the counter at the start of its first interval. It is 0
-   * for delta temporality, and unset if earlier points were omitted from the history.
-   *
-   * @generated from field: optional double initial_total = 16;
-   */
-  initialTotal?: number | undefined;
-
-  /**
-   * For the successful entries of the request ledger, the durations at each time. Otherwise empty.
-   *
-   * @generated from field: repeated triflow.evidence.v1.Durations durations = 17;
-   */
-  durations: Durations[];
 };
 
 /**
@@ -380,34 +258,6 @@ export type Series = Message<"triflow.evidence.v1.Series"> & {
  */
 export const SeriesSchema: GenMessage<Series> = /*@__PURE__*/
   messageDesc(file_triflow_evidence_v1_evidence, 4);
-
-/**
- * Durations is a sparse histogram. The bucket with index i has the upper bound 2^(i/4) seconds.
- *
- * @generated from message triflow.evidence.v1.Durations
- */
-export type Durations = Message<"triflow.evidence.v1.Durations"> & {
-  /**
-   * In increasing order.
-   *
-   * @generated from field: repeated sint32 indexes = 1;
-   */
-  indexes: number[];
-
-  /**
-   * One count for each index.
-   *
-   * @generated from field: repeated double counts = 2;
-   */
-  counts: number[];
-};
-
-/**
- * Describes the message triflow.evidence.v1.Durations.
- * Use `create(DurationsSchema)` to create a new message.
- */
-export const DurationsSchema: GenMessage<Durations> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 5);
 
 /**
  * ReadSummaryRequest selects windows.
@@ -435,7 +285,7 @@ export type ReadSummaryRequest = Message<"triflow.evidence.v1.ReadSummaryRequest
  * Use `create(ReadSummaryRequestSchema)` to create a new message.
  */
 export const ReadSummaryRequestSchema: GenMessage<ReadSummaryRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 6);
+  messageDesc(file_triflow_evidence_v1_evidence, 5);
 
 /**
  * ReadSummaryResponse contains the rows.
@@ -463,7 +313,7 @@ export type ReadSummaryResponse = Message<"triflow.evidence.v1.ReadSummaryRespon
  * Use `create(ReadSummaryResponseSchema)` to create a new message.
  */
 export const ReadSummaryResponseSchema: GenMessage<ReadSummaryResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 7);
+  messageDesc(file_triflow_evidence_v1_evidence, 6);
 
 /**
  * ReadSummaryTotalsRequest selects windows.
@@ -482,7 +332,7 @@ export type ReadSummaryTotalsRequest = Message<"triflow.evidence.v1.ReadSummaryT
  * Use `create(ReadSummaryTotalsRequestSchema)` to create a new message.
  */
 export const ReadSummaryTotalsRequestSchema: GenMessage<ReadSummaryTotalsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 8);
+  messageDesc(file_triflow_evidence_v1_evidence, 7);
 
 /**
  * ReadSummaryTotalsResponse lists windows in the order of the ranges.
@@ -501,7 +351,7 @@ export type ReadSummaryTotalsResponse = Message<"triflow.evidence.v1.ReadSummary
  * Use `create(ReadSummaryTotalsResponseSchema)` to create a new message.
  */
 export const ReadSummaryTotalsResponseSchema: GenMessage<ReadSummaryTotalsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 9);
+  messageDesc(file_triflow_evidence_v1_evidence, 8);
 
 /**
  * SummaryTotals holds the fields of the Go type summary.Totals.
@@ -540,7 +390,7 @@ export type SummaryTotals = Message<"triflow.evidence.v1.SummaryTotals"> & {
  * Use `create(SummaryTotalsSchema)` to create a new message.
  */
 export const SummaryTotalsSchema: GenMessage<SummaryTotals> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 10);
+  messageDesc(file_triflow_evidence_v1_evidence, 9);
 
 /**
  * ListMetricsRequest is empty.
@@ -555,7 +405,7 @@ export type ListMetricsRequest = Message<"triflow.evidence.v1.ListMetricsRequest
  * Use `create(ListMetricsRequestSchema)` to create a new message.
  */
 export const ListMetricsRequestSchema: GenMessage<ListMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 11);
+  messageDesc(file_triflow_evidence_v1_evidence, 10);
 
 /**
  * ListMetricsResponse lists metrics in any order.
@@ -574,7 +424,7 @@ export type ListMetricsResponse = Message<"triflow.evidence.v1.ListMetricsRespon
  * Use `create(ListMetricsResponseSchema)` to create a new message.
  */
 export const ListMetricsResponseSchema: GenMessage<ListMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 12);
+  messageDesc(file_triflow_evidence_v1_evidence, 11);
 
 /**
  * Metric describes an OTLP metric.
@@ -612,7 +462,7 @@ export type Metric = Message<"triflow.evidence.v1.Metric"> & {
  * Use `create(MetricSchema)` to create a new message.
  */
 export const MetricSchema: GenMessage<Metric> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 13);
+  messageDesc(file_triflow_evidence_v1_evidence, 12);
 
 /**
  * ListUpdatesRequest selects updates.
@@ -638,7 +488,7 @@ export type ListUpdatesRequest = Message<"triflow.evidence.v1.ListUpdatesRequest
  * Use `create(ListUpdatesRequestSchema)` to create a new message.
  */
 export const ListUpdatesRequestSchema: GenMessage<ListUpdatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 14);
+  messageDesc(file_triflow_evidence_v1_evidence, 13);
 
 /**
  * ListUpdatesResponse covers every matching write. Ranges may overlap and include unchanged time.
@@ -657,13 +507,6 @@ export type ListUpdatesResponse = Message<"triflow.evidence.v1.ListUpdatesRespon
    * @generated from field: uint64 revision = 2;
    */
   revision: bigint;
-
-  /**
-   * The watermark of the caller's tenant in Unix milliseconds, or 0 if it is unknown.
-   *
-   * @generated from field: int64 watermark = 3;
-   */
-  watermark: bigint;
 };
 
 /**
@@ -671,7 +514,7 @@ export type ListUpdatesResponse = Message<"triflow.evidence.v1.ListUpdatesRespon
  * Use `create(ListUpdatesResponseSchema)` to create a new message.
  */
 export const ListUpdatesResponseSchema: GenMessage<ListUpdatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 15);
+  messageDesc(file_triflow_evidence_v1_evidence, 14);
 
 /**
  * Update is a range that received data.
@@ -707,41 +550,7 @@ export type Update = Message<"triflow.evidence.v1.Update"> & {
  * Use `create(UpdateSchema)` to create a new message.
  */
 export const UpdateSchema: GenMessage<Update> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 16);
-
-/**
- * ReportStoredTracesRequest covers the start times of newly stored traces.
- *
- * @generated from message triflow.evidence.v1.ReportStoredTracesRequest
- */
-export type ReportStoredTracesRequest = Message<"triflow.evidence.v1.ReportStoredTracesRequest"> & {
-  /**
-   * @generated from field: repeated triflow.evidence.v1.Range ranges = 1;
-   */
-  ranges: Range[];
-};
-
-/**
- * Describes the message triflow.evidence.v1.ReportStoredTracesRequest.
- * Use `create(ReportStoredTracesRequestSchema)` to create a new message.
- */
-export const ReportStoredTracesRequestSchema: GenMessage<ReportStoredTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 17);
-
-/**
- * ReportStoredTracesResponse is empty.
- *
- * @generated from message triflow.evidence.v1.ReportStoredTracesResponse
- */
-export type ReportStoredTracesResponse = Message<"triflow.evidence.v1.ReportStoredTracesResponse"> & {
-};
-
-/**
- * Describes the message triflow.evidence.v1.ReportStoredTracesResponse.
- * Use `create(ReportStoredTracesResponseSchema)` to create a new message.
- */
-export const ReportStoredTracesResponseSchema: GenMessage<ReportStoredTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 18);
+  messageDesc(file_triflow_evidence_v1_evidence, 15);
 
 /**
  * SampleTracesRequest selects the traces that start in a range.
@@ -781,7 +590,7 @@ export type SampleTracesRequest = Message<"triflow.evidence.v1.SampleTracesReque
  * Use `create(SampleTracesRequestSchema)` to create a new message.
  */
 export const SampleTracesRequestSchema: GenMessage<SampleTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 19);
+  messageDesc(file_triflow_evidence_v1_evidence, 16);
 
 /**
  * SampleTracesResponse contains the sample.
@@ -793,20 +602,6 @@ export type SampleTracesResponse = Message<"triflow.evidence.v1.SampleTracesResp
    * @generated from field: repeated triflow.evidence.v1.Trace traces = 1;
    */
   traces: Trace[];
-
-  /**
-   * Whether the range has further traces.
-   *
-   * @generated from field: bool more = 2;
-   */
-  more: boolean;
-
-  /**
-   * The earliest end of a span that was omitted because of until, in Unix milliseconds, or 0.
-   *
-   * @generated from field: int64 next_end = 3;
-   */
-  nextEnd: bigint;
 };
 
 /**
@@ -814,7 +609,7 @@ export type SampleTracesResponse = Message<"triflow.evidence.v1.SampleTracesResp
  * Use `create(SampleTracesResponseSchema)` to create a new message.
  */
 export const SampleTracesResponseSchema: GenMessage<SampleTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 20);
+  messageDesc(file_triflow_evidence_v1_evidence, 17);
 
 /**
  * Trace is a sampled trace.
@@ -855,7 +650,7 @@ export type Trace = Message<"triflow.evidence.v1.Trace"> & {
  * Use `create(TraceSchema)` to create a new message.
  */
 export const TraceSchema: GenMessage<Trace> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 21);
+  messageDesc(file_triflow_evidence_v1_evidence, 18);
 
 /**
  * Span is a span with times in nanoseconds.
@@ -1000,7 +795,7 @@ export type Span = Message<"triflow.evidence.v1.Span"> & {
  * Use `create(SpanSchema)` to create a new message.
  */
 export const SpanSchema: GenMessage<Span> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 22);
+  messageDesc(file_triflow_evidence_v1_evidence, 19);
 
 /**
  * Attribute is an attribute of a span, of its events or of its resource.
@@ -1033,7 +828,7 @@ export type Attribute = Message<"triflow.evidence.v1.Attribute"> & {
  * Use `create(AttributeSchema)` to create a new message.
  */
 export const AttributeSchema: GenMessage<Attribute> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 23);
+  messageDesc(file_triflow_evidence_v1_evidence, 20);
 
 /**
  * ListKubernetesEventsRequest selects events by the time of their log record.
@@ -1052,7 +847,7 @@ export type ListKubernetesEventsRequest = Message<"triflow.evidence.v1.ListKuber
  * Use `create(ListKubernetesEventsRequestSchema)` to create a new message.
  */
 export const ListKubernetesEventsRequestSchema: GenMessage<ListKubernetesEventsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 24);
+  messageDesc(file_triflow_evidence_v1_evidence, 21);
 
 /**
  * ListKubernetesEventsResponse lists events in any order.
@@ -1093,7 +888,7 @@ export type ListKubernetesEventsResponse = Message<"triflow.evidence.v1.ListKube
  * Use `create(ListKubernetesEventsResponseSchema)` to create a new message.
  */
 export const ListKubernetesEventsResponseSchema: GenMessage<ListKubernetesEventsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 25);
+  messageDesc(file_triflow_evidence_v1_evidence, 22);
 
 /**
  * KubernetesReport is a report of the watcher.
@@ -1121,7 +916,7 @@ export type KubernetesReport = Message<"triflow.evidence.v1.KubernetesReport"> &
  * Use `create(KubernetesReportSchema)` to create a new message.
  */
 export const KubernetesReportSchema: GenMessage<KubernetesReport> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 26);
+  messageDesc(file_triflow_evidence_v1_evidence, 23);
 
 /**
  * KubernetesEvent is an event about a pod, node or workload.
@@ -1181,7 +976,7 @@ export type KubernetesEvent = Message<"triflow.evidence.v1.KubernetesEvent"> & {
  * Use `create(KubernetesEventSchema)` to create a new message.
  */
 export const KubernetesEventSchema: GenMessage<KubernetesEvent> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 27);
+  messageDesc(file_triflow_evidence_v1_evidence, 24);
 
 /**
  * ListLoopsRequest selects the watermark.
@@ -1202,7 +997,7 @@ export type ListLoopsRequest = Message<"triflow.evidence.v1.ListLoopsRequest"> &
  * Use `create(ListLoopsRequestSchema)` to create a new message.
  */
 export const ListLoopsRequestSchema: GenMessage<ListLoopsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 28);
+  messageDesc(file_triflow_evidence_v1_evidence, 25);
 
 /**
  * ListLoopsResponse lists the tenants that have telemetry.
@@ -1221,7 +1016,7 @@ export type ListLoopsResponse = Message<"triflow.evidence.v1.ListLoopsResponse">
  * Use `create(ListLoopsResponseSchema)` to create a new message.
  */
 export const ListLoopsResponseSchema: GenMessage<ListLoopsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 29);
+  messageDesc(file_triflow_evidence_v1_evidence, 26);
 
 /**
  * LoopPosition describes the loop of a tenant. Times are in Unix milliseconds.
@@ -1268,7 +1063,7 @@ export type LoopPosition = Message<"triflow.evidence.v1.LoopPosition"> & {
  * Use `create(LoopPositionSchema)` to create a new message.
  */
 export const LoopPositionSchema: GenMessage<LoopPosition> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 30);
+  messageDesc(file_triflow_evidence_v1_evidence, 27);
 
 /**
  * ReadAlertsRequest acknowledges earlier updates, and passes the settings that the reader stores.
@@ -1306,7 +1101,7 @@ export type ReadAlertsRequest = Message<"triflow.evidence.v1.ReadAlertsRequest">
  * Use `create(ReadAlertsRequestSchema)` to create a new message.
  */
 export const ReadAlertsRequestSchema: GenMessage<ReadAlertsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 31);
+  messageDesc(file_triflow_evidence_v1_evidence, 28);
 
 /**
  * File is a knowledge file.
@@ -1330,7 +1125,7 @@ export type ReadAlertsRequest_File = Message<"triflow.evidence.v1.ReadAlertsRequ
  * Use `create(ReadAlertsRequest_FileSchema)` to create a new message.
  */
 export const ReadAlertsRequest_FileSchema: GenMessage<ReadAlertsRequest_File> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 31, 0);
+  messageDesc(file_triflow_evidence_v1_evidence, 28, 0);
 
 /**
  * Link is an identity.Link.
@@ -1359,7 +1154,7 @@ export type ReadAlertsRequest_Link = Message<"triflow.evidence.v1.ReadAlertsRequ
  * Use `create(ReadAlertsRequest_LinkSchema)` to create a new message.
  */
 export const ReadAlertsRequest_LinkSchema: GenMessage<ReadAlertsRequest_Link> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 31, 1);
+  messageDesc(file_triflow_evidence_v1_evidence, 28, 1);
 
 /**
  * ReadAlertsResponse contains updates in the order of time.
@@ -1385,7 +1180,7 @@ export type ReadAlertsResponse = Message<"triflow.evidence.v1.ReadAlertsResponse
  * Use `create(ReadAlertsResponseSchema)` to create a new message.
  */
 export const ReadAlertsResponseSchema: GenMessage<ReadAlertsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 32);
+  messageDesc(file_triflow_evidence_v1_evidence, 29);
 
 /**
  * Update is the state of the alerts at the end of a window.
@@ -1427,7 +1222,7 @@ export type ReadAlertsResponse_Update = Message<"triflow.evidence.v1.ReadAlertsR
  * Use `create(ReadAlertsResponse_UpdateSchema)` to create a new message.
  */
 export const ReadAlertsResponse_UpdateSchema: GenMessage<ReadAlertsResponse_Update> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 32, 0);
+  messageDesc(file_triflow_evidence_v1_evidence, 29, 0);
 
 /**
  * Source is a type of stored telemetry.
@@ -1456,7 +1251,7 @@ export enum Source {
   LOGS = 3,
 
   /**
-   * Traces are stored some time after their spans are counted. They have no series.
+   * No longer reported.
    *
    * @generated from enum value: SOURCE_STORED_TRACES = 4;
    */
@@ -1470,48 +1265,14 @@ export const SourceSchema: GenEnum<Source> = /*@__PURE__*/
   enumDesc(file_triflow_evidence_v1_evidence, 0);
 
 /**
- * SpanView is a part of the series that are derived from spans.
- *
- * @generated from enum triflow.evidence.v1.SpanView
- */
-export enum SpanView {
-  /**
-   * Both SPAN_VIEW_LEDGER and SPAN_VIEW_SERVICES.
-   *
-   * @generated from enum value: SPAN_VIEW_UNSPECIFIED = 0;
-   */
-  UNSPECIFIED = 0,
-
-  /**
-   * The request ledger.
-   *
-   * @generated from enum value: SPAN_VIEW_LEDGER = 2;
-   */
-  LEDGER = 2,
-
-  /**
-   * The series of services, instances, operations and edges.
-   *
-   * @generated from enum value: SPAN_VIEW_SERVICES = 3;
-   */
-  SERVICES = 3,
-}
-
-/**
- * Describes the enum triflow.evidence.v1.SpanView.
- */
-export const SpanViewSchema: GenEnum<SpanView> = /*@__PURE__*/
-  enumDesc(file_triflow_evidence_v1_evidence, 1);
-
-/**
  * SeriesEvidenceService is served by the anomaly service.
  *
  * @generated from service triflow.evidence.v1.SeriesEvidenceService
  */
 export const SeriesEvidenceService: GenService<{
   /**
-   * ReadSeries returns the series of one source. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if
-   * the range has too many points.
+   * ReadSeries returns the points of OTLP metrics. Errors: RESOURCE_EXHAUSTED if the range has too
+   * many points.
    *
    * @generated from rpc triflow.evidence.v1.SeriesEvidenceService.ReadSeries
    */
@@ -1560,16 +1321,6 @@ export const SeriesEvidenceService: GenService<{
     methodKind: "unary";
     input: typeof ListUpdatesRequestSchema;
     output: typeof ListUpdatesResponseSchema;
-  },
-  /**
-   * ReportStoredTraces records an update of SOURCE_STORED_TRACES.
-   *
-   * @generated from rpc triflow.evidence.v1.SeriesEvidenceService.ReportStoredTraces
-   */
-  reportStoredTraces: {
-    methodKind: "unary";
-    input: typeof ReportStoredTracesRequestSchema;
-    output: typeof ReportStoredTracesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_evidence_v1_evidence, 0);
