@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -20,6 +21,12 @@ const (
 	maxAheadMillis = int64(summary.DeliveryTime/time.Millisecond) + 2*stepMillis
 	// maxArrivals limits the windows and writers that wait. Further rows that are out of order are not judged.
 	maxArrivals = 10_000
+
+	// Rows that are later than eventtime.MaxLateness count only if they belong to a stream: their lag has stayed within one
+	// multiple of steadyTime for streamTime, without a pause of over maxStreamPause. A recording has more than maxLags lags.
+	streamTime     = 45 * time.Second
+	maxStreamPause = 65 * time.Second
+	maxLags        = 16
 )
 
 // source is the rows of one writer for one window.
@@ -42,6 +49,8 @@ type arrivals struct {
 	waiting map[source]arrival
 	// judged is the latest window that the loop has read or is reading.
 	judged int64
+	// lags has the wall-clock times of the first and the latest very late rows, by their lag in multiples of steadyTime.
+	lags map[int64]summary.Range
 }
 
 // note records the blocks of a stored request. now is the wall-clock time.
@@ -51,18 +60,37 @@ func (a *arrivals) note(in *anomalyv1.AddIncrementsRequest, now int64) {
 
 	if a.waiting == nil {
 		a.waiting = map[source]arrival{}
+		a.lags = map[int64]summary.Range{}
 	}
+
+	maps.DeleteFunc(a.lags, func(_ int64, seen summary.Range) bool { return now-seen.End > maxStreamPause.Milliseconds() })
 
 	for _, b := range in.GetSummaries() {
 		s := source{b.GetWindow(), metricstore.SummaryWriter(in)}
 
-		isLate := a.judged-eventtime.MaxLateness.Milliseconds() < s.window && s.window <= a.judged
+		isRecent := s.window > a.judged-eventtime.MaxLateness.Milliseconds()
+		isLate := s.window <= a.judged && (a.isOfStream(now-s.window, now) || isRecent)
 		isAhead := s.window > now+maxAheadMillis
 
 		if _, isNoted := a.waiting[s]; s.window != 0 && (isLate || isAhead) && !isNoted && len(a.waiting) < maxArrivals {
 			a.waiting[s] = arrival{sequence: in.GetSequence(), stored: now}
 		}
 	}
+}
+
+// isOfStream records the lag of some rows. It reports whether their sender has a steady lag, as one with a wrong clock has.
+func (a *arrivals) isOfStream(lag, now int64) bool {
+	if lag > maxSteadyLag.Milliseconds() || lag < (eventtime.MaxLateness-steadyTime).Milliseconds() {
+		return false
+	}
+
+	key := lag / steadyTime.Milliseconds()
+	a.lags[key] = summary.Range{Start: cmp.Or(a.lags[key].Start, now), End: now}
+
+	// The lag may be close to a multiple.
+	longest := max(a.lags[key-1].Duration(), a.lags[key].Duration(), a.lags[key+1].Duration())
+
+	return longest >= streamTime && len(a.lags) <= maxLags
 }
 
 // advance must precede the reading of the windows up to a time. Their rows that are stored afterward are noted.

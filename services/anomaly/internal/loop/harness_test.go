@@ -64,8 +64,9 @@ type client struct {
 
 type received struct {
 	*alert.Update
-	isLive bool
-	delay  time.Duration
+	isLive           bool
+	delay            time.Duration
+	backfillSequence uint64
 }
 
 type checkpoints map[string][]byte
@@ -178,9 +179,12 @@ func (s *system) follow() {
 
 		for _, l := range out.GetLoops() {
 			if l.GetDue() {
-				isDue = true
 				c := s.tenant(l.GetTenant())
-				c.acknowledge(c.read())
+				judged, updates := s.judged.total, c.read()
+				c.acknowledge(updates)
+
+				// A loop is also due while it waits for the rest of a backfill.
+				isDue = isDue || len(updates) > 0 || s.judged.total > judged || l.GetJudged() != c.loopOf(c.name).status.Load().judged
 			}
 		}
 	}
@@ -194,7 +198,9 @@ func (c *client) read() (updates []received) {
 		decoded, err := alert.DecodeUpdate(u.GetData())
 		require.NoError(c.t, err)
 
-		updates = append(updates, received{Update: decoded, isLive: u.GetLive(), delay: time.Duration(u.GetDelay()) * time.Millisecond})
+		updates = append(updates, received{
+			Update: decoded, isLive: u.GetLive(), delay: time.Duration(u.GetDelay()) * time.Millisecond, backfillSequence: u.GetBackfillSequence(),
+		})
 	}
 
 	return updates
@@ -202,9 +208,14 @@ func (c *client) read() (updates []received) {
 
 func (c *client) acknowledge(updates []received) {
 	for _, u := range updates {
-		require.Greater(c.t, u.Time, c.request.GetAfter())
+		if u.backfillSequence != 0 {
+			require.Equal(c.t, c.request.GetAfterBackfill()+1, u.backfillSequence)
+			c.request.AfterBackfill++
+		} else {
+			require.Greater(c.t, u.Time, c.request.GetAfter())
+			c.request.After = u.Time
+		}
 
-		c.request.After = u.Time
 		c.updates = append(c.updates, u)
 	}
 }

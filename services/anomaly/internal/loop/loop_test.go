@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -229,4 +230,44 @@ func TestIdleTenantReleasesItsStateAndKeepsItsProfile(t *testing.T) {
 
 	c.run(32*time.Minute, func(at time.Duration) { c.sendRequests("api", at, true) })
 	assert.Equal(t, detect.Failed, c.onlyAlert().Kind)
+}
+
+func TestRecordingOlderThanTheLiveTelemetryIsJudgedOnce(t *testing.T) {
+	const age = 48 * time.Hour
+
+	c := newSystem(t)
+	c.run(2*time.Minute, c.sendHealthy)
+
+	// The recording is longer than one read, and ends during a second fault.
+	for at := eventtime.Step; at <= 25*time.Minute; at += eventtime.Step {
+		c.sendRequests("api", at-age, isInFault(at) || at > 24*time.Minute)
+	}
+
+	c.run(2*time.Minute+backfillQuietTime+eventtime.Step, c.sendHealthy)
+	c.start()
+	c.run(5*time.Minute, c.sendHealthy)
+
+	all := c.alerts()
+	require.Len(t, all, 2)
+	assert.Equal(t, millis(faultStart-age), all[0].Start)
+	assert.InDelta(t, failedRequests, all[0].Total.Harmed, 0.01)
+
+	last := c.updates[len(c.updates)-1]
+	assert.Empty(t, last.Alerts, "the last update resolves the second fault")
+	assert.False(t, slices.ContainsFunc(c.updates, func(u received) bool { return u.isLive }))
+}
+
+func TestSenderWhoseClockIsAnHourBehindHasOneLiveAlert(t *testing.T) {
+	c := newSystem(t)
+
+	c.run(10*time.Minute, func(at time.Duration) {
+		c.sendHealthy(at)
+		c.sendRequests("api", at-time.Hour, isInFault(at))
+	})
+	c.run(12*time.Minute, c.sendHealthy)
+
+	failures := slices.DeleteFunc(c.alerts(), func(a *alert.Alert) bool { return a.Kind != detect.Failed })
+	require.Len(t, failures, 1)
+	assert.InDelta(t, failedRequests, failures[0].Total.Harmed, 0.01)
+	assert.True(t, c.updates[0].isLive)
 }

@@ -61,7 +61,7 @@ func (s *Server) readProgress(hasInputEnded bool) map[string]progress {
 			for _, e := range log {
 				if source != evidencev1.Source_SOURCE_STORED_TRACES {
 					p.stored = append(p.stored, summary.Range{Start: e.Start / stepMillis * stepMillis, End: alignUp(e.End)})
-					p.written = max(p.written, int64(e.Revision/1000))
+					p.written = max(p.written, revisionTime(e.Revision))
 				}
 			}
 		}
@@ -78,6 +78,9 @@ func (s *Server) readProgress(hasInputEnded bool) map[string]progress {
 
 	return all
 }
+
+// revisionTime returns the wall-clock time of a write to the metric store.
+func revisionTime(revision uint64) int64 { return int64(revision / 1000) }
 
 func alignUp(t int64) int64 { return (t + stepMillis - 1) / stepMillis * stepMillis }
 

@@ -47,6 +47,12 @@ type state struct {
 	IsInOutage bool
 	// Outbox has the updates that the reader has not acknowledged.
 	Outbox []update
+
+	// Covered has the times that have been judged, also by a backfill.
+	Covered summary.Ranges
+	// Backfill is nil unless one is being judged. BackfillSequence numbers the updates of all backfills.
+	Backfill         *backfill
+	BackfillSequence uint64
 }
 
 // update has the fields of evidencev1.ReadAlertsResponse_Update.
@@ -55,6 +61,9 @@ type update struct {
 	Data   []byte
 	IsLive bool
 	Delay  int64
+
+	BackfillSequence uint64
+	EndsBackfill     bool
 }
 
 // tenantLoop is the loop of one tenant.
@@ -64,11 +73,13 @@ type tenantLoop struct {
 	arrivals arrivals
 	// status lets ListLoops answer while the loop works. It is nil until the loop has been read.
 	status atomic.Pointer[loopStatus]
+	// backfillSeen is the wall-clock time since which a backfill has waited, or 0.
+	backfillSeen atomic.Int64
 
 	mu sync.Mutex // guards the following fields, and is held while windows are judged
 	// state is nil until it has been loaded, and after an error.
-	state  *state
-	reader reader
+	state                  *state
+	reader, backfillReader reader
 	// saved is the wall-clock time of the checkpoint. mustSave is true if an alert has changed since.
 	saved              time.Time
 	mustSave, isClosed bool
@@ -78,9 +89,10 @@ type tenantLoop struct {
 
 // loopStatus is the part of a state that decides whether its loop has work.
 type loopStatus struct {
-	judged int64
+	judged  int64
+	covered summary.Ranges
 	// mayReportOutage is true for a live stream that is not known to have stopped.
-	mayReportOutage, isLive, hasOutbox bool
+	mayReportOutage, isLive, hasWork bool
 }
 
 func (l *tenantLoop) position(p progress) *evidencev1.LoopPosition {
@@ -94,7 +106,7 @@ func (l *tenantLoop) position(p progress) *evidencev1.LoopPosition {
 	next := l.nextPeriod(p, s.judged)
 
 	out.Judged = s.judged
-	out.Due = s.hasOutbox || next.Duration() > 0 || s.mayReportOutage && l.isOutage(p, s.judged)
+	out.Due = l.awaitsBackfill(p, s) || s.hasWork || next.Duration() > 0 || s.mayReportOutage && l.isOutage(p, s.judged)
 
 	if s.isLive {
 		out.Delay = p.backlog.Milliseconds()
@@ -145,7 +157,14 @@ func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest,
 	l.used = l.deps.Now()
 	l.reader.configure(definitions, s.Loop.Links)
 
-	isApplied := func(u update) bool { return u.Time <= in.GetAfter() }
+	// The checkpoint may have been lost, and an earlier version may have judged the stored telemetry.
+	s.BackfillSequence = max(s.BackfillSequence, in.GetAfterBackfill())
+
+	if len(s.Covered) == 0 && s.Judged > 0 && len(p.stored) > 0 {
+		s.cover(summary.Range{Start: min(p.stored[0].Start, s.Judged), End: s.Judged})
+	}
+
+	isApplied := func(u update) bool { return u.isAcknowledged(in) }
 
 	if s.Outbox = slices.DeleteFunc(s.Outbox, isApplied); len(s.Outbox) == 0 {
 		if err := l.advanceOrReset(ctx, p); err != nil {
@@ -162,11 +181,14 @@ func (l *tenantLoop) read(ctx context.Context, in *evidencev1.ReadAlertsRequest,
 	}
 
 	l.status.Store(&loopStatus{
-		judged: s.Judged, hasOutbox: len(s.Outbox) > 0, isLive: s.Liveness.IsFollowing, mayReportOutage: s.Liveness.IsFollowing && !s.IsInOutage,
+		judged: s.Judged, covered: s.Covered, hasWork: len(s.Outbox) > 0 || s.Backfill != nil,
+		isLive: s.Liveness.IsFollowing, mayReportOutage: s.Liveness.IsFollowing && !s.IsInOutage,
 	})
 
 	for _, u := range s.Outbox {
-		out = append(out, &evidencev1.ReadAlertsResponse_Update{Time: u.Time, Data: u.Data, Live: u.IsLive, Delay: u.Delay})
+		out = append(out, &evidencev1.ReadAlertsResponse_Update{
+			Time: u.Time, Data: u.Data, Live: u.IsLive, Delay: u.Delay, BackfillSequence: u.BackfillSequence, EndsBackfill: u.EndsBackfill,
+		})
 	}
 
 	return out, nil
@@ -196,7 +218,7 @@ func (l *tenantLoop) advanceOrReset(ctx context.Context, p progress) error {
 	return err
 }
 
-// advance judges the next windows, if any are complete.
+// advance judges the next windows, if any are complete. A backfill waits for all others.
 func (l *tenantLoop) advance(ctx context.Context, p progress) error {
 	s := l.state
 
@@ -207,14 +229,25 @@ func (l *tenantLoop) advance(ctx context.Context, p progress) error {
 		return l.judge(ctx, &detect.Window{End: s.Judged, IsOutage: true}, p)
 	}
 
-	period := l.nextPeriod(p, s.Judged)
-	if period.Duration() <= 0 {
-		return nil
+	if l.nextPeriod(p, s.Judged).Duration() <= 0 {
+		return l.advanceBackfill(ctx, p)
 	}
+
+	return l.advanceWindows(ctx, p)
+}
+
+// advanceWindows judges the next period, which must not be empty.
+func (l *tenantLoop) advanceWindows(ctx context.Context, p progress) error {
+	s := l.state
+	period := l.nextPeriod(p, s.Judged)
 
 	outOfOrder := l.arrivals.settled(p.now)
 	l.arrivals.remove(outOfOrder)
 	l.arrivals.advance(period.End)
+
+	for _, r := range append(windowsOf(outOfOrder), period) {
+		s.cover(r)
+	}
 
 	if err := l.reader.readOutOfOrder(ctx, outOfOrder); err != nil {
 		return err
@@ -303,6 +336,7 @@ func (l *tenantLoop) load(after int64) error {
 
 	l.state = s
 	l.reader = newReader(l.deps.Store, s.Marks)
+	l.backfillReader = newReader(l.deps.Store, marks{})
 	s.Marks = marks{}
 	l.saved = l.deps.Now()
 	l.arrivals.advance(s.Judged)
@@ -350,6 +384,7 @@ func (l *tenantLoop) releaseIfIdle() error {
 
 	l.state = nil
 	l.reader = reader{}
+	l.backfillReader = reader{}
 
 	return nil
 }

@@ -67,7 +67,9 @@ type step struct {
 	*batch
 	*alert.Update
 	isLive bool
-	delay  time.Duration
+	// isBackfill selects the incidents of store.Position.BackfillIDs instead of all others.
+	isBackfill bool
+	delay      time.Duration
 	// active has the incidents that are open or recent, in the order of their IDs and then in which they open.
 	active []*change
 }
@@ -100,28 +102,53 @@ func (f *Follower) newBatch(ctx context.Context, loop *evidencev1.LoopPosition) 
 // applyAll applies updates in order and stores the result. The messages of a live update do not wait for later updates.
 func (b *batch) applyAll(ctx context.Context, updates []*evidencev1.ReadAlertsResponse_Update) error {
 	for n, next := range updates {
-		if next.GetTime() <= b.position.Applied {
-			continue
+		if err := b.applyUpdate(ctx, next); err != nil {
+			return err
 		}
-
-		u, err := alert.DecodeUpdate(next.GetData())
-
-		switch {
-		case err != nil: // the next update has the state of all alerts
-			b.deps.Log.Error("skipped an update of alerts", "tenant", b.tenant, "error", err)
-		case u.Time > b.position.Inherited:
-			s := &step{batch: b, Update: u, isLive: next.GetLive(), delay: time.Duration(next.GetDelay()) * time.Millisecond}
-			if err := s.apply(ctx); err != nil {
-				return err
-			}
-		}
-
-		b.position.Applied = next.GetTime()
 
 		if next.GetLive() || n == len(updates)-1 {
 			if err := b.commit(ctx); err != nil {
 				return err
 			}
+		}
+	}
+
+	return nil
+}
+
+// applyUpdate applies an update, unless the position includes it.
+func (b *batch) applyUpdate(ctx context.Context, next *evidencev1.ReadAlertsResponse_Update) error {
+	isBackfill := next.GetBackfillSequence() != 0
+
+	switch {
+	case next.GetBackfillSequence() > b.position.Backfilled:
+		b.position.Backfilled = next.GetBackfillSequence()
+	case !isBackfill && next.GetTime() > b.position.Applied:
+		b.position.Applied = next.GetTime()
+	default:
+		return nil
+	}
+
+	u, err := alert.DecodeUpdate(next.GetData())
+	if err != nil { // the next update has the state of all alerts
+		b.deps.Log.Error("skipped an update of alerts", "tenant", b.tenant, "error", err)
+		return nil
+	}
+
+	if !isBackfill && u.Time <= b.position.Inherited {
+		return nil
+	}
+
+	s := &step{batch: b, Update: u, isLive: next.GetLive(), isBackfill: isBackfill, delay: time.Duration(next.GetDelay()) * time.Millisecond}
+	if err := s.apply(ctx); err != nil || !isBackfill {
+		return err
+	}
+
+	b.position.BackfillIDs = nil
+
+	for _, c := range s.active {
+		if !c.isRemoved && !next.GetEndsBackfill() {
+			b.position.BackfillIDs = append(b.position.BackfillIDs, c.incident().GetId())
 		}
 	}
 
@@ -162,7 +189,8 @@ func recoverAsError(err *error) {
 
 func (s *step) loadActive() error {
 	for _, e := range s.view.Entries {
-		if !e.Ongoing && !e.IsFiring && since(e.AlertsUpdated, s.Time) > recentTime {
+		isActive := e.Ongoing || e.IsFiring || since(e.AlertsUpdated, s.Time) <= recentTime
+		if !isActive || slices.Contains(s.position.BackfillIDs, e.ID) != s.isBackfill {
 			continue
 		}
 

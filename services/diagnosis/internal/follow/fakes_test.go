@@ -94,6 +94,7 @@ type fakeLoop struct {
 	judged  int64
 	// acknowledged is the latest value of after, and perRead limits the updates of one response.
 	acknowledged int64
+	backfilled   uint64
 	perRead      int
 	delay        time.Duration
 	wasRead      bool
@@ -126,7 +127,13 @@ func (l *fakeLoop) judge(t *testing.T, from, until time.Duration, harms ...harm)
 }
 
 func (l *fakeLoop) pending() []*evidencev1.ReadAlertsResponse_Update {
-	return slices.DeleteFunc(slices.Clone(l.updates), func(u *evidencev1.ReadAlertsResponse_Update) bool { return u.GetTime() <= l.acknowledged })
+	return slices.DeleteFunc(slices.Clone(l.updates), func(u *evidencev1.ReadAlertsResponse_Update) bool {
+		if u.GetBackfillSequence() != 0 {
+			return u.GetBackfillSequence() <= l.backfilled
+		}
+
+		return u.GetTime() <= l.acknowledged
+	})
 }
 
 func (l *fakeLoop) position() *evidencev1.LoopPosition {
@@ -142,6 +149,7 @@ func (l *fakeLoop) ListLoops(context.Context, *evidencev1.ListLoopsRequest, ...g
 func (l *fakeLoop) ReadAlerts(_ context.Context, in *evidencev1.ReadAlertsRequest, _ ...grpc.CallOption) (*evidencev1.ReadAlertsResponse, error) {
 	l.wasRead = true
 	l.acknowledged = in.GetAfter()
+	l.backfilled = in.GetAfterBackfill()
 	updates := l.pending()
 
 	return &evidencev1.ReadAlertsResponse{Updates: updates[:min(len(updates), cmp.Or(l.perRead, len(updates)))], Position: l.position()}, nil

@@ -226,7 +226,7 @@ func (f *Follower) follow(ctx context.Context, loop *evidencev1.LoopPosition) (h
 		return false, err
 	}
 
-	out, err := f.read(ctx, b.position.Applied)
+	out, err := f.read(ctx, b.position)
 	if err != nil {
 		return false, err
 	}
@@ -238,9 +238,9 @@ func (f *Follower) follow(ctx context.Context, loop *evidencev1.LoopPosition) (h
 	return len(out.GetUpdates()) > 0 || out.GetPosition().GetJudged() > loop.GetJudged(), nil
 }
 
-// read returns the updates of the context's tenant that follow a time.
-func (f *Follower) read(ctx context.Context, after int64) (*evidencev1.ReadAlertsResponse, error) {
-	req := &evidencev1.ReadAlertsRequest{After: after, InputEnded: f.input.isStored}
+// read returns the updates of the context's tenant that follow a position.
+func (f *Follower) read(ctx context.Context, p store.Position) (*evidencev1.ReadAlertsResponse, error) {
+	req := &evidencev1.ReadAlertsRequest{After: p.Applied, AfterBackfill: p.Backfilled, InputEnded: f.input.isStored}
 
 	for _, file := range f.deps.Files {
 		req.Knowledge = append(req.Knowledge, &evidencev1.ReadAlertsRequest_File{Name: file.Name, Text: file.Text})

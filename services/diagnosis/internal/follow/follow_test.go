@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -288,4 +290,34 @@ func TestServiceStatesFollowOpenIncidents(t *testing.T) {
 	}
 
 	require.Equal(t, map[string]diagnosisv1.HealthState{"payment": failing, "web": failing, "search": healthy}, got)
+}
+
+func TestBackfillLeavesTheLiveIncidentOpen(t *testing.T) {
+	const age = 48 * time.Hour
+
+	f := newFixture(t)
+	live := paymentFails(time.Minute, never)
+	f.run(0, 2*time.Minute, live)
+
+	var recording fakeLoop
+	recording.judge(t, -age, 2*time.Minute-age, harm{service: "admin", route: "GET /", owner: "search", start: time.Minute - age, end: never})
+
+	end, err := (&alert.Update{Time: at(3*time.Minute - age)}).Encode()
+	require.NoError(t, err)
+
+	updates := append(recording.updates, &evidencev1.ReadAlertsResponse_Update{Data: end, EndsBackfill: true})
+
+	// Live updates and restarts interrupt the backfill.
+	for n, u := range updates {
+		u.Live = false
+		u.BackfillSequence = uint64(n + 1)
+		f.loop.updates = append(f.loop.updates, u)
+
+		now := 2*time.Minute + time.Duration(n)*10*time.Second
+		f.run(now, now+10*time.Second, live)
+		f.restart()
+	}
+
+	require.Equal(t, []string{"-47h58m30s opened warning search", "-47h57m0s resolved warning search", "1m30s opened warning payment"}, f.messages())
+	require.False(t, f.incidents()[0].GetLive())
 }

@@ -13,6 +13,10 @@ type Position struct {
 	Applied int64 `json:"applied"`
 	// Inherited is the end of the telemetry that an earlier version or a backup has incidents for, or 0.
 	Inherited int64 `json:"inherited,omitempty"`
+	// Backfilled is the sequence number of the latest applied update of a backfill. BackfillIDs has the incidents of that
+	// backfill, until it ends.
+	Backfilled  uint64   `json:"backfilled,omitempty"`
+	BackfillIDs []string `json:"backfillIds,omitempty"`
 }
 
 // Position returns the position of a tenant. It returns false if none has been stored.
@@ -23,7 +27,7 @@ func (s *Store) Position(tenant string) (p Position, ok bool, err error) {
 	}
 
 	// An earlier version has stored the state of its detection there.
-	ok = json.Unmarshal(stored, &p) == nil && p.Applied != 0
+	ok = json.Unmarshal(stored, &p) == nil && (p.Applied != 0 || p.Backfilled != 0)
 
 	return p, ok, nil
 }

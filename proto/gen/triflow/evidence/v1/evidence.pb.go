@@ -2069,9 +2069,11 @@ type ReadAlertsRequest struct {
 	// The time of the latest update that the reader has stored, in Unix milliseconds. A loop without state begins there.
 	After int64 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`
 	// As in ListLoopsRequest.
-	InputEnded    bool                      `protobuf:"varint,2,opt,name=input_ended,json=inputEnded,proto3" json:"input_ended,omitempty"`
-	Knowledge     []*ReadAlertsRequest_File `protobuf:"bytes,3,rep,name=knowledge,proto3" json:"knowledge,omitempty"`
-	Links         []*ReadAlertsRequest_Link `protobuf:"bytes,4,rep,name=links,proto3" json:"links,omitempty"`
+	InputEnded bool                      `protobuf:"varint,2,opt,name=input_ended,json=inputEnded,proto3" json:"input_ended,omitempty"`
+	Knowledge  []*ReadAlertsRequest_File `protobuf:"bytes,3,rep,name=knowledge,proto3" json:"knowledge,omitempty"`
+	Links      []*ReadAlertsRequest_Link `protobuf:"bytes,4,rep,name=links,proto3" json:"links,omitempty"`
+	// The latest backfill_sequence that the reader has stored.
+	AfterBackfill uint64 `protobuf:"varint,5,opt,name=after_backfill,json=afterBackfill,proto3" json:"after_backfill,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2132,6 +2134,13 @@ func (x *ReadAlertsRequest) GetLinks() []*ReadAlertsRequest_Link {
 		return x.Links
 	}
 	return nil
+}
+
+func (x *ReadAlertsRequest) GetAfterBackfill() uint64 {
+	if x != nil {
+		return x.AfterBackfill
+	}
+	return 0
 }
 
 // ReadAlertsResponse contains updates in the order of time.
@@ -2309,12 +2318,16 @@ type ReadAlertsResponse_Update struct {
 	Time int64 `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
 	// The result of alert.Update.Encode.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
-	// Whether the telemetry of the window arrived as it was produced, or with a steady delay. It is false for a backfill.
+	// Whether the telemetry of the window arrived as it was produced, or with a steady delay. It is false for a recording.
 	Live bool `protobuf:"varint,3,opt,name=live,proto3" json:"live,omitempty"`
 	// For a live update, the time by which it was judged late, in milliseconds.
-	Delay         int64 `protobuf:"varint,4,opt,name=delay,proto3" json:"delay,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Delay int64 `protobuf:"varint,4,opt,name=delay,proto3" json:"delay,omitempty"`
+	// Numbers the updates for telemetry that has arrived long after later telemetry. They have only the alerts of that
+	// telemetry, and are in the order of time until ends_backfill is set. It is 0 for the other updates.
+	BackfillSequence uint64 `protobuf:"varint,5,opt,name=backfill_sequence,json=backfillSequence,proto3" json:"backfill_sequence,omitempty"`
+	EndsBackfill     bool   `protobuf:"varint,6,opt,name=ends_backfill,json=endsBackfill,proto3" json:"ends_backfill,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReadAlertsResponse_Update) Reset() {
@@ -2373,6 +2386,20 @@ func (x *ReadAlertsResponse_Update) GetDelay() int64 {
 		return x.Delay
 	}
 	return 0
+}
+
+func (x *ReadAlertsResponse_Update) GetBackfillSequence() uint64 {
+	if x != nil {
+		return x.BackfillSequence
+	}
+	return 0
+}
+
+func (x *ReadAlertsResponse_Update) GetEndsBackfill() bool {
+	if x != nil {
+		return x.EndsBackfill
+	}
+	return false
 }
 
 var File_triflow_evidence_v1_evidence_proto protoreflect.FileDescriptor
@@ -2533,28 +2560,31 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06judged\x18\x02 \x01(\x03R\x06judged\x12\x10\n" +
 	"\x03due\x18\x03 \x01(\bR\x03due\x12\x14\n" +
 	"\x05delay\x18\x04 \x01(\x03R\x05delay\x12\x16\n" +
-	"\x06stored\x18\x05 \x01(\x03R\x06stored\"\xc8\x02\n" +
+	"\x06stored\x18\x05 \x01(\x03R\x06stored\"\xef\x02\n" +
 	"\x11ReadAlertsRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x1f\n" +
 	"\vinput_ended\x18\x02 \x01(\bR\n" +
 	"inputEnded\x12I\n" +
 	"\tknowledge\x18\x03 \x03(\v2+.triflow.evidence.v1.ReadAlertsRequest.FileR\tknowledge\x12A\n" +
-	"\x05links\x18\x04 \x03(\v2+.triflow.evidence.v1.ReadAlertsRequest.LinkR\x05links\x1a.\n" +
+	"\x05links\x18\x04 \x03(\v2+.triflow.evidence.v1.ReadAlertsRequest.LinkR\x05links\x12%\n" +
+	"\x0eafter_backfill\x18\x05 \x01(\x04R\rafterBackfill\x1a.\n" +
 	"\x04File\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x1a>\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\x05R\x04kind\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"\xf9\x01\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\xcc\x02\n" +
 	"\x12ReadAlertsResponse\x12H\n" +
 	"\aupdates\x18\x01 \x03(\v2..triflow.evidence.v1.ReadAlertsResponse.UpdateR\aupdates\x12=\n" +
-	"\bposition\x18\x02 \x01(\v2!.triflow.evidence.v1.LoopPositionR\bposition\x1aZ\n" +
+	"\bposition\x18\x02 \x01(\v2!.triflow.evidence.v1.LoopPositionR\bposition\x1a\xac\x01\n" +
 	"\x06Update\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
 	"\x04live\x18\x03 \x01(\bR\x04live\x12\x14\n" +
-	"\x05delay\x18\x04 \x01(\x03R\x05delay*q\n" +
+	"\x05delay\x18\x04 \x01(\x03R\x05delay\x12+\n" +
+	"\x11backfill_sequence\x18\x05 \x01(\x04R\x10backfillSequence\x12#\n" +
+	"\rends_backfill\x18\x06 \x01(\bR\fendsBackfill*q\n" +
 	"\x06Source\x12\x16\n" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSOURCE_SPANS\x10\x01\x12\x12\n" +
