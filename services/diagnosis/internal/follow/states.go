@@ -3,11 +3,14 @@ package follow
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -36,6 +39,11 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 		return nil, err
 	}
 
+	alerts, err := alertsByEntity(open)
+	if err != nil {
+		return nil, err
+	}
+
 	for _, record := range open {
 		ids = append(ids, record.GetIncident().GetServiceIds()...)
 	}
@@ -43,30 +51,17 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 	doubt := f.reasonToDoubt(tenant.FromContext(ctx))
 
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		s := stateOf(id, open)
-
-		if s.GetState() == healthy && doubt != "" {
-			s.State = unknown
-			s.Reason = doubt
+		s, err := stateOf(id, alerts[id], open, doubt)
+		if err != nil {
+			return nil, err
 		}
 
-		s.Posterior = &diagnosisv1.StatePosterior{
-			Healthy: indicator(s, healthy), Degraded: indicator(s, degraded), Failing: indicator(s, failing), Unknown: indicator(s, unknown),
-		}
 		states = append(states, s)
 	}
 
 	slices.SortStableFunc(states, func(a, b *diagnosisv1.ServiceState) int { return cmp.Compare(a.GetService(), b.GetService()) })
 
 	return states, nil
-}
-
-func indicator(s *diagnosisv1.ServiceState, state diagnosisv1.HealthState) float64 {
-	if s.GetState() == state {
-		return 1
-	}
-
-	return 0
 }
 
 // services returns the IDs of the entities in the latest telemetry of the context's tenant. The caller may modify the result.
@@ -126,45 +121,74 @@ func (f *Follower) reasonToDoubt(name string) string {
 	return ""
 }
 
-// stateOf returns the worst state that the open incidents give to an entity.
-func stateOf(id string, open []*diagnosisv1.IncidentRecord) *diagnosisv1.ServiceState {
-	s := &diagnosisv1.ServiceState{Service: entity.ServiceName(id), ServiceId: id, State: healthy}
-	order := []diagnosisv1.HealthState{healthy, unknown, degraded, failing}
+// alertsByEntity returns the firing alerts of some incidents, for each of their parties and for the cause of their incident.
+func alertsByEntity(records []*diagnosisv1.IncidentRecord) (map[string][]*alert.Alert, error) {
+	all := map[string][]*alert.Alert{}
 
-	for _, record := range open {
-		i := record.GetIncident()
-		if !slices.Contains(i.GetServiceIds(), id) {
-			continue
+	for _, record := range records {
+		g, err := incident.DecodeGroup(record.GetGroup().GetAlerts())
+		if err != nil {
+			return nil, fmt.Errorf("incident %s: %w", record.GetIncident().GetId(), err)
 		}
 
-		if state := stateIn(i, id); slices.Index(order, state) > slices.Index(order, s.GetState()) {
-			s.State = state
-			s.IncidentId = i.GetId()
-			s.Reason = i.GetTitle()
+		cause := report.FirstCause(record.GetIncident()).GetServiceId()
+
+		for _, a := range g {
+			if !a.IsFiring() || a.Kind == detect.LostTelemetry {
+				continue
+			}
+
+			for _, id := range append(a.Parties(), cause) {
+				all[id] = append(all[id], a)
+			}
 		}
 	}
 
-	return s
+	return all, nil
 }
 
-// stateIn returns the state of one of the services of an open incident.
-func stateIn(i *diagnosisv1.Incident, id string) diagnosisv1.HealthState {
-	if i.GetTelemetryLost() {
-		return unknown
+// stateOf returns the most probable state of an entity. doubt is the result of reasonToDoubt.
+func stateOf(id string, alerts []*alert.Alert, open []*diagnosisv1.IncidentRecord, doubt string) (*diagnosisv1.ServiceState, error) {
+	h, err := incident.HealthOf(alerts)
+	if err != nil {
+		return nil, fmt.Errorf("infer the state of %s: %w", id, err)
 	}
 
-	isCause := report.FirstCause(i).GetServiceId() == id
+	worst := worstIncident(id, open)
+	s := &diagnosisv1.ServiceState{
+		Service: entity.ServiceName(id), ServiceId: id, IncidentId: worst.GetId(), Reason: worst.GetTitle(),
+		Posterior: &diagnosisv1.StatePosterior{Healthy: h.Healthy, Degraded: h.Degraded, Failing: h.Failing},
+	}
 
-	for _, a := range i.GetAlerts() {
-		kind := detect.Kind(a.GetKind())
+	switch {
+	case h.Failing > max(h.Healthy, h.Degraded):
+		s.State = failing
+	case h.Degraded > h.Healthy:
+		s.State = degraded
+	case worst.GetTelemetryLost():
+		s.State = unknown
+		s.Posterior = &diagnosisv1.StatePosterior{Unknown: 1}
+	case worst.GetSeverity() > diagnosisv1.Severity_SEVERITY_INFO && len(alerts) == 0: // the harm passes through the entity
+		s.State = degraded
+		s.Posterior = &diagnosisv1.StatePosterior{Degraded: 1}
+	case doubt != "":
+		s.State = unknown
+		s.Reason = doubt
+		s.Posterior = &diagnosisv1.StatePosterior{Unknown: 1}
+	default:
+		s.State = healthy
+	}
 
-		isFiringPage := a.GetResolveTime() == nil && a.GetSeverity() > diagnosisv1.Severity_SEVERITY_INFO
-		stillWorks := slices.Contains([]detect.Kind{detect.Slow, detect.Degraded, detect.Missing, detect.NewErrorLog, detect.SilentReplica}, kind)
+	return s, nil
+}
 
-		if isFiringPage && !stillWorks && (isCause || a.GetOwnerId() == id || a.GetServiceId() == id) {
-			return failing
+// worstIncident returns the first of the most severe incidents that affect an entity, or nil.
+func worstIncident(id string, open []*diagnosisv1.IncidentRecord) (worst *diagnosisv1.Incident) {
+	for _, record := range open {
+		if i := record.GetIncident(); slices.Contains(i.GetServiceIds(), id) && i.GetSeverity() > worst.GetSeverity() {
+			worst = i
 		}
 	}
 
-	return degraded
+	return worst
 }
