@@ -154,6 +154,10 @@ func (*fakeStores) Explain(_ context.Context, req explain.Request) (*explain.Res
 
 func (*fakeStores) Edits(context.Context, evidence.Range) ([]evidence.Edit, error) { return nil, nil }
 
+func (*fakeStores) Scene(_ context.Context, r evidence.Range) (*evidence.Snapshot, error) {
+	return sceneOf(r), nil
+}
+
 // ExplainRange explains the alerts of a range.
 func (f *fakeStores) ExplainRange(ctx context.Context, r evidence.Range, _ []string, m cause.Model) (*explain.Result, error) {
 	if f.rangeCalls++; f.rangeErr != nil {

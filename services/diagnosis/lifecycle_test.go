@@ -86,11 +86,8 @@ func TestCheckRecovery(t *testing.T) {
 			out, err := h.server.CheckRecovery(t.Context(), req)
 			require.NoError(t, err)
 			require.Equal(t, want, out.GetRecovery(), out.String())
-
-			if want != diagnosisv1.Recovery_RECOVERY_UNKNOWN {
-				require.InDelta(t, 0.02, out.GetSignals()[0].GetBaseline(), 0.001)
-				require.InDelta(t, 0.52, out.GetSignals()[0].GetDuring(), 0.001)
-			}
+			require.InDelta(t, 0.02, out.GetSignals()[0].GetBaseline(), 0.001)
+			require.InDelta(t, 0.52, out.GetSignals()[0].GetDuring(), 0.001)
 		}
 		expect(diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED)
 

@@ -25,6 +25,9 @@ func TestEndToEndFromSDKToIncident(t *testing.T) {
 	shop := startShop(t, s)
 	first := diagnose(t, s, shop, "slow-leaf", func() {})
 
+	// The incident of a shorter fault stays open for two minutes, because its harm is likely to return.
+	wait(t, time.Until(shop.firstFault.Add(70*time.Second)))
+
 	require.Less(t, doJSON(t, http.MethodDelete, shop.control+"/faults/slow-leaf", "", nil), http.StatusMultipleChoices)
 	target := shop.injectFault("failing-service")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {

@@ -25,6 +25,7 @@ import (
 
 	"github.com/triflow/triflow/internal/testing/kubetest"
 	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/remediation/audit"
 	"github.com/triflow/triflow/pkg/storage/format"
 	backupv1 "github.com/triflow/triflow/proto/gen/triflow/backup/v1"
@@ -250,10 +251,22 @@ func checkOutputs(s *system, incident, plan string) {
 func checkBundle(s *system, query string) {
 	const headerBytes = 20
 
-	payload, err := zstd.DecodeTo(nil, []byte(readAPI(s, "evidence?"+query))[headerBytes:])
+	bundle := readAPI(s, "evidence?"+query)
+
+	payload, err := zstd.DecodeTo(nil, []byte(bundle)[headerBytes:])
 	require.NoError(s.t, err)
 
-	text := string(payload)
+	snapshot, err := evidence.Read(strings.NewReader(bundle))
+	require.NoError(s.t, err)
+
+	// These parameters are in base64.
+	var parameters struct {
+		Records   [][]byte
+		Arguments []byte
+	}
+	require.NoError(s.t, json.Unmarshal(snapshot.Parameters, &parameters))
+
+	text := string(slices.Concat(payload, slices.Concat(parameters.Records...), parameters.Arguments))
 	assert.False(s.t, strings.Contains(text, planted), "the bundle has a credential")
 	assert.True(s.t, strings.Contains(text, "5ms") && strings.Contains(text, "data.SENTRY_DSN"), "the bundle lacks an edit")
 }

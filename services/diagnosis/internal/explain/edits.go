@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 
-// namingPeriod is the time whose telemetry names the entities of edits.
+// namingPeriod is the time whose telemetry names the entities of a scene.
 const namingPeriod = 2 * time.Minute
 
 // Edits returns the edits that the Kubernetes watcher has reported for the context's tenant, with their entities. It returns
@@ -20,6 +20,17 @@ func (e *Explainer) Edits(ctx context.Context, r evidence.Range) ([]evidence.Edi
 		return nil, err
 	}
 
+	s, err := e.Scene(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+
+	return s.Edits, nil
+}
+
+// Scene returns the entities, changes and edits of a range of the context's tenant, without traces. The error is NOT_FOUND if
+// the end of the range has no telemetry.
+func (e *Explainer) Scene(ctx context.Context, r evidence.Range) (*evidence.Snapshot, error) {
 	latest := evidence.Range{Start: r.End.Add(-namingPeriod), End: r.End}
 
 	_, s, err := e.read(ctx, selection{query: explain.Query{Period: latest}, fault: r, until: r.End})
@@ -27,5 +38,7 @@ func (e *Explainer) Edits(ctx context.Context, r evidence.Range) ([]evidence.Edi
 		return nil, err
 	}
 
-	return s.Edits, nil
+	s.Traces = nil
+
+	return s, nil
 }

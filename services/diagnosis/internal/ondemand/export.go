@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -16,14 +17,22 @@ import (
 // exportedTraces is the number of traces in the bundle of a time range.
 const exportedTraces = 200
 
-// ExportRange returns a bundle with the incidents of a range and a sample of its traces.
+// ExportRange returns a bundle with the incidents and changes of a range, and a sample of its traces.
 func (a *Analyzer) ExportRange(ctx context.Context, r evidence.Range) ([]byte, error) {
 	records, err := a.recordsIn(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 
-	s := &evidence.Snapshot{Range: r, Complete: r.End}
+	s, err := a.deps.Explainer.Scene(ctx, r)
+
+	switch status.Code(err) {
+	case codes.OK:
+	case codes.NotFound, codes.InvalidArgument:
+		s = &evidence.Snapshot{Range: r, Complete: r.End}
+	default:
+		return nil, status.Convert(err).Err()
+	}
 
 	if r.Duration() > 0 {
 		req := &evidencev1.SampleTracesRequest{Range: &evidencev1.Range{Start: int64(r.Start), End: int64(r.End)}, Limit: exportedTraces}

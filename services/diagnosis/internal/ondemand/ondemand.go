@@ -32,6 +32,7 @@ const maxIncidents = 200
 // Explainer is implemented by explain.Explainer.
 type Explainer interface {
 	ExplainRange(ctx context.Context, r evidence.Range, services []string, m cause.Model) (*explain.Result, error)
+	Scene(context.Context, evidence.Range) (*evidence.Snapshot, error)
 }
 
 // Progress is implemented by follow.Follower.

@@ -30,12 +30,8 @@ func (a *Analyzer) CheckRecovery(ctx context.Context, record *diagnosisv1.Incide
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 
-	switch {
-	case len(check.Group) == 0:
+	if len(check.Group) == 0 {
 		const reason = "No signal of the incident can be compared with a baseline."
-		return &diagnosisv1.CheckRecoveryResponse{Recovery: diagnosisv1.Recovery_RECOVERY_UNKNOWN, Reason: reason}, nil
-	case a.deps.Progress.IdleTime(name) > maxIdleTime:
-		const reason = "There is too little recent traffic or telemetry."
 		return &diagnosisv1.CheckRecoveryResponse{Recovery: diagnosisv1.Recovery_RECOVERY_UNKNOWN, Reason: reason}, nil
 	}
 
@@ -44,6 +40,17 @@ func (a *Analyzer) CheckRecovery(ctx context.Context, record *diagnosisv1.Incide
 
 	found := check.Run()
 	out := report.RecoveryOf(found)
+
+	if a.deps.Progress.IdleTime(name) > maxIdleTime {
+		for _, s := range out.GetSignals() {
+			s.Current = nil
+			s.Recovery = diagnosisv1.Recovery_RECOVERY_UNKNOWN
+		}
+
+		const reason = "There is too little recent traffic or telemetry."
+
+		return &diagnosisv1.CheckRecoveryResponse{Recovery: diagnosisv1.Recovery_RECOVERY_UNKNOWN, Reason: reason, Signals: out.GetSignals()}, nil
+	}
 
 	effectStart, effectEnd := in.GetEffectStartTime().AsTime().UnixMilli(), in.GetEffectEndTime().AsTime().UnixMilli()
 
