@@ -2,10 +2,6 @@ package evidence
 
 import (
 	"fmt"
-	"slices"
-
-	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/otlp"
 )
 
 // Part is the way in which an owner takes part in a request. See package spanseries.
@@ -27,8 +23,6 @@ type Entry struct {
 	Operation string `json:"operation,omitempty"`
 	// Kind is the OTLP span kind.
 	Kind uint8 `json:"kind,omitempty"`
-	// Metric identifies the request metric from which package meter has derived the entry. It is empty in a snapshot.
-	Metric string `json:"-"`
 	// Times has the ends of the windows with any request, in increasing order.
 	Times []Time `json:"times"`
 	// Requests omits probes and rejected requests. Timed is the part that succeeded and does not wait
@@ -81,19 +75,6 @@ func (c *Charge) Columns() []*[]float64 {
 	return []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Degraded, &c.Rejected, &c.Unfinished}
 }
 
-// IsUsed reports whether any request of a window reached the owner of c or was charged to it.
-func (c *Charge) IsUsed(window int) bool {
-	return c.Calls[window]+c.FailedCalls[window]+c.Failed[window]+c.Rejected[window]+c.Unfinished[window] > 0
-}
-
-// Name returns the service and the operation of e for display.
-func (e *Entry) Name() string {
-	if e.Operation == "" {
-		return entity.ServiceName(e.Entity)
-	}
-	return entity.ServiceName(e.Entity) + " (" + e.Operation + ")"
-}
-
 // Sum adds up the values of a column of e in the given ranges, which must not overlap.
 func (e *Entry) Sum(column []float64, ranges ...Range) (sum float64) {
 	times := Series{Times: e.Times}
@@ -104,52 +85,6 @@ func (e *Entry) Sum(column []float64, ranges ...Range) (sum float64) {
 		}
 	}
 	return sum
-}
-
-// OwnWork returns the charge of a service with the part PartSelf, or nil if e has none.
-func (e *Entry) OwnWork(service string) *Charge {
-	for i := range e.Charges {
-		if c := &e.Charges[i]; c.Owner == service && c.Part == PartSelf {
-			return c
-		}
-	}
-	return nil
-}
-
-// Forwards reports whether the service of e passes all its time on to other services, as a proxy without client spans
-// does. It counts as charged, because the ledger has its requests.
-func (e *Entry) Forwards() bool {
-	isOwnCall := func(c Charge) bool { return c.Client == e.Entity && c.OwnerKind == Service }
-
-	return e.Kind == otlp.KindServer && e.OwnWork(e.Entity) == nil && slices.ContainsFunc(e.Charges, isOwnCall)
-}
-
-// Reached returns an owner and everything that it waits for in e, directly or through others.
-func (e *Entry) Reached(owner string) []string {
-	reached := []string{owner}
-	for i := 0; i < len(reached); i++ {
-		for j := range e.Charges {
-			c := &e.Charges[j]
-			if c.Client == reached[i] && c.Part != PartQueue && !slices.Contains(reached, c.Owner) {
-				reached = append(reached, c.Owner)
-			}
-		}
-	}
-	return reached
-}
-
-// LedgerEnd returns the time up to which the request ledger of s is complete.
-func (s *Snapshot) LedgerEnd() (end Time) {
-	for i := range s.Entries {
-		if times := s.Entries[i].Times; len(times) > 0 {
-			end = max(end, times[len(times)-1])
-		}
-	}
-
-	if s.Complete != 0 {
-		return min(end, s.Complete)
-	}
-	return end
 }
 
 func (e *Entry) validate() error {

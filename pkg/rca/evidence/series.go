@@ -1,7 +1,6 @@
 package evidence
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -58,9 +57,6 @@ type Series struct {
 	Meaning *semantics.Meaning `json:"-"`
 	// Rate is true if Values is the increase per second of a counter.
 	Rate bool `json:"rate,omitempty"`
-	// Derived is Errors if Values has that quantity, computed from the metric
-	// Name. It is only for display.
-	Derived Signal `json:"-"`
 
 	// Times is strictly increasing and need not be evenly spaced. A value that covers a window has
 	// the time of its end. Windows without spans or log records are absent.
@@ -125,9 +121,3 @@ func includes(a, b []Time) bool {
 	}
 	return len(b) == 0
 }
-
-var runtimeMetric = regexp.MustCompile(`^(go|jvm|dotnet|nodejs|v8js|cpython|process[._]runtime)[._]`)
-
-// IsOfRuntime reports whether s is in a namespace that the semantic conventions give to a language runtime. Only a running
-// process reports such a metric, whereas others may come from an observer.
-func (s *Series) IsOfRuntime() bool { return s.Source == Metrics && runtimeMetric.MatchString(s.Name) }

@@ -6,7 +6,6 @@
 package evidence
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -108,44 +107,6 @@ type Snapshot struct {
 	Parameters []byte `json:"parameters,omitempty"`
 }
 
-// Windows returns the sorted ends of the windows in which an entity sent telemetry of a source. An
-// empty argument matches all.
-func (s *Snapshot) Windows(entity string, source Source) (times []Time) {
-	for i := range s.Series {
-		items := &s.Series[i]
-		if items.Signal == Items && (entity == "" || items.Entity == entity) && (source == "" || items.Source == source) {
-			times = Union(times, items.Times)
-		}
-	}
-	return times
-}
-
-// Owners returns the entities to which the request ledger charges any call, with their first and last such window.
-func (s *Snapshot) Owners() map[string]Range {
-	owners := map[string]Range{}
-
-	for _, e := range s.Entries {
-		for _, c := range e.Charges {
-			r := owners[c.Owner]
-			for i, t := range e.Times {
-				if c.Calls[i] > 0 || c.FailedCalls[i] > 0 {
-					r.Start = min(cmp.Or(r.Start, t), t)
-					r.End = max(r.End, t)
-				}
-			}
-
-			if r.End != 0 {
-				owners[c.Owner] = r
-			}
-		}
-
-		if r := owners[e.Entity]; len(e.Times) > 0 && e.Forwards() {
-			owners[e.Entity] = Range{Start: min(cmp.Or(r.Start, e.Times[0]), e.Times[0]), End: max(r.End, e.Times[len(e.Times)-1])}
-		}
-	}
-	return owners
-}
-
 // Earlier holds series of a snapshot's tenant from a whole number of days before it. They cover Range,
 // and the onsets of incidents that began before it.
 type Earlier struct {
@@ -179,11 +140,6 @@ type Entity struct {
 	WorkloadKind string `json:"workloadKind,omitempty"`
 	// Criticality is the service.criticality of its latest telemetry, or empty.
 	Criticality string `json:"criticality,omitempty"`
-}
-
-// RunsContinuously reports whether e is a host or has a controller that keeps it running.
-func (e Entity) RunsContinuously() bool {
-	return e.Kind == Host || slices.Contains([]string{"Deployment", "StatefulSet", "DaemonSet"}, e.WorkloadKind)
 }
 
 // Instance is a replica of a service.
@@ -227,16 +183,6 @@ type Log struct {
 	Span int `json:"span"`
 	// Offset is the time since Trace.Start.
 	Offset time.Duration `json:"offset"`
-}
-
-// HasOperation reports whether t has a span of an entity with a name.
-func (t *Trace) HasOperation(entity, name string) bool {
-	for i := range t.Spans {
-		if t.Spans[i].Entity == entity && t.Spans[i].Name == name {
-			return true
-		}
-	}
-	return false
 }
 
 // Span is the part of a span that diagnosis uses.

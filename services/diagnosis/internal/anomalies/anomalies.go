@@ -1,4 +1,4 @@
-// Package anomalies links incidents to the anomalies of the streaming detector.
+// Package anomalies links incidents to the anomalies of single series.
 package anomalies
 
 import (
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,7 +15,6 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/otlp/semantics"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -83,55 +81,6 @@ func compareScores(a, b *anomalyv1.Anomaly) int {
 		return c
 	}
 	return cmp.Compare(a.GetId(), b.GetId())
-}
-
-// HasNewHarm reports whether an open anomaly of the context's tenant began shortly before end and may
-// show harm, as opposed to a change in resource usage. It also returns true if that is unknown.
-func HasNewHarm(ctx context.Context, client Client, table *semantics.Table, end time.Time) bool {
-	const recent, latest = time.Minute, 50
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	// A filter would make the anomaly service read all anomalies to fill the page.
-	out, err := client.ListAnomalies(ctx, &anomalyv1.ListAnomaliesRequest{PageSize: latest, OmitLogTemplates: true})
-	for _, a := range out.GetAnomalies() {
-		if end.Sub(a.GetStartTime().AsTime()) > recent {
-			return false
-		}
-		if a.GetEndTime() == nil && mayShowHarm(a, table) {
-			return true
-		}
-	}
-	return err != nil || out.GetNextPageToken() != ""
-}
-
-func mayShowHarm(a *anomalyv1.Anomaly, table *semantics.Table) bool {
-	name := a.GetSeries().GetName()
-	if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE || slices.Contains(slices.Collect(maps.Values(seriesNames)), name) {
-		return true
-	}
-	if name == "log.template.rate" {
-		return isRiseOfErrorLogs(a)
-	}
-
-	harms := []semantics.Class{semantics.Latency, semantics.Errors, semantics.Availability, semantics.Traffic, semantics.Lag, semantics.Status}
-
-	return slices.Contains(harms, classOf(a, table))
-}
-
-func isRiseOfErrorLogs(a *anomalyv1.Anomaly) bool {
-	isErrorLog := a.GetSeries().GetName() == "log.template.rate" && a.GetSeries().GetLabels()["severity"] == "error"
-
-	return isErrorLog && a.GetDirection() == anomalyv1.Direction_DIRECTION_UP
-}
-
-// classOf returns the class of the metric of an anomaly.
-func classOf(a *anomalyv1.Anomaly, table *semantics.Table) semantics.Class {
-	name := a.GetSeries().GetName()
-	for _, statistic := range []string{".rate", ".mean", ".p90"} {
-		name = strings.TrimSuffix(name, statistic)
-	}
-
-	return table.Resolve(semantics.Series{Name: name}).Class
 }
 
 // Link sets the anomaly of each piece of evidence for which the incident lists one. It adds a

@@ -20,16 +20,12 @@ func (f fakeClient) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesReque
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: f}, nil
 }
 
-func TestKnowledgeFilesApplyToAnomalies(t *testing.T) {
-	base, err := knowledge.Load(knowledge.File{Name: "shop.yaml", Text: `
-metrics: [{names: [parcels], class: lag}]
-aliases: {legacy-cart: cart}`})
+func TestAliasesApplyToAnomalies(t *testing.T) {
+	base, err := knowledge.Load(knowledge.File{Name: "shop.yaml", Text: `aliases: {legacy-cart: cart}`})
 	require.NoError(t, err)
 
 	now := time.Unix(1_700_000_000, 0)
 	client := fakeClient{{Id: "a", ServiceId: "legacy-cart", StartTime: timestamppb.New(now), Series: &anomalyv1.Series{Name: "parcels"}}}
-	require.False(t, HasNewHarm(t.Context(), client, knowledge.Default().Metrics, now))
-	require.True(t, HasNewHarm(t.Context(), client, base.Metrics, now))
 
 	incident := &diagnosisv1.Incident{ServiceIds: []string{"cart"}}
 	require.NoError(t, Refresh(t.Context(), client, base, incident))

@@ -25,7 +25,7 @@ const (
 	// requests, which needs about 20 of each side.
 	exampleTraces  = 16
 	faultTraces    = 200
-	baselineTraces = 60
+	baselineTraces = 160
 	// maxChanges limits the reported changes. The latest are kept.
 	maxChanges = 500
 	// traceBaseline is the time before a fault whose traces are opened.
@@ -72,7 +72,6 @@ func (e *Explainer) read(ctx context.Context, sel selection) (*explain.Compariso
 
 func warnOf(s *evidence.Snapshot, subject string, err error) {
 	if err != nil {
-		s.Partial = true
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%s are incomplete: %v.", subject, err))
 	}
 }

@@ -5,7 +5,6 @@ package migrate
 import (
 	"context"
 	"log/slog"
-	"math"
 	"path/filepath"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -25,10 +24,7 @@ func Unmarked(_ context.Context, _ *slog.Logger, dir, target string) error {
 
 	for id, incident := range incidents {
 		update(incident)
-
-		// No snapshot has this much of its evidence, so a later analysis neither revises nor withdraws the incident.
-		support := &diagnosisv1.IncidentRecord_Support{Points: math.MaxInt32}
-		records[id] = &diagnosisv1.IncidentRecord{Incident: incident, CreateTime: incident.GetStartTime(), Support: support}
+		records[id] = &diagnosisv1.IncidentRecord{Incident: incident, CreateTime: incident.GetStartTime()}
 	}
 	return migration.WriteTable(filepath.Join(target, "records"), records, nil)
 }

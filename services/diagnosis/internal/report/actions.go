@@ -77,15 +77,6 @@ func VoidDisposition(record *diagnosisv1.IncidentRecord, reason string) {
 	record.AtDisposition = nil
 }
 
-// KeepUserInput copies what users added to previous to a new diagnosis of the same incident.
-func KeepUserInput(i, previous *diagnosisv1.Incident) {
-	i.Acknowledgement = previous.GetAcknowledgement()
-	i.Notes = previous.GetNotes()
-	i.ReopenReason = previous.GetReopenReason()
-	setEvents(i, disposed, eventsOf(previous, disposed)...)
-	setEvents(i, withheld, eventsOf(previous, withheld)...)
-}
-
 func userEvent(kind diagnosisv1.TimelineEventKind, verb string, a *diagnosisv1.UserAction) *diagnosisv1.TimelineEvent {
 	description := verb + " by " + auth.ShortName(a.GetActor())
 	if a.GetComment() != "" {

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -14,12 +13,6 @@ import (
 
 // A chart has up to this many points from before and during the fault.
 const baselinePoints, faultPoints = 60, 60
-
-// maxOwners limits the parts of the chart of the impact.
-const maxOwners = 5
-
-// recoveryTime is how long the chart of the impact continues after the last symptom.
-const recoveryTime = 3 * time.Minute
 
 // converter holds what the charts of one diagnosis have in common.
 type converter struct {
@@ -113,19 +106,16 @@ func chartTitle(s *evidence.Series) string {
 	return subject + ": " + metricTitle(s)
 }
 
-// metricTitle returns the name of a metric, with the quantity that s has if that was computed from it.
 func metricTitle(s *evidence.Series) string {
-	switch {
-	case s.Derived == evidence.Errors:
-		return "error ratio from " + s.Name
-	case s.Rate:
+	if s.Rate {
 		return "rate of " + s.Name
 	}
+
 	return s.Name
 }
 
 func chartUnit(s *evidence.Series) string {
-	switch cmp.Or(s.Signal, s.Derived) {
+	switch s.Signal {
 	case evidence.Requests, evidence.LogRecords, evidence.Items:
 		return "1/s"
 	case evidence.Errors, evidence.OwnErrors:

@@ -28,15 +28,6 @@ const maxTextBytes = 2048
 // maxListBytes limits a list of services in a title.
 const maxListBytes = 200
 
-// unexplainedPrefix begins the title of an incident that has no explanation.
-const unexplainedPrefix = "Unexplained symptoms in "
-
-// IsUnexplained reports whether an incident has neither a cause nor another explanation, such as lost telemetry or an
-// unknown cause that several services share.
-func IsUnexplained(i *diagnosisv1.Incident) bool {
-	return FirstCause(i) == nil && strings.HasPrefix(i.GetTitle(), unexplainedPrefix)
-}
-
 // Diagnosis converts a diagnosis, without its concurrent faults.
 func Diagnosis(s *evidence.Snapshot, d result.Diagnosis) *diagnosisv1.Incident {
 	fault := d.Window.Fault

@@ -114,7 +114,7 @@ func SetFeedback(i *diagnosisv1.Incident, f *diagnosisv1.Feedback) {
 // RemoveFeedback reverses SetFeedback.
 func RemoveFeedback(i *diagnosisv1.Incident, actor string) {
 	i.Feedback = nil
-	i.Title = cmp.Or(FirstCause(i).GetTitle(), unexplainedPrefix+strings.Join(i.GetServices(), ", "))
+	i.Title = cmp.Or(FirstCause(i).GetTitle(), strings.TrimSuffix(i.GetImpact().GetSummary(), "."))
 
 	setEvents(i, reviewed, &diagnosisv1.TimelineEvent{Time: i.GetUpdateTime(), Kind: reviewed, Description: "Feedback removed by " + auth.ShortName(actor)})
 }

@@ -30,14 +30,8 @@ type IncidentRecord struct {
 	Incident *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
 	// Wall-clock time at which the incident was first stored.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// The latest normal time before the incident, sorted.
-	Baseline []*IncidentRecord_Range `protobuf:"bytes,3,rep,name=baseline,proto3" json:"baseline,omitempty"`
 	// By entity ID, for every entity that existed. Feedback turns an entry into a training example.
 	Symptoms map[string]*IncidentRecord_Symptoms `protobuf:"bytes,4,rep,name=symptoms,proto3" json:"symptoms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The telemetry on which the diagnosis is based.
-	Support *IncidentRecord_Support `protobuf:"bytes,5,opt,name=support,proto3" json:"support,omitempty"`
-	// Event time since which every analysis has contradicted the incident, if the last one did.
-	DisputeTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=dispute_time,json=disputeTime,proto3" json:"dispute_time,omitempty"`
 	// The signals that were abnormal, most significant first.
 	Signals []*IncidentRecord_Signal `protobuf:"bytes,7,rep,name=signals,proto3" json:"signals,omitempty"`
 	// Oldest first.
@@ -104,30 +98,9 @@ func (x *IncidentRecord) GetCreateTime() *timestamppb.Timestamp {
 	return nil
 }
 
-func (x *IncidentRecord) GetBaseline() []*IncidentRecord_Range {
-	if x != nil {
-		return x.Baseline
-	}
-	return nil
-}
-
 func (x *IncidentRecord) GetSymptoms() map[string]*IncidentRecord_Symptoms {
 	if x != nil {
 		return x.Symptoms
-	}
-	return nil
-}
-
-func (x *IncidentRecord) GetSupport() *IncidentRecord_Support {
-	if x != nil {
-		return x.Support
-	}
-	return nil
-}
-
-func (x *IncidentRecord) GetDisputeTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.DisputeTime
 	}
 	return nil
 }
@@ -240,59 +213,6 @@ func (x *RulesRecord) GetRules() []*Rule {
 	return nil
 }
 
-// Range is (start, end] in Unix milliseconds.
-type IncidentRecord_Range struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Start         int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
-	End           int64                  `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *IncidentRecord_Range) Reset() {
-	*x = IncidentRecord_Range{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *IncidentRecord_Range) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*IncidentRecord_Range) ProtoMessage() {}
-
-func (x *IncidentRecord_Range) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use IncidentRecord_Range.ProtoReflect.Descriptor instead.
-func (*IncidentRecord_Range) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 0}
-}
-
-func (x *IncidentRecord_Range) GetStart() int64 {
-	if x != nil {
-		return x.Start
-	}
-	return 0
-}
-
-func (x *IncidentRecord_Range) GetEnd() int64 {
-	if x != nil {
-		return x.End
-	}
-	return 0
-}
-
 // Symptoms has the strength of each measured symptom of an entity.
 type IncidentRecord_Symptoms struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -303,7 +223,7 @@ type IncidentRecord_Symptoms struct {
 
 func (x *IncidentRecord_Symptoms) Reset() {
 	*x = IncidentRecord_Symptoms{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +235,7 @@ func (x *IncidentRecord_Symptoms) String() string {
 func (*IncidentRecord_Symptoms) ProtoMessage() {}
 
 func (x *IncidentRecord_Symptoms) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +248,7 @@ func (x *IncidentRecord_Symptoms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncidentRecord_Symptoms.ProtoReflect.Descriptor instead.
 func (*IncidentRecord_Symptoms) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 1}
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 0}
 }
 
 func (x *IncidentRecord_Symptoms) GetStrengths() map[string]float64 {
@@ -336,75 +256,6 @@ func (x *IncidentRecord_Symptoms) GetStrengths() map[string]float64 {
 		return x.Strengths
 	}
 	return nil
-}
-
-// Support measures the telemetry in a range, to detect that some is no longer available.
-type IncidentRecord_Support struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Range         *IncidentRecord_Range  `protobuf:"bytes,1,opt,name=range,proto3" json:"range,omitempty"`
-	Points        int64                  `protobuf:"varint,2,opt,name=points,proto3" json:"points,omitempty"`
-	Spans         bool                   `protobuf:"varint,3,opt,name=spans,proto3" json:"spans,omitempty"`
-	Logs          bool                   `protobuf:"varint,4,opt,name=logs,proto3" json:"logs,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *IncidentRecord_Support) Reset() {
-	*x = IncidentRecord_Support{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *IncidentRecord_Support) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*IncidentRecord_Support) ProtoMessage() {}
-
-func (x *IncidentRecord_Support) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use IncidentRecord_Support.ProtoReflect.Descriptor instead.
-func (*IncidentRecord_Support) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 2}
-}
-
-func (x *IncidentRecord_Support) GetRange() *IncidentRecord_Range {
-	if x != nil {
-		return x.Range
-	}
-	return nil
-}
-
-func (x *IncidentRecord_Support) GetPoints() int64 {
-	if x != nil {
-		return x.Points
-	}
-	return 0
-}
-
-func (x *IncidentRecord_Support) GetSpans() bool {
-	if x != nil {
-		return x.Spans
-	}
-	return false
-}
-
-func (x *IncidentRecord_Support) GetLogs() bool {
-	if x != nil {
-		return x.Logs
-	}
-	return false
 }
 
 // Signal is a symptom of an entity, or of its calls to a peer.
@@ -428,7 +279,7 @@ type IncidentRecord_Signal struct {
 
 func (x *IncidentRecord_Signal) Reset() {
 	*x = IncidentRecord_Signal{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -440,7 +291,7 @@ func (x *IncidentRecord_Signal) String() string {
 func (*IncidentRecord_Signal) ProtoMessage() {}
 
 func (x *IncidentRecord_Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -453,7 +304,7 @@ func (x *IncidentRecord_Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncidentRecord_Signal.ProtoReflect.Descriptor instead.
 func (*IncidentRecord_Signal) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 3}
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 1}
 }
 
 func (x *IncidentRecord_Signal) GetKind() string {
@@ -524,7 +375,7 @@ type IncidentRecord_Remediation struct {
 
 func (x *IncidentRecord_Remediation) Reset() {
 	*x = IncidentRecord_Remediation{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +387,7 @@ func (x *IncidentRecord_Remediation) String() string {
 func (*IncidentRecord_Remediation) ProtoMessage() {}
 
 func (x *IncidentRecord_Remediation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +400,7 @@ func (x *IncidentRecord_Remediation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncidentRecord_Remediation.ProtoReflect.Descriptor instead.
 func (*IncidentRecord_Remediation) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 4}
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 2}
 }
 
 func (x *IncidentRecord_Remediation) GetId() string {
@@ -579,7 +430,7 @@ type IncidentRecord_Resource struct {
 
 func (x *IncidentRecord_Resource) Reset() {
 	*x = IncidentRecord_Resource{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +442,7 @@ func (x *IncidentRecord_Resource) String() string {
 func (*IncidentRecord_Resource) ProtoMessage() {}
 
 func (x *IncidentRecord_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +455,7 @@ func (x *IncidentRecord_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncidentRecord_Resource.ProtoReflect.Descriptor instead.
 func (*IncidentRecord_Resource) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 5}
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 3}
 }
 
 func (x *IncidentRecord_Resource) GetNamespace() string {
@@ -641,7 +492,7 @@ type IncidentRecord_Group struct {
 
 func (x *IncidentRecord_Group) Reset() {
 	*x = IncidentRecord_Group{}
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +504,7 @@ func (x *IncidentRecord_Group) String() string {
 func (*IncidentRecord_Group) ProtoMessage() {}
 
 func (x *IncidentRecord_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +517,7 @@ func (x *IncidentRecord_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncidentRecord_Group.ProtoReflect.Descriptor instead.
 func (*IncidentRecord_Group) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 6}
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 4}
 }
 
 func (x *IncidentRecord_Group) GetAlerts() []byte {
@@ -715,15 +566,12 @@ var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xcc\x11\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xef\x0e\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"createTime\x12F\n" +
-	"\bbaseline\x18\x03 \x03(\v2*.triflow.diagnosis.v1.IncidentRecord.RangeR\bbaseline\x12N\n" +
-	"\bsymptoms\x18\x04 \x03(\v22.triflow.diagnosis.v1.IncidentRecord.SymptomsEntryR\bsymptoms\x12F\n" +
-	"\asupport\x18\x05 \x01(\v2,.triflow.diagnosis.v1.IncidentRecord.SupportR\asupport\x12=\n" +
-	"\fdispute_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vdisputeTime\x12E\n" +
+	"createTime\x12N\n" +
+	"\bsymptoms\x18\x04 \x03(\v22.triflow.diagnosis.v1.IncidentRecord.SymptomsEntryR\bsymptoms\x12E\n" +
 	"\asignals\x18\a \x03(\v2+.triflow.diagnosis.v1.IncidentRecord.SignalR\asignals\x12T\n" +
 	"\fremediations\x18\b \x03(\v20.triflow.diagnosis.v1.IncidentRecord.RemediationR\fremediations\x12\x1d\n" +
 	"\n" +
@@ -736,20 +584,12 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\tresources\x18\f \x03(\v23.triflow.diagnosis.v1.IncidentRecord.ResourcesEntryR\tresources\x124\n" +
 	"\x05grade\x18\r \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\x05grade\x12!\n" +
 	"\fresolve_time\x18\x0e \x01(\x03R\vresolveTime\x12@\n" +
-	"\x05group\x18\x0f \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.GroupR\x05group\x1a/\n" +
-	"\x05Range\x12\x14\n" +
-	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\x1a\xa4\x01\n" +
+	"\x05group\x18\x0f \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.GroupR\x05group\x1a\xa4\x01\n" +
 	"\bSymptoms\x12Z\n" +
 	"\tstrengths\x18\x01 \x03(\v2<.triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntryR\tstrengths\x1a<\n" +
 	"\x0eStrengthsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a\x8d\x01\n" +
-	"\aSupport\x12@\n" +
-	"\x05range\x18\x01 \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.RangeR\x05range\x12\x16\n" +
-	"\x06points\x18\x02 \x01(\x03R\x06points\x12\x14\n" +
-	"\x05spans\x18\x03 \x01(\bR\x05spans\x12\x12\n" +
-	"\x04logs\x18\x04 \x01(\bR\x04logs\x1a\xc0\x01\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a\xc0\x01\n" +
 	"\x06Signal\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x12\n" +
@@ -782,7 +622,7 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.SymptomsR\x05value:\x028\x01\x1ak\n" +
 	"\x0eResourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12C\n" +
-	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.ResourceR\x05value:\x028\x01\"?\n" +
+	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.ResourceR\x05value:\x028\x01J\x04\b\x03\x10\x04J\x04\b\x05\x10\x06J\x04\b\x06\x10\aR\bbaselineR\asupportR\fdispute_time\"?\n" +
 	"\vRulesRecord\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rulesB\xe0\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\vRecordProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
@@ -799,53 +639,47 @@ func file_triflow_diagnosis_v1_record_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_record_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_triflow_diagnosis_v1_record_proto_goTypes = []any{
 	(*IncidentRecord)(nil),             // 0: triflow.diagnosis.v1.IncidentRecord
 	(*RulesRecord)(nil),                // 1: triflow.diagnosis.v1.RulesRecord
-	(*IncidentRecord_Range)(nil),       // 2: triflow.diagnosis.v1.IncidentRecord.Range
-	(*IncidentRecord_Symptoms)(nil),    // 3: triflow.diagnosis.v1.IncidentRecord.Symptoms
-	(*IncidentRecord_Support)(nil),     // 4: triflow.diagnosis.v1.IncidentRecord.Support
-	(*IncidentRecord_Signal)(nil),      // 5: triflow.diagnosis.v1.IncidentRecord.Signal
-	(*IncidentRecord_Remediation)(nil), // 6: triflow.diagnosis.v1.IncidentRecord.Remediation
-	(*IncidentRecord_Resource)(nil),    // 7: triflow.diagnosis.v1.IncidentRecord.Resource
-	(*IncidentRecord_Group)(nil),       // 8: triflow.diagnosis.v1.IncidentRecord.Group
-	nil,                                // 9: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
-	nil,                                // 10: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
-	nil,                                // 11: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	nil,                                // 12: triflow.diagnosis.v1.IncidentRecord.Group.LinksEntry
-	(*Incident)(nil),                   // 13: triflow.diagnosis.v1.Incident
-	(*timestamppb.Timestamp)(nil),      // 14: google.protobuf.Timestamp
-	(*HarmedOperation)(nil),            // 15: triflow.diagnosis.v1.HarmedOperation
-	(*Rule)(nil),                       // 16: triflow.diagnosis.v1.Rule
-	(*ReportOutcomeRequest)(nil),       // 17: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*IncidentRecord_Symptoms)(nil),    // 2: triflow.diagnosis.v1.IncidentRecord.Symptoms
+	(*IncidentRecord_Signal)(nil),      // 3: triflow.diagnosis.v1.IncidentRecord.Signal
+	(*IncidentRecord_Remediation)(nil), // 4: triflow.diagnosis.v1.IncidentRecord.Remediation
+	(*IncidentRecord_Resource)(nil),    // 5: triflow.diagnosis.v1.IncidentRecord.Resource
+	(*IncidentRecord_Group)(nil),       // 6: triflow.diagnosis.v1.IncidentRecord.Group
+	nil,                                // 7: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	nil,                                // 8: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
+	nil,                                // 9: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	nil,                                // 10: triflow.diagnosis.v1.IncidentRecord.Group.LinksEntry
+	(*Incident)(nil),                   // 11: triflow.diagnosis.v1.Incident
+	(*timestamppb.Timestamp)(nil),      // 12: google.protobuf.Timestamp
+	(*HarmedOperation)(nil),            // 13: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                       // 14: triflow.diagnosis.v1.Rule
+	(*ReportOutcomeRequest)(nil),       // 15: triflow.diagnosis.v1.ReportOutcomeRequest
 }
 var file_triflow_diagnosis_v1_record_proto_depIdxs = []int32{
-	13, // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
-	14, // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
-	2,  // 2: triflow.diagnosis.v1.IncidentRecord.baseline:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	9,  // 3: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
-	4,  // 4: triflow.diagnosis.v1.IncidentRecord.support:type_name -> triflow.diagnosis.v1.IncidentRecord.Support
-	14, // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
-	5,  // 6: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
-	6,  // 7: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
-	0,  // 8: triflow.diagnosis.v1.IncidentRecord.at_disposition:type_name -> triflow.diagnosis.v1.IncidentRecord
-	15, // 9: triflow.diagnosis.v1.IncidentRecord.operations:type_name -> triflow.diagnosis.v1.HarmedOperation
-	10, // 10: triflow.diagnosis.v1.IncidentRecord.resources:type_name -> triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
-	13, // 11: triflow.diagnosis.v1.IncidentRecord.grade:type_name -> triflow.diagnosis.v1.Incident
-	8,  // 12: triflow.diagnosis.v1.IncidentRecord.group:type_name -> triflow.diagnosis.v1.IncidentRecord.Group
-	16, // 13: triflow.diagnosis.v1.RulesRecord.rules:type_name -> triflow.diagnosis.v1.Rule
-	11, // 14: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	2,  // 15: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	17, // 16: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
-	12, // 17: triflow.diagnosis.v1.IncidentRecord.Group.links:type_name -> triflow.diagnosis.v1.IncidentRecord.Group.LinksEntry
-	3,  // 18: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
-	7,  // 19: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Resource
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	11, // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
+	12, // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
+	7,  // 2: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	3,  // 3: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
+	4,  // 4: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
+	0,  // 5: triflow.diagnosis.v1.IncidentRecord.at_disposition:type_name -> triflow.diagnosis.v1.IncidentRecord
+	13, // 6: triflow.diagnosis.v1.IncidentRecord.operations:type_name -> triflow.diagnosis.v1.HarmedOperation
+	8,  // 7: triflow.diagnosis.v1.IncidentRecord.resources:type_name -> triflow.diagnosis.v1.IncidentRecord.ResourcesEntry
+	11, // 8: triflow.diagnosis.v1.IncidentRecord.grade:type_name -> triflow.diagnosis.v1.Incident
+	6,  // 9: triflow.diagnosis.v1.IncidentRecord.group:type_name -> triflow.diagnosis.v1.IncidentRecord.Group
+	14, // 10: triflow.diagnosis.v1.RulesRecord.rules:type_name -> triflow.diagnosis.v1.Rule
+	9,  // 11: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	15, // 12: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
+	10, // 13: triflow.diagnosis.v1.IncidentRecord.Group.links:type_name -> triflow.diagnosis.v1.IncidentRecord.Group.LinksEntry
+	2,  // 14: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
+	5,  // 15: triflow.diagnosis.v1.IncidentRecord.ResourcesEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Resource
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_record_proto_init() }
@@ -860,7 +694,7 @@ func file_triflow_diagnosis_v1_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_record_proto_rawDesc), len(file_triflow_diagnosis_v1_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/record.proto.
  */
 export const file_triflow_diagnosis_v1_record: GenFile = /*@__PURE__*/
-  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIqIOCg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI8CghiYXNlbGluZRgDIAMoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEkQKCHN5bXB0b21zGAQgAygLMjIudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXNFbnRyeRI9CgdzdXBwb3J0GAUgASgLMiwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3VwcG9ydBIwCgxkaXNwdXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjwKB3NpZ25hbHMYByADKAsyKy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TaWduYWwSRgoMcmVtZWRpYXRpb25zGAggAygLMjAudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVtZWRpYXRpb24SEgoKbWFudWFsX2VuZBgJIAEoAxI8Cg5hdF9kaXNwb3NpdGlvbhgKIAEoCzIkLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkEjkKCm9wZXJhdGlvbnMYCyADKAsyJS50cmlmbG93LmRpYWdub3Npcy52MS5IYXJtZWRPcGVyYXRpb24SRgoJcmVzb3VyY2VzGAwgAygLMjMudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVzb3VyY2VzRW50cnkSLQoFZ3JhZGUYDSABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIUCgxyZXNvbHZlX3RpbWUYDiABKAMSOQoFZ3JvdXAYDyABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5Hcm91cBojCgVSYW5nZRINCgVzdGFydBgBIAEoAxILCgNlbmQYAiABKAMajQEKCFN5bXB0b21zEk8KCXN0cmVuZ3RocxgBIAMoCzI8LnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zLlN0cmVuZ3Roc0VudHJ5GjAKDlN0cmVuZ3Roc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAToCOAEacQoHU3VwcG9ydBI5CgVyYW5nZRgBIAEoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEg4KBnBvaW50cxgCIAEoAxINCgVzcGFucxgDIAEoCBIMCgRsb2dzGAQgASgIGoQBCgZTaWduYWwSDAoEa2luZBgBIAEoCRIOCgZlbnRpdHkYAiABKAkSDAoEcGVlchgDIAEoCRIMCgRoYXJtGAQgASgJEhEKCW9wZXJhdGlvbhgFIAEoCRINCgVtaW5vchgGIAEoCBINCgVzdGFydBgHIAEoAxIPCgdjaHJvbmljGAggASgIGlYKC1JlbWVkaWF0aW9uEgoKAmlkGAEgASgJEjsKB291dGNvbWUYAiABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5SZXBvcnRPdXRjb21lUmVxdWVzdBoyCghSZXNvdXJjZRIRCgluYW1lc3BhY2UYASABKAkSEwoLY3JpdGljYWxpdHkYAiABKAka4AEKBUdyb3VwEg4KBmFsZXJ0cxgBIAEoDBJECgVsaW5rcxgCIAMoCzI1LnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLkdyb3VwLkxpbmtzRW50cnkSDgoGZmlyaW5nGAMgASgIEhMKC3VwZGF0ZV90aW1lGAQgASgDEhgKEGV4cGxhbmF0aW9uX3RpbWUYBSABKAMSFAoMZXhwbGFuYXRpb25zGAYgASgFGiwKCkxpbmtzRW50cnkSCwoDa2V5GAEgASgGEg0KBXZhbHVlGAIgASgJOgI4ARpeCg1TeW1wdG9tc0VudHJ5EgsKA2tleRgBIAEoCRI8CgV2YWx1ZRgCIAEoCzItLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zOgI4ARpfCg5SZXNvdXJjZXNFbnRyeRILCgNrZXkYASABKAkSPAoFdmFsdWUYAiABKAsyLS50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5SZXNvdXJjZToCOAEiOAoLUnVsZXNSZWNvcmQSKQoFcnVsZXMYASADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5SdWxlQuABChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCC1JlY29yZFByb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
+  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIo4MCg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBJECghzeW1wdG9tcxgEIAMoCzIyLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zRW50cnkSPAoHc2lnbmFscxgHIAMoCzIrLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlNpZ25hbBJGCgxyZW1lZGlhdGlvbnMYCCADKAsyMC50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5SZW1lZGlhdGlvbhISCgptYW51YWxfZW5kGAkgASgDEjwKDmF0X2Rpc3Bvc2l0aW9uGAogASgLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQSOQoKb3BlcmF0aW9ucxgLIAMoCzIlLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkhhcm1lZE9wZXJhdGlvbhJGCglyZXNvdXJjZXMYDCADKAsyMy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5SZXNvdXJjZXNFbnRyeRItCgVncmFkZRgNIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50EhQKDHJlc29sdmVfdGltZRgOIAEoAxI5CgVncm91cBgPIAEoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLkdyb3VwGo0BCghTeW1wdG9tcxJPCglzdHJlbmd0aHMYASADKAsyPC50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TeW1wdG9tcy5TdHJlbmd0aHNFbnRyeRowCg5TdHJlbmd0aHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAE6AjgBGoQBCgZTaWduYWwSDAoEa2luZBgBIAEoCRIOCgZlbnRpdHkYAiABKAkSDAoEcGVlchgDIAEoCRIMCgRoYXJtGAQgASgJEhEKCW9wZXJhdGlvbhgFIAEoCRINCgVtaW5vchgGIAEoCBINCgVzdGFydBgHIAEoAxIPCgdjaHJvbmljGAggASgIGlYKC1JlbWVkaWF0aW9uEgoKAmlkGAEgASgJEjsKB291dGNvbWUYAiABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5SZXBvcnRPdXRjb21lUmVxdWVzdBoyCghSZXNvdXJjZRIRCgluYW1lc3BhY2UYASABKAkSEwoLY3JpdGljYWxpdHkYAiABKAka4AEKBUdyb3VwEg4KBmFsZXJ0cxgBIAEoDBJECgVsaW5rcxgCIAMoCzI1LnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLkdyb3VwLkxpbmtzRW50cnkSDgoGZmlyaW5nGAMgASgIEhMKC3VwZGF0ZV90aW1lGAQgASgDEhgKEGV4cGxhbmF0aW9uX3RpbWUYBSABKAMSFAoMZXhwbGFuYXRpb25zGAYgASgFGiwKCkxpbmtzRW50cnkSCwoDa2V5GAEgASgGEg0KBXZhbHVlGAIgASgJOgI4ARpeCg1TeW1wdG9tc0VudHJ5EgsKA2tleRgBIAEoCRI8CgV2YWx1ZRgCIAEoCzItLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zOgI4ARpfCg5SZXNvdXJjZXNFbnRyeRILCgNrZXkYASABKAkSPAoFdmFsdWUYAiABKAsyLS50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5SZXNvdXJjZToCOAFKBAgDEARKBAgFEAZKBAgGEAdSCGJhc2VsaW5lUgdzdXBwb3J0UgxkaXNwdXRlX3RpbWUiOAoLUnVsZXNSZWNvcmQSKQoFcnVsZXMYASADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5SdWxlQuABChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCC1JlY29yZFByb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
 
 /**
  * IncidentRecord is the storage format of an incident. It is not part of the API.
@@ -38,32 +38,11 @@ export type IncidentRecord = Message<"triflow.diagnosis.v1.IncidentRecord"> & {
   createTime?: Timestamp | undefined;
 
   /**
-   * The latest normal time before the incident, sorted.
-   *
-   * @generated from field: repeated triflow.diagnosis.v1.IncidentRecord.Range baseline = 3;
-   */
-  baseline: IncidentRecord_Range[];
-
-  /**
    * By entity ID, for every entity that existed. Feedback turns an entry into a training example.
    *
    * @generated from field: map<string, triflow.diagnosis.v1.IncidentRecord.Symptoms> symptoms = 4;
    */
   symptoms: { [key: string]: IncidentRecord_Symptoms };
-
-  /**
-   * The telemetry on which the diagnosis is based.
-   *
-   * @generated from field: triflow.diagnosis.v1.IncidentRecord.Support support = 5;
-   */
-  support?: IncidentRecord_Support | undefined;
-
-  /**
-   * Event time since which every analysis has contradicted the incident, if the last one did.
-   *
-   * @generated from field: google.protobuf.Timestamp dispute_time = 6;
-   */
-  disputeTime?: Timestamp | undefined;
 
   /**
    * The signals that were abnormal, most significant first.
@@ -137,30 +116,6 @@ export const IncidentRecordSchema: GenMessage<IncidentRecord> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_record, 0);
 
 /**
- * Range is (start, end] in Unix milliseconds.
- *
- * @generated from message triflow.diagnosis.v1.IncidentRecord.Range
- */
-export type IncidentRecord_Range = Message<"triflow.diagnosis.v1.IncidentRecord.Range"> & {
-  /**
-   * @generated from field: int64 start = 1;
-   */
-  start: bigint;
-
-  /**
-   * @generated from field: int64 end = 2;
-   */
-  end: bigint;
-};
-
-/**
- * Describes the message triflow.diagnosis.v1.IncidentRecord.Range.
- * Use `create(IncidentRecord_RangeSchema)` to create a new message.
- */
-export const IncidentRecord_RangeSchema: GenMessage<IncidentRecord_Range> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_record, 0, 0);
-
-/**
  * Symptoms has the strength of each measured symptom of an entity.
  *
  * @generated from message triflow.diagnosis.v1.IncidentRecord.Symptoms
@@ -177,41 +132,7 @@ export type IncidentRecord_Symptoms = Message<"triflow.diagnosis.v1.IncidentReco
  * Use `create(IncidentRecord_SymptomsSchema)` to create a new message.
  */
 export const IncidentRecord_SymptomsSchema: GenMessage<IncidentRecord_Symptoms> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_record, 0, 1);
-
-/**
- * Support measures the telemetry in a range, to detect that some is no longer available.
- *
- * @generated from message triflow.diagnosis.v1.IncidentRecord.Support
- */
-export type IncidentRecord_Support = Message<"triflow.diagnosis.v1.IncidentRecord.Support"> & {
-  /**
-   * @generated from field: triflow.diagnosis.v1.IncidentRecord.Range range = 1;
-   */
-  range?: IncidentRecord_Range | undefined;
-
-  /**
-   * @generated from field: int64 points = 2;
-   */
-  points: bigint;
-
-  /**
-   * @generated from field: bool spans = 3;
-   */
-  spans: boolean;
-
-  /**
-   * @generated from field: bool logs = 4;
-   */
-  logs: boolean;
-};
-
-/**
- * Describes the message triflow.diagnosis.v1.IncidentRecord.Support.
- * Use `create(IncidentRecord_SupportSchema)` to create a new message.
- */
-export const IncidentRecord_SupportSchema: GenMessage<IncidentRecord_Support> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_record, 0, 2);
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 0);
 
 /**
  * Signal is a symptom of an entity, or of its calls to a peer.
@@ -273,7 +194,7 @@ export type IncidentRecord_Signal = Message<"triflow.diagnosis.v1.IncidentRecord
  * Use `create(IncidentRecord_SignalSchema)` to create a new message.
  */
 export const IncidentRecord_SignalSchema: GenMessage<IncidentRecord_Signal> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_record, 0, 3);
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 1);
 
 /**
  * Remediation is an action that was taken on the incident.
@@ -299,7 +220,7 @@ export type IncidentRecord_Remediation = Message<"triflow.diagnosis.v1.IncidentR
  * Use `create(IncidentRecord_RemediationSchema)` to create a new message.
  */
 export const IncidentRecord_RemediationSchema: GenMessage<IncidentRecord_Remediation> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_record, 0, 4);
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 2);
 
 /**
  * Resource has the attributes of an entity that rules need and that its ID lacks.
@@ -327,7 +248,7 @@ export type IncidentRecord_Resource = Message<"triflow.diagnosis.v1.IncidentReco
  * Use `create(IncidentRecord_ResourceSchema)` to create a new message.
  */
 export const IncidentRecord_ResourceSchema: GenMessage<IncidentRecord_Resource> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_record, 0, 5);
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 3);
 
 /**
  * Group is the state from which the next update of the alerts continues. Times are event times in Unix milliseconds.
@@ -381,7 +302,7 @@ export type IncidentRecord_Group = Message<"triflow.diagnosis.v1.IncidentRecord.
  * Use `create(IncidentRecord_GroupSchema)` to create a new message.
  */
 export const IncidentRecord_GroupSchema: GenMessage<IncidentRecord_Group> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_record, 0, 6);
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 4);
 
 /**
  * RulesRecord is the storage format of the rules of a tenant. It is not part of the API.
