@@ -200,7 +200,11 @@ func (*fakeStores) ForIncident(context.Context, *diagnosisv1.Incident, *diagnosi
 	return &diagnosisv1.Difference{}
 }
 
-func (*fakeStores) Identities(context.Context, time.Time) ([]*diagnosisv1.Identity, error) {
+func (*fakeStores) Identities(_ context.Context, end time.Time) ([]*diagnosisv1.Identity, error) {
+	if !end.IsZero() && !end.After(epoch) {
+		return nil, nil
+	}
+
 	return []*diagnosisv1.Identity{{Id: "web"}, {Id: "payment"}, {Id: "search"}}, nil
 }
 

@@ -321,3 +321,36 @@ func TestBackfillLeavesTheLiveIncidentOpen(t *testing.T) {
 	require.Equal(t, []string{"-47h58m30s opened warning search", "-47h57m0s resolved warning search", "1m30s opened warning payment"}, f.messages())
 	require.False(t, f.incidents()[0].GetLive())
 }
+
+func TestProgressIsKnownWhileUpdatesWait(t *testing.T) {
+	f := newFixture(t)
+	f.loop.perRead = 1
+	f.loop.judge(t, 0, 3*time.Minute, paymentFails(time.Minute, never))
+
+	require.True(t, f.Step(t.Context()))
+
+	until, isWaiting := f.AnalyzedUntil(tenantName)
+	require.True(t, isWaiting)
+	require.Equal(t, epoch.Add(3*time.Minute), until.UTC())
+
+	f.drain()
+
+	_, isWaiting = f.AnalyzedUntil(tenantName)
+	require.False(t, isWaiting)
+}
+
+func TestStateIsUnknownUntilThereIsABaseline(t *testing.T) {
+	f := newFixture(t)
+
+	stateAt := func(now time.Duration) diagnosisv1.HealthState {
+		f.run(now-10*time.Second, now)
+
+		states, err := f.ServiceStates(tenant.NewContext(t.Context(), tenantName), nil)
+		require.NoError(t, err)
+
+		return states[0].GetState()
+	}
+
+	require.Equal(t, unknown, stateAt(30*time.Second))
+	require.Equal(t, healthy, stateAt(70*time.Second))
+}

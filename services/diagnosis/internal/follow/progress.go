@@ -37,8 +37,8 @@ type tenantState struct {
 	failingSince, failed time.Time
 	// changes has the event times of the reported changes that no explanation has seen.
 	changes []evidence.Time
-	// services caches the IDs of the entities that had telemetry at the time listed.
-	services []string
+	// services caches the result of Follower.services from the time listed.
+	services map[string]bool
 	listed   time.Time
 }
 

@@ -4,8 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
@@ -18,10 +22,12 @@ import (
 
 const (
 	// listLifetime is the time for which the list of the services of a tenant is reused.
-	listLifetime = 15 * time.Second
+	listLifetime = 10 * time.Second
 	// maxHealthyIdleTime is the time without telemetry after which no service is known to be healthy: two default export
 	// intervals of metrics.
 	maxHealthyIdleTime = 2 * time.Minute
+	// baselineTime is the time for which a service must have been known before its faults are detected.
+	baselineTime = time.Minute
 )
 
 const (
@@ -34,7 +40,7 @@ const (
 // ServiceStates returns the states of the services of the context's tenant, ordered by name and ID. open has its open
 // incidents, latest first. It fails only if telemetry is unavailable and no services are known.
 func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.IncidentRecord) (states []*diagnosisv1.ServiceState, err error) {
-	ids, err := f.services(ctx)
+	hasBaseline, err := f.services(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -44,6 +50,7 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 		return nil, err
 	}
 
+	ids := slices.Collect(maps.Keys(hasBaseline))
 	for _, record := range open {
 		ids = append(ids, record.GetIncident().GetServiceIds()...)
 	}
@@ -51,7 +58,12 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 	doubt := f.reasonToDoubt(tenant.FromContext(ctx))
 
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		s, err := stateOf(id, alerts[id], open, doubt)
+		ownDoubt := doubt
+		if !hasBaseline[id] {
+			ownDoubt = cmp.Or(doubt, "There is too little telemetry to compare with a baseline.")
+		}
+
+		s, err := stateOf(id, alerts[id], open, ownDoubt)
 		if err != nil {
 			return nil, err
 		}
@@ -64,8 +76,9 @@ func (f *Follower) ServiceStates(ctx context.Context, open []*diagnosisv1.Incide
 	return states, nil
 }
 
-// services returns the IDs of the entities in the latest telemetry of the context's tenant. The caller may modify the result.
-func (f *Follower) services(ctx context.Context) ([]string, error) {
+// services returns the entities in the latest telemetry of the context's tenant, and whether each has a baseline. The caller must
+// not modify the result.
+func (f *Follower) services(ctx context.Context) (map[string]bool, error) {
 	f.mu.Lock()
 	state, pollErr := f.tenants[tenant.FromContext(ctx)], f.pollErr
 
@@ -74,14 +87,14 @@ func (f *Follower) services(ctx context.Context) ([]string, error) {
 		return nil, pollErr
 	}
 
-	known, listed := slices.Clone(state.services), state.listed
+	known, listed, judged := state.services, state.listed, state.loop.GetJudged()
 	f.mu.Unlock()
 
 	if len(known) > 0 && (pollErr != nil || f.deps.Now().Sub(listed) < listLifetime) {
 		return known, nil
 	}
 
-	identities, err := f.deps.Facts.Identities(ctx, time.Time{})
+	hasBaseline, err := f.listServices(ctx, known, time.UnixMilli(judged).Add(-baselineTime))
 	if err != nil && len(known) == 0 {
 		return nil, err
 	}
@@ -89,21 +102,48 @@ func (f *Follower) services(ctx context.Context) ([]string, error) {
 		return known, nil
 	}
 
-	var ids []string
-
-	for _, e := range identities {
-		if id := e.GetId(); id == entity.Identified(id) {
-			ids = append(ids, id)
-		}
-	}
-
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	state.services = ids
+	state.services = hasBaseline
 	state.listed = f.deps.Now()
 
-	return slices.Clone(ids), nil
+	return hasBaseline, nil
+}
+
+// listServices returns a new result of services. An entity has a baseline if it has one in known, or had telemetry at a time.
+func (f *Follower) listServices(ctx context.Context, known map[string]bool, earlier time.Time) (map[string]bool, error) {
+	latest, err := f.deps.Facts.Identities(ctx, time.Time{})
+	if err != nil {
+		return nil, err
+	}
+
+	hasBaseline := map[string]bool{}
+	hasNew := false
+
+	for _, e := range latest {
+		if id := e.GetId(); id == entity.Identified(id) {
+			hasBaseline[id] = known[id]
+			hasNew = hasNew || !known[id]
+		}
+	}
+
+	if !hasNew || earlier.Unix() <= 0 {
+		return hasBaseline, nil
+	}
+
+	before, err := f.deps.Facts.Identities(ctx, earlier)
+	if err != nil && status.Code(err) != codes.NotFound {
+		return nil, err
+	}
+
+	for _, e := range before {
+		if _, isListed := hasBaseline[e.GetId()]; isListed {
+			hasBaseline[e.GetId()] = true
+		}
+	}
+
+	return hasBaseline, nil
 }
 
 // reasonToDoubt says why a fault of a tenant could go undetected, or returns "".
