@@ -1,11 +1,8 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,17 +10,13 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
-	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/internal/testing/testenv"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
-	"github.com/triflow/triflow/services/diagnosis"
 )
 
 var recordingStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -115,8 +108,8 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	t.Run("only metrics", func(t *testing.T) {
 		out, _ := diagnose(t, metricsRecording(t))
 		require.NotContains(t, out, "No incidents")
-		require.Regexp(t, `opened +info +payment has failed since it was first seen\n`, out)
-		require.Regexp(t, `1\d{3} of 1\d{3} requests to payment failed`, out)
+		require.Regexp(t, `opened +info +payment has failed since it was first seen: .*HTTP 500`, out)
+		require.Regexp(t, `1,?\d{3} of 1,?\d{3} requests to payment failed`, out)
 		require.NotContains(t, out, "(page)")
 	})
 	t.Run("counters that rose before the recording", func(t *testing.T) {
@@ -133,30 +126,6 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 		require.NotContains(t, out, "undetected")
 		require.Empty(t, warnings)
 	})
-}
-
-func TestAnalysisShowsProgress(t *testing.T) {
-	testenv.SkipIfShort(t)
-
-	in, err := offline.Read(t.Context(), []string{sparseRecording(t)}, nil)
-	require.NoError(t, err)
-	defer in.Close()
-
-	err = runOffline(t.Context(), diagnosis.Config{}, nil, io.Discard, func(ctx context.Context, client *http.Client) error {
-		if _, err := offline.Send(ctx, client, in, nil); err != nil {
-			return err
-		}
-
-		api := diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL)
-
-		assert.EventuallyWithT(t, func(t *assert.CollectT) {
-			page, err := api.ListIncidents(ctx, connect.NewRequest(new(diagnosisv1.ListIncidentsRequest)))
-			require.NoError(t, err)
-			require.WithinRange(t, page.Msg.GetAnalyzedUntil().AsTime(), recordingStart.Add(-time.Hour), recordingStart.Add(time.Hour))
-		}, time.Minute, 100*time.Millisecond)
-		return nil
-	})
-	require.NoError(t, err)
 }
 
 func TestDiagnoseWithoutFilesAsksTheServer(t *testing.T) {

@@ -227,7 +227,8 @@ func (c *counts) followStreak() {
 func (w *window) testChronic(c *counts, h Harm) {
 	op := c.op
 
-	isRoute := op.Key.Class == Entry && op.Key.Name != "" && op.Key.Detail == "" && !op.isBackground()
+	// A request metric may have no routes.
+	isRoute := op.Key.Class == Entry && (op.Key.Name != "" || op.Key.Metric != "") && op.Key.Detail == "" && !op.isBackground()
 	if !isRoute || h.Kind != Failed || op.Requests < minSamples {
 		return
 	}

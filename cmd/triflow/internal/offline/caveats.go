@@ -112,7 +112,7 @@ func FindCaveats(ctx context.Context, client *http.Client, service string, incid
 // sampleTraces returns a sample of the stored traces of a range.
 func sampleTraces(ctx context.Context, client diagnosisv1connect.EvidenceServiceClient, start, end time.Time) ([]evidence.Trace, error) {
 	resp, err := client.ExportEvidence(ctx, connect.NewRequest(&diagnosisv1.ExportEvidenceRequest{
-		StartTime: timestamppb.New(start),
+		StartTime: timestamppb.New(start.Add(-eventtime.Step)), // a trace counts at its start, and a span at its end
 		EndTime:   timestamppb.New(end),
 	}))
 	if err != nil {

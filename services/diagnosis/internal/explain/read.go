@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/change"
 	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -55,6 +56,10 @@ func (e *Explainer) read(ctx context.Context, sel selection) (*explain.Compariso
 		return nil, nil, fmt.Errorf("compare with the baseline: %w", err)
 	}
 
+	if len(sel.owners) == 0 && !hasBaseline(found.Senders, found.Comparison.Baseline) {
+		found.Comparison.Baseline = nil
+	}
+
 	in := &scene.Input{Range: evidence.Range{Start: sel.fault.Start, End: sel.until}, Complete: sel.until}
 	eventsErr := e.readEvents(ctx, around, in)
 
@@ -68,6 +73,29 @@ func (e *Explainer) read(ctx context.Context, sel selection) (*explain.Compariso
 	}
 
 	return found.Comparison, change.WithEdits(s), ctx.Err()
+}
+
+// hasBaseline reports whether any sender has enough telemetry in a baseline for a comparison that no alert supports.
+func hasBaseline(senders []diff.Sender, baseline []evidence.Range) bool {
+	const minWindows = 3
+
+	within := evidence.Window{Baseline: baseline}
+
+	for _, s := range senders {
+		var windows int
+
+		for _, end := range s.Windows {
+			if within.InBaseline(evidence.Time(end)) {
+				windows++
+			}
+		}
+
+		if windows >= minWindows {
+			return true
+		}
+	}
+
+	return false
 }
 
 func warnOf(s *evidence.Snapshot, subject string, err error) {
