@@ -57,7 +57,9 @@ func TestIntegrationAnomalyFailsOverAndLosesItsDisk(t *testing.T) {
 	}
 
 	sendGauge(now.Add(-time.Minute))
-	s.sendFailingService("cart", now)
+
+	// Each window is judged once, so the recording of cart precedes the recording of stock.
+	s.sendFailingService("cart", now.Add(-10*time.Minute))
 	await(requestsOf("cart"), "600")
 	await("count_over_time(depth[1h])", "1")
 
