@@ -6,7 +6,7 @@
 // order in which the spans of a trace arrive.
 //
 // Keys are long, and most recur in every window. Time is therefore divided into partitions, in which a
-// writer sends each key once and refers to it by number. See docs/design.md#facts.
+// writer sends each key once and refers to it by number. See docs/design.md#summaries.
 //
 // Times are in Unix milliseconds. A window is identified by its end.
 package summary

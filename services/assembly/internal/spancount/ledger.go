@@ -31,7 +31,7 @@ type ledgerBuilder struct {
 }
 
 // post returns the postings of the trace that was built last. They are valid until the next call, and may
-// invalidate its results. See docs/design.md#the-request-ledger.
+// invalidate its results. See docs/design.md#summaries.
 func (g *graphBuilder) post() []posting {
 	l := &g.ledger
 	l.postings = l.postings[:0]
