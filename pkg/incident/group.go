@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/summary"
 )
 
 const (
@@ -73,7 +74,8 @@ func (g Group) anchors() Group {
 // must not be empty, and must not have the alert. It prefers a group that pages, then the strongest link, and then the first group.
 func Find(groups []Group, a *alert.Alert, graph alert.Graph) (index int, reason string) {
 	links := []func(Group, *alert.Alert, alert.Graph) string{
-		sameHarm, sameParties, sameError, sameRequests, dependency, sameNeighborhood, accompanies,
+		sameHarm, sameOwner, loggedFailure, sameParties, sameError, sameRequests, dependency, sameClient, unknownProducer,
+		sameNeighborhood, accompanies,
 	}
 
 	for _, pages := range []bool{true, false} {
@@ -122,6 +124,26 @@ func sameHarm(g Group, a *alert.Alert, _ alert.Graph) string {
 	return ""
 }
 
+// sameOwner links another kind of harm of the same owner, while the harm spreads.
+func sameOwner(g Group, a *alert.Alert, _ alert.Graph) string {
+	hasOwner := slices.ContainsFunc(g.anchors(), func(other *alert.Alert) bool { return other.OwnerID == a.OwnerID })
+	if !hasOwner || !g.isSpreadingAt(a) {
+		return ""
+	}
+
+	return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+}
+
+// loggedFailure is sameParties for an error log and failed requests. It comes first, because the log would keep the incident of a
+// concurrent slowdown open.
+func loggedFailure(g Group, a *alert.Alert, graph alert.Graph) string {
+	if a.Kind != detect.NewErrorLog || ClassOf(g.Lead()) != detect.Failed {
+		return ""
+	}
+
+	return sameParties(g, a, graph)
+}
+
 // sameParties links harm that spreads between an owner and those who wait for it.
 func sameParties(g Group, a *alert.Alert, _ alert.Graph) string {
 	if !g.isSpreadingAt(a) {
@@ -130,8 +152,7 @@ func sameParties(g Group, a *alert.Alert, _ alert.Graph) string {
 
 	for _, other := range g.anchors() {
 		switch {
-		case other.OwnerID == a.OwnerID:
-			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+		case needsErrorText(other, a):
 		case slices.Contains(other.Parties(), a.OwnerID) && mayExplain(other, a):
 			return fmt.Sprintf("%s waits for %s.", nameOf(a.OwnerID), nameOf(other.OwnerID))
 		case slices.Contains(a.Parties(), other.OwnerID) && mayExplain(a, other):
@@ -153,6 +174,14 @@ func mayExplain(dependency, user *alert.Alert) bool {
 
 	return ClassOf(dependency) != detect.Slow || !failsAtOnce && !failedBefore
 }
+
+// needsErrorText reports whether only the error of some failures can show that they follow from a slowdown. They begin in the own
+// code of their owner, so they may be timeouts or another fault. FindExplained decides that.
+func needsErrorText(slow, failed *alert.Alert) bool {
+	return slow.Kind == detect.Slow && slow.Pages() && failsInOwnCode(failed) && failed.Pages()
+}
+
+func failsInOwnCode(a *alert.Alert) bool { return a.Kind == detect.Failed && a.ClientID == "" && !a.IsSymptom() }
 
 // sameError links the owners that begin to report one error together. Its source may have no spans.
 func sameError(g Group, a *alert.Alert, _ alert.Graph) string {
@@ -200,6 +229,10 @@ func sameRequests(g Group, a *alert.Alert, _ alert.Graph) string {
 // It may wait for that without a span.
 func dependency(g Group, a *alert.Alert, graph alert.Graph) string {
 	for _, other := range g.anchors() {
+		if needsErrorText(other, a) {
+			continue
+		}
+
 		for _, pair := range [][2]*alert.Alert{{a, other}, {other, a}} {
 			user, used := pair[0], pair[1]
 
@@ -207,6 +240,41 @@ func dependency(g Group, a *alert.Alert, graph alert.Graph) string {
 
 			if beginTogether(a, other) && (slices.Contains(uses, used.OwnerID) || slices.Contains(uses, used.ClientID)) && mayExplain(used, user) {
 				return fmt.Sprintf("%s depends on %s, and their harm began together.", nameOf(user.OwnerID), nameOf(used.OwnerID))
+			}
+		}
+	}
+
+	return ""
+}
+
+// sameClient links the calls of one client to several targets that begin to have the same kind of harm together. A fault of
+// the client or of its network is more probable than a fault of each target.
+func sameClient(g Group, a *alert.Alert, _ alert.Graph) string {
+	if a.ClientID == "" || a.IsSymptom() {
+		return ""
+	}
+
+	for _, other := range g.anchors() {
+		if other.ClientID == a.ClientID && ClassOf(other) == ClassOf(a) && beginTogether(a, other) {
+			return fmt.Sprintf("The calls from %s to %s and to %s began to have the same kind of harm together.",
+				nameOf(a.ClientID), nameOf(a.OwnerID), nameOf(other.OwnerID))
+		}
+	}
+
+	return ""
+}
+
+// unknownProducer links jobs that stop with calls that begin to fail at that time, if the spans connect neither to a queue.
+func unknownProducer(g Group, a *alert.Alert, graph alert.Graph) string {
+	for _, other := range g.anchors() {
+		for _, pair := range [][2]*alert.Alert{{a, other}, {other, a}} {
+			jobs, calls := pair[0], pair[1]
+
+			lacksProducer := jobs.Kind == detect.StoppedWork && jobs.Class == detect.Job && len(graph[jobs.OwnerID].UsedBy) == 0
+			lacksTarget := failsInOwnCode(calls) && len(calls.Parts) > 0 && slices.Contains([]summary.Role{summary.Call, summary.Send}, calls.Parts[0].Role)
+
+			if lacksProducer && lacksTarget && beginTogether(a, other) && mayShareScope(a.OwnerID, other.OwnerID) {
+				return fmt.Sprintf("The jobs of %s stopped when calls from %s to an unknown target began to fail.", nameOf(jobs.OwnerID), nameOf(calls.OwnerID))
 			}
 		}
 	}

@@ -83,6 +83,9 @@ func IsUndelivered(text string) bool {
 	return undeliveredText.MatchString(text) || IsFailedConnection(text)
 }
 
+// IsLockError reports whether an error mentions a lock.
+func IsLockError(text string) bool { return lockText.MatchString(text) }
+
 // IsAccessLog reports whether a log line has the request line of an HTTP request, as the lines of a proxy do.
 func IsAccessLog(text string) bool { return accessLogText.MatchString(text) }
 

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
+	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -108,7 +109,7 @@ func (s *step) explain(ctx context.Context, c *change) *explain.Result {
 	state.ExplanationTime = s.Time
 	c.hasGrown = false
 
-	req := explain.Request{Group: c.alerts, Time: s.Time, Impact: i.GetImpact().GetSummary(), Model: s.view.Model(s.deps.Knowledge)}
+	req := explain.Request{Group: c.alerts, Time: s.Time, Impact: i.GetImpact().GetSummary(), Graph: s.Graph, Model: s.view.Model(s.deps.Knowledge)}
 
 	for _, other := range s.active {
 		if other != c && len(other.alerts) > 0 {
@@ -199,24 +200,49 @@ func (s *step) joinSameFault(c *change, found *explain.Result) error {
 		return nil
 	}
 
-	start, _ := c.alerts.Range()
+	next := explained(c, found.Scene)
 
-	n := slices.IndexFunc(s.active, func(other *change) bool {
-		if other == c || !other.alerts.Pages() || !other.alerts.IsOpen() || other.record.GetManualEnd() != 0 {
-			return false
+	var (
+		candidates []*change
+		earlier    []incident.Explained
+	)
+
+	for _, other := range s.active {
+		isExplained := other.hadPaged || other.record.GetGroup().GetExplanationTime() == s.Time
+		if other == c || !isExplained || !other.alerts.Pages() || !other.alerts.IsOpen() || other.record.GetManualEnd() != 0 {
+			continue
 		}
 
-		otherStart, _ := other.alerts.Range()
-		isExplained := other.hadPaged || other.record.GetGroup().GetExplanationTime() == s.Time
+		theirs := explained(other, found.Scene)
 
-		return isExplained && report.SameEntity(c.incident(), other.incident()) && since(otherStart, start).Abs() <= incident.SpreadTime
-	})
+		if report.SameEntity(c.incident(), other.incident()) && incident.SharesCause(theirs, next, s.Graph) {
+			s.merge(c, other, fmt.Sprintf("%s is also the cause of this harm.", entity.ServiceName(cause)))
+			return nil
+		}
 
-	if n >= 0 {
-		s.merge(c, s.active[n], fmt.Sprintf("%s is also the cause of this harm.", entity.ServiceName(cause)))
+		if s.admits(other, c.alerts.Lead()) {
+			candidates = append(candidates, other)
+			earlier = append(earlier, theirs)
+		}
+	}
+
+	if n, link := incident.FindExplained(earlier, next, found.Diagnosis.Facts, s.Graph); n >= 0 {
+		s.merge(c, candidates[n], link)
 	}
 
 	return nil
+}
+
+// explained returns the alerts of an incident with its first cause. scene has the nodes of the replicas.
+func explained(c *change, scene *evidence.Snapshot) incident.Explained {
+	cause := report.FirstCause(c.incident())
+	e := incident.Explained{Group: c.alerts, CauseID: cause.GetServiceId(), Error: cause.GetErrorText(), Node: cause.GetNode()}
+
+	if instances := cause.GetInstances(); len(instances) == 1 {
+		e.Node = causeexplain.HostOf(scene, e.CauseID, instances[0])
+	}
+
+	return e
 }
 
 // merge moves all alerts of an incident into another one.
