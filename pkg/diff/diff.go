@@ -137,7 +137,7 @@ type comparison struct {
 	otherTraces map[id.Trace]bool
 
 	// spans has the rows of the measure SelfTime, and requests the rows of the measure Duration.
-	spans, requests, stalled, unfinished, logs []*row
+	spans, requests, stalled, unfinished, hanging, logs []*row
 	// steps groups the spans.
 	steps groups[step]
 	// durations groups the requests with an error by withoutMeasure.

@@ -524,3 +524,54 @@ func TestControlsMustWorkDuringTheHarm(t *testing.T) {
 		require.Equal(t, test.want, got, name)
 	}
 }
+
+func TestRequestsThatEndAfterThePeriodHang(t *testing.T) {
+	for duration, wantsFact := range map[time.Duration]bool{5 * time.Millisecond: true, 8 * time.Second: false} {
+		s := newShop()
+		s.search.duration = duration
+
+		hanging := work{Key: summary.Key{Step: s.read.Step, Measure: summary.Hanging}, perMinute: 20}
+		s.added = []work{hanging}
+
+		texts, err := s.notable()
+		require.NoError(t, err)
+
+		const want = "20 requests to web (replica a) have begun, but not ended. Before: none. " +
+			"In 20, the last finished spans are calls from web to postgresql@db (SELECT)."
+		require.Equal(t, wantsFact, slices.Contains(texts, want), texts)
+	}
+}
+
+func TestRequestMetricsConfineFailures(t *testing.T) {
+	for _, test := range []struct {
+		name              string
+		versions, failing []string
+		want              string
+	}{
+		{name: "a version", versions: []string{"1", "2", "2"}, failing: []string{"b", "c"}, want: "only in version 2."},
+		{name: "a replica", versions: []string{"1", "1", "1"}, failing: []string{"b"}, want: "only in replica b."},
+		{name: "both versions", versions: []string{"1", "2", "2"}, failing: []string{"a", "b", "c"}, want: "in the versions 1 and 2."},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			in := &newShop().Input
+
+			var senders []identity.Sender
+
+			for n, replica := range []string{"a", "b", "c"} {
+				sender := identity.Sender{Signal: entity.Metrics}
+				sender.Resource = entity.Resource{Service: entity.Service{Name: "legacy"}, Instance: replica, Version: test.versions[n]}
+				senders = append(senders, sender)
+
+				m := Metric{Service: "legacy", Replica: replica, Name: "requests", IsCount: true, Times: []int64{periodEnd}, Values: []float64{40}}
+				m.Meaning = &semantics.Meaning{Failed: slices.Contains(test.failing, replica)}
+
+				in.Senders = append(in.Senders, Sender{Sender: sender, Windows: []int64{periodStart, periodEnd}})
+				in.Metrics = append(in.Metrics, m)
+			}
+
+			facts, err := Compare(in, identity.New(senders, nil, nil))
+			require.NoError(t, err)
+			require.True(t, slices.ContainsFunc(facts, func(f *Fact) bool { return f.Text == "The metric requests of legacy has risen "+test.want }))
+		})
+	}
+}

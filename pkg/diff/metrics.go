@@ -82,6 +82,8 @@ func (c *comparison) compareMetrics() {
 
 		c.add(metricFact(e, shifts))
 	}
+
+	c.compareMeasuredReplicas()
 }
 
 // subjectOf returns the entity that a series describes. A cluster's exporter names it in a label.

@@ -71,6 +71,8 @@ func (c *comparison) selectRows() error {
 			c.stalled = append(c.stalled, r)
 		case r.Measure == summary.Unfinished:
 			c.unfinished = append(c.unfinished, r)
+		case r.Measure == summary.Hanging:
+			c.hanging = append(c.hanging, r)
 		default:
 			c.spans = append(c.spans, r)
 		}

@@ -130,8 +130,8 @@ const (
 	Working = "working"
 )
 
-// minPoolWaitSeconds separates a wait for a connection from a connection that is refused.
-const minPoolWaitSeconds = 0.5
+// MinPoolWaitSeconds separates a wait for a connection from a connection that is refused.
+const MinPoolWaitSeconds = 0.5
 
 // undeliveredStatuses are the codes that a proxy or a client library sets if the server gives no answer.
 var undeliveredStatuses = []string{"502", "503", "504", "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED"}
@@ -148,7 +148,7 @@ func (e edge) symptomOf(name string) Symptom {
 // failureSymptom returns the symptom of some failed spans, of which r is the largest row.
 func failureSymptom(r *row, meanSeconds float64) Symptom {
 	switch {
-	case r.Role == summary.Connect && meanSeconds >= minPoolWaitSeconds:
+	case r.Role == summary.Connect && meanSeconds >= MinPoolWaitSeconds:
 		return Symptom{Name: PoolWait, Entity: r.sender}
 	case r.callee == nil && r.isCall():
 		return Symptom{Name: CallErrors, Entity: r.sender, Caller: r.sender}

@@ -2,6 +2,7 @@ package diff
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
@@ -42,26 +43,53 @@ func (c *comparison) compareStalls() {
 
 // compareUnfinished reports the last spans of the requests that have not ended.
 func (c *comparison) compareUnfinished() {
-	for sender, g := range groupBy(c.unfinished, func(r *row) *identity.Entity { return r.sender }).all {
-		if g.now.Count < 2 || !isUnusual(g.now.Count, g.before.Count*c.scale()) {
-			continue
-		}
+	bySender := func(r *row) *identity.Entity { return r.sender }
+	isReported := map[*identity.Entity]bool{}
 
-		last, stopped := groupBy(g.current(), (*row).step).largest()
-		text := fmt.Sprintf("%.0f requests to %s have begun, but not ended.%s In %.0f, the last finished spans are %s.",
-			g.now.Count, replicaOf(g), c.formatUsual(g.before.Count), stopped.now.Count, last.description(stopped.rows))
-
-		entities := []*identity.Entity{sender}
-		if last.callee != nil && last.callee != sender {
-			entities = append(entities, last.callee)
-		}
-
-		c.add(&Fact{
-			Kind: KindUnfinished, Text: text, Notable: g.now.Count >= minNotableCount, Entities: entities, Onset: g.onset(), Source: stopped.source(),
-			Symptoms: []Symptom{{Name: Unfinished, Entity: sender, Harm: g.now.Count, Strength: saturate(g.now.Count, 1)}},
-			Figure:   Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
-		})
+	for sender, g := range groupBy(c.unfinished, bySender).all {
+		isReported[sender] = c.reportUnfinished(g, g.now.Count, g.before.Count)
 	}
+
+	// A request is no longer unfinished once its span has arrived, even if it ended long after the period.
+	requests := groupBy(c.requests, bySender)
+
+	for sender, g := range groupBy(c.hanging, bySender).all {
+		ended := countAbove(&requests.get(sender).now, summary.HangTime.Seconds())
+
+		if !isReported[sender] {
+			c.reportUnfinished(g, math.Round(g.now.Count-ended), g.before.Count)
+		}
+	}
+}
+
+// reportUnfinished adds a fact for the open requests of one sender if they are unusual, and reports whether it did. g has their last spans.
+func (c *comparison) reportUnfinished(g *group, open, before float64) bool {
+	if open < 2 || !isUnusual(open, before*c.scale()) {
+		return false
+	}
+
+	last, stopped := groupBy(g.current(), (*row).step).largest()
+
+	// The rows of the measure Hanging have no role.
+	if last.role == summary.Internal && stopped.largest().Measure == summary.Hanging && last.callee != nil {
+		last.role = summary.Call
+	}
+
+	text := fmt.Sprintf("%.0f requests to %s have begun, but not ended.%s In %.0f, the last finished spans are %s.",
+		open, replicaOf(g), c.formatUsual(before), min(open, stopped.now.Count), last.description(stopped.rows))
+
+	entities := []*identity.Entity{last.sender}
+	if last.callee != nil && last.callee != last.sender {
+		entities = append(entities, last.callee)
+	}
+
+	c.add(&Fact{
+		Kind: KindUnfinished, Text: text, Notable: open >= minNotableCount, Entities: entities, Onset: g.onset(), Source: stopped.source(),
+		Symptoms: []Symptom{{Name: Unfinished, Entity: last.sender, Harm: open, Strength: saturate(open, 1)}},
+		Figure:   Figure{Value: open}, Baseline: Figure{Value: before}, harm: open, weight: 1,
+	})
+
+	return true
 }
 
 // compareMessages reports the messages that their usual consumer does not handle in time.

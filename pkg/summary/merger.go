@@ -70,7 +70,7 @@ type example struct {
 }
 
 // NewMerger returns a Merger for the windows in ranges. It omits unfinished traces after the time settled,
-// because their other spans may still arrive. It also omits the measures from Charged on, which only a Decoder reads.
+// because their other spans may still arrive. It also omits the measures Charged and Delivery, which only a Decoder reads.
 func NewMerger(ranges Ranges, settled int64) *Merger {
 	return &Merger{ranges: ranges, settled: settled, indexes: map[string]int32{}, dictionaries: map[dictionaryID][]definition{}}
 }
@@ -256,7 +256,7 @@ func (m *Merger) Rows() (rows []*Row, incomplete bool) {
 	for _, key := range slices.Sorted(maps.Keys(m.indexes)) {
 		index := m.indexes[key]
 
-		if r, sum := m.rows[index], &m.sums[index]; sum.Count > 0 && r.Measure < Charged {
+		if r, sum := m.rows[index], &m.sums[index]; sum.Count > 0 && r.Measure != Charged && r.Measure != Delivery {
 			r.Counts = sum.Counts
 			r.Seconds = sum.micros / 1e6
 			rows = append(rows, r)
