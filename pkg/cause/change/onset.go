@@ -6,6 +6,7 @@ import (
 
 	"gonum.org/v1/gonum/stat"
 
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -46,8 +47,8 @@ func (a *analysis) firstFailure() evidence.Time {
 	return a.onset
 }
 
-// stepOfDelay returns the time from which the calls of the cause took several times as long as earlier in the fault, or
-// else the onset. Only a slowdown that was minor until then counts, because users react to a gross one with edits.
+// stepOfDelay returns the time from which the requests that wait for the cause took several times as long as earlier in the fault,
+// or else the onset. Only a slowdown that was minor until then counts, because users react to a gross one with edits.
 func (a *analysis) stepOfDelay() evidence.Time {
 	const (
 		minFactor   = 2
@@ -55,44 +56,52 @@ func (a *analysis) stepOfDelay() evidence.Time {
 	)
 
 	fault := a.diagnosis.Window.Fault
-	entry := a.slowestEntry()
 
-	if entry == nil || len(a.diagnosis.Window.Baseline) == 0 {
+	latency := a.chargedLatency()
+	if latency == nil {
 		return a.onset
 	}
 
-	step := a.changePoint(entry)
+	step := changePoint(latency, fault)
 
 	// The window before the step may have both levels.
-	earlier := evidence.Range{Start: fault.Start, End: step.Add(-evidence.Resolution)}
-	if earlier.Duration() <= 0 {
-		return a.onset
-	}
+	usual := meanIn(latency, evidence.Range{End: fault.Start})
+	before := meanIn(latency, evidence.Range{Start: fault.Start, End: step.Add(-evidence.Resolution)})
+	after := meanIn(latency, evidence.Range{Start: step, End: fault.End})
 
-	usual := a.meanSeconds(entry, a.diagnosis.Window.Baseline[len(a.diagnosis.Window.Baseline)-1])
-	before, after := a.meanSeconds(entry, earlier), a.meanSeconds(entry, evidence.Range{Start: step, End: fault.End})
-
-	if before >= grossFactor*usual || after < minFactor*before {
+	if before == 0 || before >= grossFactor*usual || after < minFactor*before {
 		return a.onset
 	}
 	return step
 }
 
-// changePoint returns the most likely time within the fault at which the requests of an entry began to spend more time in the
-// cause. That is the minimum of the cumulative deviation from the mean (Page 1954). It uses logarithms, because the times of a
-// gross slowdown vary by more than the whole time of a minor one.
-func (a *analysis) changePoint(e *evidence.Entry) evidence.Time {
-	fault := a.diagnosis.Window.Fault
+// chargedLatency returns the latency of the requests with the largest delay that is charged to the cause, or nil.
+func (a *analysis) chargedLatency() (latency *evidence.Series) {
+	var most float64
 
+	for _, f := range a.diagnosis.Facts.Facts {
+		isLatency := f.Series != nil && f.Series.Signal == evidence.Latency
+
+		if f.Source == fact.Ledger && f.Entity == a.cause.Entity && isLatency && f.Harm > most {
+			latency = f.Series
+			most = f.Harm
+		}
+	}
+	return latency
+}
+
+// changePoint returns the most likely time within a fault at which a latency rose. That is the minimum of the cumulative deviation
+// from the mean (Page 1954). It uses logarithms, because the times of a gross slowdown vary by more than the whole time of a minor one.
+func changePoint(latency *evidence.Series, fault evidence.Range) evidence.Time {
 	var (
 		ends   []evidence.Time
 		levels []float64
 	)
 
-	for _, end := range fault.Select(e.Times) {
-		if seconds := a.meanSeconds(e, evidence.Range{Start: end.Add(-evidence.Resolution), End: end}); seconds > 0 {
+	for i, end := range latency.Times {
+		if fault.Contains(end) && latency.Values[i] > 0 {
 			ends = append(ends, end)
-			levels = append(levels, math.Log(seconds))
+			levels = append(levels, math.Log(latency.Values[i]))
 		}
 	}
 
@@ -112,33 +121,11 @@ func (a *analysis) changePoint(e *evidence.Entry) evidence.Time {
 	return step
 }
 
-// meanSeconds returns the time that a request of an entry spends in the cause.
-func (a *analysis) meanSeconds(e *evidence.Entry, r evidence.Range) float64 {
-	return a.secondsInCause(e, r) / max(1, e.Sum(e.Timed, r))
-}
-
-// slowestEntry returns the entry that has spent the most time in the cause, among those that had requests before the fault.
-func (a *analysis) slowestEntry() (slowest *evidence.Entry) {
-	fault := a.diagnosis.Window.Fault
-
-	var most float64
-
-	for i := range a.snapshot.Entries {
-		e := &a.snapshot.Entries[i]
-
-		if seconds := a.secondsInCause(e, fault); seconds > most && e.Sum(e.Timed, evidence.Range{End: fault.Start}) > 0 {
-			slowest = e
-			most = seconds
-		}
+// meanIn returns the mean of the values of a series in a range, or 0 if it has none.
+func meanIn(s *evidence.Series, r evidence.Range) float64 {
+	from, to := s.Bounds(r)
+	if to <= from {
+		return 0
 	}
-	return slowest
-}
-
-func (a *analysis) secondsInCause(e *evidence.Entry, r evidence.Range) (seconds float64) {
-	for i := range e.Charges {
-		if c := &e.Charges[i]; c.Owner == a.cause.Entity {
-			seconds += e.Sum(c.Seconds, r)
-		}
-	}
-	return seconds
+	return stat.Mean(s.Values[from:to], nil)
 }

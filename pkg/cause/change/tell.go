@@ -152,10 +152,8 @@ func (a *analysis) isInCallGraph() bool {
 		}
 	}
 
-	for _, e := range a.snapshot.Entries {
-		if slices.ContainsFunc(e.Charges, func(c evidence.Charge) bool { return c.Owner == id }) {
-			return true
-		}
+	if slices.ContainsFunc(a.diagnosis.Facts.Facts, func(f *fact.Fact) bool { return f.Source == fact.Ledger && f.Entity == id }) {
+		return true
 	}
 	return len(a.cause.Path) < 2 || a.hasFailedLookups() || a.problem != nil && a.problem.Object.Kind == "Node"
 }

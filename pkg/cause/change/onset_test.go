@@ -1,0 +1,44 @@
+package change
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/triflow/triflow/pkg/cause/fact"
+	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+func TestOnlyAMinorSlowdownHasALaterStep(t *testing.T) {
+	const (
+		onset = evidence.Time(600_000)
+		step  = evidence.Time(660_000)
+		end   = evidence.Time(720_000)
+	)
+
+	for firstSeconds, want := range map[float64]evidence.Time{0.2: step, 0.8: onset} {
+		latency := &evidence.Series{Signal: evidence.Latency}
+
+		for at := onset.Add(-time.Minute); at <= end; at = at.Add(evidence.Resolution) {
+			seconds := 0.1
+
+			switch {
+			case at > step:
+				seconds = 3
+			case at > onset:
+				seconds = firstSeconds
+			}
+
+			latency.Times = append(latency.Times, at)
+			latency.Values = append(latency.Values, seconds)
+		}
+
+		a := analysis{cause: result.Cause{Entity: "db"}, onset: onset}
+		a.diagnosis.Window.Fault = evidence.Range{Start: onset, End: end}
+		a.diagnosis.Facts.Facts = []*fact.Fact{{Source: fact.Ledger, Entity: "db", Harm: 1, Series: latency}}
+
+		assert.Equal(t, want, a.stepOfDelay(), firstSeconds)
+	}
+}
