@@ -9,16 +9,24 @@ import (
 	"github.com/triflow/triflow/pkg/detect"
 )
 
-// maxOwners limits the parts of a chart.
-const maxOwners = 5
+const (
+	// maxOwners limits the parts of a chart.
+	maxOwners = 5
+	// usualTail is the share of the points before the harm on each side of the usual range.
+	usualTail = 0.025
+	// minUsualPoints is the number of such points from which a chart has a usual range. A long alert merges its points.
+	minUsualPoints = 6
+)
 
 // Chart shows the mean latency of a slow operation, and otherwise the share of its requests that is harmed.
 type Chart struct {
 	// Unit is "s" or "1".
 	Title, Unit string
 	// Usual is the value that the profile expects.
-	Usual  float64
-	Points []ChartPoint
+	Usual float64
+	// UsualLow and UsualHigh bound about 95% of the points before the harm. They are equal if those points are too few or do not vary.
+	UsualLow, UsualHigh float64
+	Points              []ChartPoint
 }
 
 // ChartPoint is the value of the time up to Time, in Unix milliseconds.
@@ -40,6 +48,7 @@ func (i Impact) Chart() *Chart {
 	slices.SortStableFunc(owners, func(a, b *Harm) int { return cmp.Compare(b.Total.Excess(), a.Total.Excess()) })
 
 	chart := &Chart{Title: worst.Title(), Unit: worst.Unit(), Usual: worst.Usual()}
+	chart.UsualLow, chart.UsualHigh = worst.usualRange()
 
 	for _, p := range worst.Main.Points {
 		value, ok := worst.Value(p.Tally)
@@ -67,6 +76,27 @@ func (i Impact) Chart() *Chart {
 	}
 
 	return chart
+}
+
+// usualRange returns Chart.UsualLow and Chart.UsualHigh. The range includes the usual value.
+func (h *Harm) usualRange() (low, high float64) {
+	var values []float64
+
+	for _, p := range h.Main.Points {
+		if value, ok := h.Value(p.Tally); ok && p.Time <= h.Main.Start {
+			values = append(values, value)
+		}
+	}
+
+	usual := h.Usual()
+	if len(values) < minUsualPoints {
+		return usual, usual
+	}
+
+	slices.Sort(values)
+	tail := int(usualTail * float64(len(values)))
+
+	return min(usual, values[tail]), max(usual, values[len(values)-1-tail])
 }
 
 // chargedAt returns the part of the value at a time that is charged to the owner.

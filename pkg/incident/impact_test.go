@@ -129,3 +129,14 @@ func TestRecovery(t *testing.T) {
 		})
 	}
 }
+
+func TestChartHasTheRangeOfThePointsBeforeTheHarm(t *testing.T) {
+	a := webAlert("GET /", "", detect.Harm{Kind: detect.Slow}, detect.Tally{Requests: 10, Harmed: 10, Timed: 10, Seconds: 20, UsualSeconds: 2})
+
+	for n, seconds := range []float64{0.1, 0.2, 0.3, 0.2, 0.2, 0.2, 2, 2} {
+		a.Points = append(a.Points, alert.Point{Time: int64(n+1) * 10 * second, Tally: detect.Tally{Requests: 1, Timed: 1, Seconds: seconds}})
+	}
+
+	chart := Group{a}.Impact().Chart()
+	require.Equal(t, []float64{0.1, 0.2, 0.3}, []float64{chart.UsualLow, chart.Usual, chart.UsualHigh})
+}
