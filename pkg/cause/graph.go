@@ -19,8 +19,8 @@ const (
 	// whose messages have stopped, and to a caller whose harmed calls have a new address or come from one replica.
 	strongEdge = 0.9
 	// weakEdge leads to an entity that an error names, to a possible dependency that is harmed or down or holds locks, to the
-	// callee whose calls have stopped while requests hang, to a caller whose requests have stopped, and to a changed caller
-	// whose calls are rejected.
+	// callee whose calls have stopped while requests hang, to a queue whose messages the requests lack, to a caller whose requests
+	// have stopped, and to a changed caller whose calls are rejected.
 	weakEdge = 0.7
 )
 
@@ -113,7 +113,8 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 		case harm.Symptom == fact.SelfTime && f.Symptom == fact.Lag && isHarmed && fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge) // a producer may wait for the result of its message
 		case harm.Hangs() && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity && !fs.lacksConnections(harm),
-			(isDown || isHarmed) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
+			fs.stopsMessages(harm, f),
+			(isDown || isHarmed && !failsAtOnce(harm, f)) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case fs.dependsOn(harm.Entity, f.Entity) && fs.mayUse(harm.Entity, f.Entity) && (isDown || isHarmed && harm.IsWait()):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge*f.Strength)
@@ -125,11 +126,30 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 	return causes
 }
 
+// stopsMessages reports whether a harm is that requests lack a call, and another fact that their messages to a queue have stopped.
+// The span of a message stays open until its broker accepts it, which the request need not wait for.
+func (fs *facts) stopsMessages(harm, f *fact.Fact) bool {
+	isMissing := f.Symptom == fact.TrafficDown && f.Caller == harm.Entity && fs.Entities[f.Entity].Kind == evidence.Queue
+	return harm.Symptom == fact.CodePath && isMissing
+}
+
+// failsAtOnce reports whether a harm is a delay, and another fact is about calls that fail without a wait. Only a known dependency
+// can connect the two, by its retries.
+func failsAtOnce(harm, f *fact.Fact) bool {
+	return harm.Symptom == fact.SelfTime && f.Source == fact.Spans && f.FailsAtOnce()
+}
+
 // lacksConnections reports whether some requests fail while their service waits for connections. Its calls then stop, whatever
 // the state of their target.
 func (fs *facts) lacksConnections(harm *fact.Fact) bool {
+	timeout := fs.model.Knowledge.Symptom(fact.PoolTimeout)
+
 	return harm.Symptom == fact.OwnErrors && slices.ContainsFunc(fs.Facts, func(f *fact.Fact) bool {
-		return f.Symptom == fact.PoolWait && f.Entity == harm.Entity && f.IsClear()
+		if f.Entity != harm.Entity || !f.IsClear() {
+			return false
+		}
+
+		return f.Symptom == fact.PoolWait || timeout != nil && timeout.Text != nil && timeout.Text.MatchString(f.Quote)
 	})
 }
 

@@ -163,7 +163,7 @@ func (fs *facts) reach(id string) float64 {
 
 // mayUse reports whether an entity may be harmed by another one, because no calls between them are seen to work. A service
 // without spans for its queries may use any store, and any service may use an entity that nothing is known to use,
-// but only in its own namespace.
+// but only in its own namespace, and not an entry of the system.
 func (fs *facts) mayUse(user, id string) bool {
 	if fs.dependsOn(user, id) {
 		return !fs.works(user, id)
@@ -175,7 +175,12 @@ func (fs *facts) mayUse(user, id string) bool {
 
 	mayBeStore := fs.Entities[id].Kind == evidence.Database && fs.HasHiddenStore(user)
 
-	return !fs.Entities[id].IsTraced && (!fs.isUsed[id] || mayBeStore)
+	return !fs.Entities[id].IsTraced && (!fs.isUsed[id] && !fs.callsServices(id) || mayBeStore)
+}
+
+// callsServices reports whether an entity is known to call a service. Without a known user, it is then an entry of the system.
+func (fs *facts) callsServices(id string) bool {
+	return slices.ContainsFunc(fs.Entities[id].Dependencies, func(used string) bool { return fs.Entities[used].Kind == evidence.Service })
 }
 
 // hasHarmedCalls reports whether the calls from one entity to another have a relevant part of the harm.

@@ -100,6 +100,7 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 			}
 		case f.Caller == c.Entity && f.Harm > 0 && callShare > ownShare:
 			kind = asCaller(f)
+		case kind == fact.TrafficUp && f.Caller == "" && fs.hasSlowCalls(f.Entity, c.Entity): // a store has no requests of its own
 		case slices.Contains(f.Mentions, c.Entity):
 			kind = fact.CallErrors
 		default:
@@ -126,6 +127,14 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 	}
 
 	return present
+}
+
+// hasSlowCalls reports whether the delays of the calls from a service to an entity without spans have a relevant part of the harm.
+func (fs *facts) hasSlowCalls(caller, callee string) bool {
+	isSlowCall := func(f *fact.Fact) bool {
+		return f.Entity == callee && f.Caller == caller && f.Symptom == fact.CallLatency
+	}
+	return !fs.Entities[callee].IsTraced && fs.shareOf(isSlowCall) >= minLabelShare
 }
 
 // asCaller returns the symptom that a caller has if it is the cause of its own harmed calls.

@@ -482,3 +482,29 @@ func TestExhaustedPoolExplainsTheCallsThatStop(t *testing.T) {
 
 	assert.Equal(t, "orders", firstOf(t, in, Model{}).Entity)
 }
+
+func TestMissingMessagesLeadToTheirQueue(t *testing.T) {
+	in := shop(newFact(fact.Detector, fact.CodePath, "orders", 50), newFact(fact.Spans, fact.TrafficDown, "topic", 0, from("orders")))
+	in.Entities["topic"] = Entity{Kind: evidence.Queue}
+	assert.Equal(t, "topic", firstOf(t, in, Model{}).Entity)
+
+	in.Facts = append(in.Facts, newFact(fact.Change, fact.NewVersion, "orders", 0))
+	assert.Equal(t, "orders", firstOf(t, in, Model{}).Entity)
+}
+
+func TestRefusedCallsOfAnotherServiceExplainNoSlowdown(t *testing.T) {
+	in := shop(
+		newFact(fact.Ledger, fact.SelfTime, "web", 40), newFact(fact.Spans, fact.SelfTime, "web", 40),
+		newFact(fact.Spans, fact.CallErrors, "db", 60, from("orders"), func(f *fact.Fact) { f.FailedSeconds = 0.001 }),
+	)
+
+	assert.Equal(t, "web", firstOf(t, in, Model{}).Entity)
+}
+
+func TestStoreIsOverloadedByTheRequestsOfItsClient(t *testing.T) {
+	in := shop(newFact(fact.Ledger, fact.CallLatency, "db", 100, from("search")), newFact(fact.Spans, fact.TrafficUp, "search", 0))
+
+	candidates := Rank(in, Model{})
+	db := candidates[slices.IndexFunc(candidates, func(c Candidate) bool { return c.Entity == "db" })]
+	assert.Equal(t, knowledge.Overload, db.Mechanism.Kind)
+}

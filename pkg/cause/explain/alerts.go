@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/cohort"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -36,6 +37,7 @@ const (
 // addAlerts adds one fact for each entity, caller and symptom of the alerts of an incident, and the bad states of other incidents.
 func (c *Case) addAlerts(i *Incident, compared *Comparison) {
 	type site struct {
+		source         fact.Source
 		symptom        fact.Symptom
 		entity, caller string
 	}
@@ -52,7 +54,7 @@ func (c *Case) addAlerts(i *Incident, compared *Comparison) {
 				next.Harm *= noticeFactor
 			}
 
-			at := site{next.Symptom, next.Entity, next.Caller}
+			at := site{next.Source, next.Symptom, next.Entity, next.Caller}
 			switch known := bySite[at]; {
 			case known == nil:
 				bySite[at] = next
@@ -64,14 +66,17 @@ func (c *Case) addAlerts(i *Incident, compared *Comparison) {
 	}
 
 	// The harm of a fault is in its requests if any are harmed. States and logs then explain that harm.
-	if c.hasCharges() {
-		c.OnPath = map[string]bool{}
+	isMeasured := slices.ContainsFunc(i.Group.Deciding(), func(a *alert.Alert) bool { return a.Class == detect.Entry && a.Metric != "" })
+	hasCharges := c.hasCharges()
 
-		for _, f := range c.Facts {
-			if f.Source != fact.Ledger {
-				f.Harm = 0
-			}
+	for _, f := range c.Facts {
+		if hasCharges && f.Source != fact.Ledger || isMeasured && f.Symptom == fact.ErrorLogs {
+			f.Harm = 0
 		}
+	}
+
+	if hasCharges {
+		c.OnPath = map[string]bool{}
 
 		for _, id := range resolveAll(compared, i.Affected()) {
 			c.addToPath(id)
@@ -200,12 +205,13 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 	c.AddDependency(f.Caller, f.Entity)
 	quote(f, a)
 
-	if a.Class == detect.Entry && len(a.Parts) > 0 {
+	// A metric does not show where its requests wait or fail.
+	if a.Class == detect.Entry && a.Metric == "" && len(a.Parts) > 0 {
 		c.AddDependency(compared.Resolve(a.ServiceID, ""), cmp.Or(f.Caller, f.Entity))
 		return c.chargesOf(a, f)
 	}
 
-	c.setSymptom(f, a)
+	c.setSymptom(f, a, compared)
 
 	if f.Text == "" {
 		f.Text = headlineOf(f, headlines[f.Symptom]) + "."
@@ -254,8 +260,9 @@ func isState(a *alert.Alert) bool {
 }
 
 // setSymptom completes the fact of an alert that charges no entry.
-func (c *Case) setSymptom(f *fact.Fact, a *alert.Alert) {
+func (c *Case) setSymptom(f *fact.Fact, a *alert.Alert, compared *Comparison) {
 	f.Symptom = cmp.Or(symptoms[a.Kind], fact.Symptom(a.Kind))
+	instance := cmp.Or(compared.Instances[a.Name], a.Name)
 
 	switch {
 	case isState(a):
@@ -275,9 +282,9 @@ func (c *Case) setSymptom(f *fact.Fact, a *alert.Alert) {
 		}
 	case a.Kind == detect.Silence:
 		f.Strength = stoppedStrength
-	case a.Kind == detect.SilentReplica && c.HasOtherInstance(f.Entity, a.Name):
+	case a.Kind == detect.SilentReplica && c.HasOtherInstance(f.Entity, instance):
 		f.Confined = f.Entity
-		f.Replica = a.Name
+		f.Replica = instance
 	case a.Kind == detect.StoppedWork && f.Caller != "":
 		// Calls that have stopped say nothing about their peer.
 		f.Entity = f.Caller
@@ -302,6 +309,11 @@ func (c *Case) chargesOf(a *alert.Alert, whole *fact.Fact) (facts []*fact.Fact) 
 	shares := map[fact.Symptom]float64{}
 	for _, p := range a.Parts {
 		shares[c.chargedSymptom(a, &p, whole)] += p.Count / max(total, math.SmallestNonzeroFloat64)
+	}
+
+	// A shorter time may belong to slow calls that succeed before the request fails.
+	if seconds := failedSeconds(a); seconds >= summary.HangTime.Seconds() {
+		whole.FailedSeconds = seconds
 	}
 
 	for _, symptom := range slices.Sorted(maps.Keys(shares)) {
@@ -353,6 +365,8 @@ func (c *Case) chargedSymptom(a *alert.Alert, p *alert.Part, f *fact.Fact) fact.
 		return fact.OwnErrors
 	case a.Kind == detect.Rejected:
 		return fact.FailedCalls
+	case p.Role == summary.Connect && failedSeconds(a) >= diff.MinPoolWaitSeconds && !fact.IsUnreachable(f.Quote):
+		return fact.PoolWait
 	case p.Role != summary.Connect && !c.Entities[f.Entity].IsTraced:
 		return fact.CallErrors
 	case fact.IsServerError(f.Quote): // a service whose spans are missing may still answer
@@ -360,6 +374,15 @@ func (c *Case) chargedSymptom(a *alert.Alert, p *alert.Part, f *fact.Fact) fact.
 	}
 
 	return fact.Unanswered
+}
+
+// failedSeconds returns the mean duration of the requests of an alert that fail, or 0 for other harm.
+func failedSeconds(a *alert.Alert) float64 {
+	if a.Kind != detect.Failed {
+		return 0
+	}
+
+	return a.Total.AddedSeconds / max(1, a.Total.Harmed)
 }
 
 func entryOf(a *alert.Alert) cohort.Entry {

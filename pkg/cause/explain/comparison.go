@@ -37,6 +37,8 @@ type Comparison struct {
 	Aliases []Alias `json:"aliases,omitempty"`
 	// Measured has the entities whose requests have metrics.
 	Measured map[string]bool `json:"measured,omitempty"`
+	// Instances has the latest instance ID of each replica.
+	Instances map[string]string `json:"instances,omitempty"`
 	// Baseline is the time with which the period was compared. It may be empty.
 	Baseline []evidence.Range `json:"baseline,omitempty"`
 }
@@ -60,10 +62,13 @@ type Alias struct {
 	Caller string `json:"caller,omitempty"`
 }
 
+// minFactPeriod is the shortest time that is compared with a baseline.
+const minFactPeriod = 30 * time.Second
+
 // FactPeriod returns the part of a fault whose facts are ranked. After its first minute, that part grows in a few steps,
 // so that a source can keep its answers.
 func FactPeriod(fault evidence.Range) evidence.Range {
-	length := min(max(fault.Duration(), 30*time.Second), time.Minute)
+	length := min(max(fault.Duration(), minFactPeriod), time.Minute)
 
 	for _, step := range []time.Duration{90 * time.Second, 2 * time.Minute, 3 * time.Minute, 5 * time.Minute} {
 		if step <= fault.Duration() {
@@ -79,7 +84,7 @@ const maxRanked = 200
 
 // NewComparison converts the result of diff.Compare, and masks its credentials.
 func NewComparison(q Query, in *diff.Input, facts []*diff.Fact, table *identity.Table) *Comparison {
-	out := &Comparison{Query: q, Aliases: storeAliases(in, table)}
+	out := &Comparison{Query: q, Aliases: storeAliases(in, table), Instances: instancesByReplica(in)}
 	out.Entities = map[string]cause.Entity{}
 
 	for _, e := range table.Entities() {
@@ -107,12 +112,10 @@ func NewComparison(q Query, in *diff.Input, facts []*diff.Fact, table *identity.
 		return out
 	}
 
-	instances := instancesByReplica(in)
-
 	for n, f := range facts {
 		for i := range f.Symptoms {
 			if n < maxRanked || f.Kind == diff.KindUnchanged {
-				out.Facts = append(out.Facts, toRanked(f, &f.Symptoms[i], instances))
+				out.Facts = append(out.Facts, toRanked(f, &f.Symptoms[i], out.Instances))
 			}
 		}
 	}

@@ -104,6 +104,11 @@ func (i *Incident) Query() Query {
 
 	q := Query{Period: FactPeriod(period), Services: affected}
 
+	// An earlier symptom, such as an error log, must not end the period before the harm of the requests.
+	if lead := evidence.Time(i.Group.Lead().Start).Add(-i.Lag()); lead.Sub(period.Start) <= incident.SpreadTime {
+		q.Period.End = max(q.Period.End, min(period.End, lead.Add(minFactPeriod)))
+	}
+
 	// Only the routes separate two faults of one service.
 	if slices.ContainsFunc(others, q.Period.Overlaps) {
 		for _, a := range i.Group.Deciding() {

@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/incident"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/summary"
@@ -176,4 +177,117 @@ func TestEarlierEpisodeIsNoPartOfAReturn(t *testing.T) {
 	returned.Start = int64(onset.Add(10 * time.Minute))
 
 	assert.Equal(t, incident.Group{returned}, LatestEpisode(incident.Group{earlier, returned}))
+}
+
+// failedCalls returns an alert for the requests to web that fail in the calls from client to owner.
+func failedCalls(client, owner string, role summary.Role, message string, wait time.Duration) *alert.Alert {
+	a := failures("GET /cart", owner, 100)
+	a.ClientID = client
+	a.Total.AddedSeconds = a.Total.Harmed * wait.Seconds()
+	a.Parts[0].Role = role
+	a.Parts[0].Message = summary.Message{Template: message, Text: message}
+
+	return a
+}
+
+func TestFailedWaitForAConnectionBelongsToThePool(t *testing.T) {
+	for message, want := range map[string]string{"timeout exceeded when trying to connect": "orders", "connection refused": "db"} {
+		s := newShop(failedCalls("orders", "db", summary.Connect, message, 2*time.Second))
+		assert.Equal(t, want, s.explain().Causes[0].Entity, message)
+	}
+}
+
+func TestPoolTimeoutExplainsTheStoppedQueries(t *testing.T) {
+	const message = "Timeout expired prior to obtaining a connection from the pool."
+
+	s := newShop(failedCalls("", "orders", summary.Request, message, 15*time.Second))
+	s.Facts = []*fact.Fact{{Source: fact.Spans, Symptom: fact.TrafficDown, Entity: "db", Caller: "orders", Strength: 0.9, Text: "Queries have stopped."}}
+
+	first := s.explain().Causes[0]
+	assert.Equal(t, "orders", first.Entity)
+	assert.Equal(t, knowledge.PoolExhaustion, first.Kind)
+}
+
+func TestChargeFollowsCallsThatOutlastTheirCaller(t *testing.T) {
+	s := newShop(failedCalls("web", "orders", summary.Call, "context deadline exceeded", time.Second))
+	s.Facts = []*fact.Fact{{
+		Source: fact.Spans, Symptom: fact.CallLatency, Entity: "db", Caller: "orders", Harm: 50, Strength: 1, Text: "Queries take 90 s.",
+		Step: &diff.Step{Calls: 50, Harmed: 50, Seconds: 90},
+	}}
+
+	d := s.explain()
+	assert.Equal(t, "db", d.Causes[0].Entity)
+	assert.Equal(t, result.Likely, d.Verdict)
+}
+
+func TestCanceledCallsToASilentServiceAreNoQueueing(t *testing.T) {
+	slow := failedCalls("web", "search", summary.Call, "", 4*time.Second)
+	slow.Kind = detect.Slow
+
+	s := newShop(slow)
+	s.Facts = []*fact.Fact{
+		{Source: fact.Spans, Symptom: fact.CallErrors, Entity: "search", Caller: "web", Harm: 100, Strength: 1, Quote: "context canceled"},
+		{Source: fact.Spans, Symptom: fact.Transit, Entity: "search", Caller: "web", Harm: 100, Strength: 1},
+		{Source: fact.Spans, Symptom: fact.TrafficDown, Entity: "search", Strength: 1},
+		{Source: fact.Metrics, Symptom: fact.Silence, Entity: "search", Strength: 1},
+	}
+
+	assert.Equal(t, knowledge.Down, s.explain().Causes[0].Kind)
+}
+
+// measuredFailures returns an alert for the failures in the request metric of a service.
+func measuredFailures(service string) *alert.Alert {
+	a := failures("GET /cart", service, 100)
+	a.Service = service
+	a.ServiceID = service
+	a.Metric = "http.server.request.duration"
+
+	return a
+}
+
+func TestRequestMetricsLeadToTheDeepestHarmedService(t *testing.T) {
+	s := newShop(measuredFailures("front"), measuredFailures("back"))
+	s.Graph = alert.Graph{"front": {Uses: []string{"back"}}}
+
+	d := s.explain()
+	assert.Equal(t, "back", d.Causes[0].Entity)
+	assert.Equal(t, result.Likely, d.Verdict)
+	assert.Empty(t, d.Causes[0].Witnesses, "a metric charges nobody")
+}
+
+func TestRequestMetricImplicatesItsOnlyFailingVersion(t *testing.T) {
+	a := measuredFailures("back")
+	a.Points = []alert.Point{{Time: a.Last, Tally: a.Total}}
+
+	s := newShop(a)
+	s.deploy("back", "1", "2", -10*time.Minute)
+	s.Facts = []*fact.Fact{{Source: fact.Metrics, Symptom: fact.Errors, Entity: "back", Strength: 1, Confined: "back", Version: "2"}}
+
+	assert.Equal(t, knowledge.BadDeploy, s.explain().Causes[0].Kind)
+}
+
+func TestSilentReplicaIsNamedOnce(t *testing.T) {
+	silent := &alert.Alert{Blame: alert.Blame{ServiceID: "search", OwnerID: "search"}, Severity: alert.Warning, Start: int64(onset)}
+	silent.Operation = detect.Operation{Class: detect.Entity, Service: "search", Name: "search-pod-a"}
+	silent.Kind = detect.SilentReplica
+
+	s := newShop(silent)
+	s.Instances = map[string]string{"search-pod-a": "a"}
+	s.scene.Entities = []evidence.Entity{{ID: "search", Instances: []evidence.Instance{{ID: "a"}, {ID: "b"}}}}
+	s.Facts = []*fact.Fact{{Source: fact.Metrics, Symptom: fact.Silence, Entity: "search", Strength: 1, Confined: "search", Replica: "a"}}
+
+	assert.Equal(t, []string{"a"}, s.explain().Causes[0].Instances)
+}
+
+func TestEarlierLogDoesNotEndThePeriodBeforeTheFailures(t *testing.T) {
+	log := failures("", "web", 10)
+	log.Kind = detect.NewErrorLog
+	log.Start = int64(onset.Add(-55 * time.Second))
+
+	failed := failures("GET /cart", "orders", 100)
+	i := Incident{Group: incident.Group{log, failed}, Time: onset.Add(25 * time.Second)}
+	log.Last = int64(i.Time)
+	failed.Last = int64(i.Time)
+
+	assert.Equal(t, i.Time, i.Query().Period.End)
 }

@@ -104,7 +104,7 @@ func (t *teller) mayOnlyWait(c, rival *cause.Candidate) bool {
 		isDisconnect := f.Symptom == fact.OwnErrors && fact.IsUnprocessed(f.Quote) && !fact.IsUnreachable(f.Quote)
 		isWait := f.Symptom == fact.TrafficDown || f.Symptom == fact.Unfinished || isDisconnect
 
-		if !isWait && f.Symptom != fact.Metric {
+		if !isWait && f.Symptom != fact.Metric && f.IsClear() {
 			return false
 		}
 	}

@@ -109,6 +109,12 @@ func (f *Fact) Hangs() bool {
 	return f.Symptom == Unfinished || isError && (f.FailedSeconds >= minHangSeconds || Specificity(f.Quote) == TimeoutText)
 }
 
+// FailsAtOnce reports whether f is about calls that fail without a wait.
+func (f *Fact) FailsAtOnce() bool {
+	isError := f.Symptom == CallErrors || f.Symptom == FailedCalls || f.Symptom == Unanswered
+	return isError && f.FailedSeconds > 0 && f.FailedSeconds < minWaitSeconds
+}
+
 // IsAnswered reports whether f is about calls that their target has processed, and has rejected with a reason.
 func (f *Fact) IsAnswered() bool {
 	return !f.IsDelay() && Specificity(f.Quote) == ReasonText && !IsUnprocessed(f.Quote)

@@ -20,7 +20,8 @@ const (
 	LostContext Symptom = "lost_context" // the callees of the entity start new traces
 	CodePath    Symptom = "code_path"    // requests skip a call
 	ErrorLogs   Symptom = "error_logs"
-	Network     Symptom = "network" // packet loss, retransmissions or round-trip time
+	PoolTimeout Symptom = "pool_timeout" // an error says that a pool had no connection in time
+	Network     Symptom = "network"      // packet loss, retransmissions or round-trip time
 )
 
 // Symptoms of the calls from Fact.Caller to Fact.Entity.
