@@ -80,8 +80,10 @@ func (s *step) isDue(c *change) bool {
 		return false
 	case c.hasGrown, state.GetExplanations() == 0:
 		return true
-	case !c.alerts.Pages(), !c.alerts.IsOpen():
+	case !c.alerts.Pages():
 		return false
+	case !c.alerts.IsOpen(): // the spans of requests that hang, and the recovery of a version, show only at the end
+		return elapsed > 0 && report.IsOpen(c.before.GetIncident())
 	case report.FirstCause(c.incident()) == nil:
 		return elapsed >= min(interval(state.GetExplanations()), retryInterval)
 	}

@@ -321,3 +321,15 @@ func TestBackfillLeavesTheLiveIncidentOpen(t *testing.T) {
 	require.Equal(t, []string{"-47h58m30s opened warning search", "-47h57m0s resolved warning search", "1m30s opened warning payment"}, f.messages())
 	require.False(t, f.incidents()[0].GetLive())
 }
+
+func TestIncidentIsExplainedOnceMoreWhenItResolves(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 5*minute+50*time.Second, checkout)
+	whileOpen := f.stores.explanations
+
+	f.stores.causes = map[string]string{"payment": "postgres"}
+	f.run(5*minute+50*time.Second, 10*minute, checkout)
+
+	require.Equal(t, whileOpen+1, f.stores.explanations)
+	require.Equal(t, []string{"1m30s opened warning payment", "6m0s resolved warning postgres"}, f.messages())
+}
