@@ -181,7 +181,9 @@ func needsErrorText(slow, failed *alert.Alert) bool {
 	return slow.Kind == detect.Slow && slow.Pages() && failsInOwnCode(failed) && failed.Pages()
 }
 
-func failsInOwnCode(a *alert.Alert) bool { return a.Kind == detect.Failed && a.ClientID == "" && !a.IsSymptom() }
+func failsInOwnCode(a *alert.Alert) bool {
+	return a.Kind == detect.Failed && a.ClientID == "" && !a.IsSymptom()
+}
 
 // sameError links the owners that begin to report one error together. Its source may have no spans.
 func sameError(g Group, a *alert.Alert, _ alert.Graph) string {
@@ -247,17 +249,16 @@ func dependency(g Group, a *alert.Alert, graph alert.Graph) string {
 	return ""
 }
 
-// sameClient links the calls of one client to several targets that begin to have the same kind of harm together. A fault of
-// the client or of its network is more probable than a fault of each target.
+// sameClient links the calls of one client to several targets that begin to fail together. A fault of the client or of its
+// network is more probable than a fault of each target.
 func sameClient(g Group, a *alert.Alert, _ alert.Graph) string {
-	if a.ClientID == "" || a.IsSymptom() {
+	if a.ClientID == "" || ClassOf(a) != detect.Failed {
 		return ""
 	}
 
 	for _, other := range g.anchors() {
 		if other.ClientID == a.ClientID && ClassOf(other) == ClassOf(a) && beginTogether(a, other) {
-			return fmt.Sprintf("The calls from %s to %s and to %s began to have the same kind of harm together.",
-				nameOf(a.ClientID), nameOf(a.OwnerID), nameOf(other.OwnerID))
+			return fmt.Sprintf("The calls from %s to %s and to %s began to fail together.", nameOf(a.ClientID), nameOf(a.OwnerID), nameOf(other.OwnerID))
 		}
 	}
 

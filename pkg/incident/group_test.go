@@ -81,10 +81,26 @@ func TestAlertJoinsAnIncidentOnlyForAReason(t *testing.T) {
 			want:  "postgres has the same kind of harm.",
 		},
 		{
-			name:  "the client times out while it waits",
+			name:  "the caller of the client times out while it waits",
 			first: slowDatabase,
-			next:  harm{kind: detect.Failed, owner: "orders", start: time.Minute, wait: 5 * time.Second},
+			next:  harm{kind: detect.Failed, owner: "orders", client: "web", start: time.Minute, wait: 5 * time.Second},
 			want:  "orders waits for postgres.",
+		},
+		{
+			name:  "failures in the own code of the client need their explanation",
+			first: slowDatabase,
+			next:  harm{kind: detect.Failed, owner: "orders", start: 10 * time.Second, wait: 5 * time.Second},
+		},
+		{
+			name:  "the calls of one client to two targets fail together",
+			first: harm{kind: detect.Failed, owner: "tax.example", client: "web"},
+			next:  harm{kind: detect.Failed, owner: "mail.example", client: "web"},
+			want:  "The calls from web to mail.example and to tax.example began to fail together.",
+		},
+		{
+			name:  "the calls to the second target fail later",
+			first: harm{kind: detect.Failed, owner: "tax.example", client: "web"},
+			next:  harm{kind: detect.Failed, owner: "mail.example", client: "web", start: time.Minute},
 		},
 		{
 			name:  "a slowdown explains no failure that occurs at once",
@@ -165,4 +181,27 @@ func TestNoticesDecideNothingInAnIncidentThatPages(t *testing.T) {
 	assert.False(t, g.IsOpen())
 	assert.Same(t, page, g.Lead())
 	assert.Equal(t, []int64{page.Start, page.Last}, []int64{start, last})
+}
+
+func TestJobsStopWhenCallsWithoutATargetFail(t *testing.T) {
+	calls := harm{kind: detect.Failed, owner: "web", message: "connection refused"}.at(time.Minute)
+	jobs := harm{kind: detect.StoppedWork, service: "admin", owner: "admin"}.at(time.Minute)
+	jobs.Class = detect.Job
+
+	for role, want := range map[summary.Role]int{summary.Call: 0, summary.Request: -1} {
+		calls.Parts[0].Role = role
+
+		index, _ := Find([]Group{{calls}}, jobs, shopGraph)
+		assert.Equal(t, want, index)
+	}
+}
+
+func TestErrorLogJoinsFailuresRatherThanASlowdown(t *testing.T) {
+	slow := harm{kind: detect.Slow, owner: "postgres", client: "orders"}.at(time.Minute)
+	failed := harm{kind: detect.Failed, owner: "orders"}.at(time.Minute)
+
+	for _, sender := range []string{"orders", "web"} {
+		index, _ := Find([]Group{{slow}, {failed}}, harm{kind: detect.NewErrorLog, service: sender, owner: sender}.at(time.Minute), shopGraph)
+		assert.Equal(t, 1, index, sender)
+	}
 }
