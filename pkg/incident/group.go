@@ -320,6 +320,10 @@ func sameNeighborhood(g Group, a *alert.Alert, graph alert.Graph) string {
 	}
 
 	for _, other := range g.Deciding() {
+		if other.OwnerID == a.OwnerID && a.OwnerID != "" {
+			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+		}
+
 		for id := range graph.Around(other.Parties()...) {
 			if near[id] {
 				return fmt.Sprintf("Calls connect %s with %s, and their harm began together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
