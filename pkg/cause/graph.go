@@ -19,8 +19,8 @@ const (
 	// whose messages have stopped, and to a caller whose harmed calls have a new address or come from one replica.
 	strongEdge = 0.9
 	// weakEdge leads to an entity that an error names, to a possible dependency that is harmed or down or holds locks, to the
-	// callee whose calls have stopped while requests hang, to a queue whose messages the requests lack, to a caller whose requests
-	// have stopped, and to a changed caller whose calls are rejected.
+	// callee whose calls have stopped while requests hang or after it has refused them, to a queue whose messages the requests
+	// lack, to a caller whose requests have stopped, and to a changed caller whose calls are rejected.
 	weakEdge = 0.7
 )
 
@@ -113,7 +113,7 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 		case harm.Symptom == fact.SelfTime && f.Symptom == fact.Lag && isHarmed && fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], strongEdge) // a producer may wait for the result of its message
 		case harm.Hangs() && f.Symptom == fact.TrafficDown && f.Caller == harm.Entity && !fs.lacksConnections(harm),
-			fs.stopsMessages(harm, f),
+			fs.stopsMessages(harm, f), isHarmed && fs.opensBreaker(harm, f),
 			(isDown || isHarmed && !failsAtOnce(harm, f)) && harm.Caller == "" && fs.mayUse(harm.Entity, f.Entity) && !fs.dependsOn(harm.Entity, f.Entity):
 			causes[f.Entity] = max(causes[f.Entity], weakEdge*f.Strength)
 		case fs.dependsOn(harm.Entity, f.Entity) && fs.mayUse(harm.Entity, f.Entity) && (isDown || isHarmed && harm.IsWait()):
@@ -131,6 +131,16 @@ func (fs *facts) causesOf(harm *fact.Fact) map[string]float64 {
 func (fs *facts) stopsMessages(harm, f *fact.Fact) bool {
 	isMissing := f.Symptom == fact.TrafficDown && f.Caller == harm.Entity && fs.Entities[f.Entity].Kind == evidence.Queue
 	return harm.Symptom == fact.CodePath && isMissing
+}
+
+// opensBreaker reports whether a harm is errors of a service, and another fact is about its refused calls to a dependency that it
+// now calls far less. A client that has given up on its server fails without a call.
+func (fs *facts) opensBreaker(harm, f *fact.Fact) bool {
+	haveStopped := func(other *fact.Fact) bool {
+		return other.Symptom == fact.TrafficDown && other.Entity == f.Entity && other.Caller == f.Caller && other.IsClear()
+	}
+
+	return harm.Symptom == fact.OwnErrors && f.Caller == harm.Entity && f.IsRefused() && slices.ContainsFunc(fs.Facts, haveStopped)
 }
 
 // failsAtOnce reports whether a harm is a delay, and another fact is about calls that fail without a wait. Only a known dependency
@@ -175,6 +185,8 @@ func (fs *facts) mayWaitFor(harm *fact.Fact, store string) bool {
 	switch {
 	case harm.Hangs(), harm.Symptom == fact.TrafficDown, harm.Symptom == fact.Silence && harm.Replica == "":
 		return uses(harm.Entity) || slices.ContainsFunc(fs.Entities[harm.Entity].Dependencies, func(id string) bool { return fs.dependsOn(id, store) })
+	case harm.Symptom == fact.Transit: // calls queue while all workers of their target wait
+		return uses(harm.Entity)
 	case harm.Caller == "" && harm.IsWait():
 		return fs.mayUse(harm.Entity, store)
 	}

@@ -508,3 +508,19 @@ func TestStoreIsOverloadedByTheRequestsOfItsClient(t *testing.T) {
 	db := candidates[slices.IndexFunc(candidates, func(c Candidate) bool { return c.Entity == "db" })]
 	assert.Equal(t, knowledge.Overload, db.Mechanism.Kind)
 }
+
+func TestCallsQueueAtAServiceThatWaitsForLocks(t *testing.T) {
+	in := shop(newFact(fact.Ledger, fact.Transit, "orders", 100, from("web")), newFact(fact.Metrics, fact.HeldLocks, "db", 0, withSeries))
+	assert.Equal(t, "db", firstOf(t, in, Model{}).Entity)
+}
+
+func TestClientThatGivesUpOnItsServerIsNoCause(t *testing.T) {
+	in := shop(
+		newFact(fact.Ledger, fact.OwnErrors, "orders", 80, quoting("all servers are down")),
+		newFact(fact.Ledger, fact.CallErrors, "db", 20, from("orders"), quoting("connection refused")),
+	)
+	assert.Equal(t, "orders", firstOf(t, in, Model{}).Entity)
+
+	in.Facts = append(in.Facts, newFact(fact.Spans, fact.TrafficDown, "db", 0, from("orders"), func(f *fact.Fact) { f.Strength = 0.6 }))
+	assert.Equal(t, "db", firstOf(t, in, Model{}).Entity)
+}
