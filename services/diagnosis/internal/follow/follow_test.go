@@ -354,3 +354,15 @@ func TestStateIsUnknownUntilThereIsABaseline(t *testing.T) {
 	require.Equal(t, unknown, stateAt(30*time.Second))
 	require.Equal(t, healthy, stateAt(70*time.Second))
 }
+
+func TestIncidentIsExplainedOnceMoreWhenItResolves(t *testing.T) {
+	f := newFixture(t)
+	f.run(0, 5*minute+50*time.Second, checkout)
+	whileOpen := f.stores.explanations
+
+	f.stores.causes = map[string]string{"payment": "postgres"}
+	f.run(5*minute+50*time.Second, 10*minute, checkout)
+
+	require.Equal(t, whileOpen+1, f.stores.explanations)
+	require.Equal(t, []string{"1m30s opened warning payment", "6m0s resolved warning postgres"}, f.messages())
+}
