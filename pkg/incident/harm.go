@@ -136,7 +136,12 @@ func (h *Harm) largestPart(harms []*Harm) (largest *Harm) {
 func (h *Harm) Pages() bool { return h.Severity > alert.Notice }
 
 // CountsRequests reports whether Total counts requests, calls or messages. Otherwise it counts windows.
-func (h *Harm) CountsRequests() bool { return !h.Main.IsSymptom() || h.Kind == detect.LostContext }
+func (h *Harm) CountsRequests() bool { return countsRequests(h.Main) || h.Kind == detect.LostContext }
+
+// countsRequests reports whether an alert counts harmed requests or calls, from spans or from a request metric.
+func countsRequests(a *alert.Alert) bool {
+	return !a.IsSymptom() || a.Class == detect.Entry && a.Metric != ""
+}
 
 // Errors returns the messages of the harm, most frequent first.
 func (h *Harm) Errors() []alert.Error {

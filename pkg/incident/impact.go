@@ -27,7 +27,7 @@ func (g Group) Impact() Impact {
 	impact := Impact{Harms: g.Harms()}
 	impact.Worst = slices.MaxFunc(impact.Harms, compareHarms)
 
-	entries := slices.DeleteFunc(slices.Clone(g), func(a *alert.Alert) bool { return a.Class != detect.Entry || a.IsSymptom() })
+	entries := slices.DeleteFunc(slices.Clone(g), func(a *alert.Alert) bool { return a.Class != detect.Entry || !countsRequests(a) })
 
 	for _, service := range split(entries, func(a *alert.Alert) string { return a.ServiceID }) {
 		var requests, failed, slowed float64

@@ -34,7 +34,7 @@ func impactOf(i *diagnosisv1.Incident, impact incident.Impact) *diagnosisv1.Impa
 	}
 
 	// The failures of background calls are not the failures of an entry.
-	isOfRequests := !worst.Main.IsSymptom() && worst.Kind != detect.FailingWork || worst.Kind == detect.Missing
+	isOfRequests := worst.CountsRequests() && worst.Kind != detect.FailingWork && worst.Kind != detect.LostContext || worst.Kind == detect.Missing
 	if !isOfRequests {
 		return out
 	}
@@ -58,6 +58,10 @@ func chartOf(c *incident.Chart) *diagnosisv1.Chart {
 	}
 
 	out := &diagnosisv1.Chart{Title: text(c.Title), Unit: c.Unit, Baseline: &c.Usual}
+	if c.UsualHigh > c.UsualLow {
+		out.UsualRange = &diagnosisv1.UsualRange{Low: c.UsualLow, High: c.UsualHigh}
+	}
+
 	for _, p := range c.Points {
 		out.Points = append(out.Points, &diagnosisv1.ChartPoint{Time: timestamp(evidence.Time(p.Time)), Value: p.Value, Owners: p.Owners})
 	}
