@@ -265,11 +265,6 @@ func (x *Index) Exporter(r Resource) string {
 	return ""
 }
 
-// Broker returns the monitored broker of a queue. Its Service is empty if there is none or several.
-func (x *Index) Broker(queue Service) Resource {
-	return Resource{Service: x.brokers[x.locate(queue).system], Dependency: Queue}
-}
-
 // Find returns the entity that differs from s only in unknown qualifiers. Its Service is empty if
 // there is none or several.
 func (x *Index) Find(s Service) Resource {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
@@ -87,21 +86,6 @@ func withWholeReleases(edits []evidence.Edit) []evidence.Edit {
 func reactsTo(e, origin *evidence.Edit) bool {
 	delay := e.Time.Sub(origin.Time)
 	return e.Controller == origin.Object && -applyTime <= delay && delay <= reactionTime
-}
-
-// HaveSameRelease reports whether two diagnoses implicate one release.
-func HaveSameRelease(x, y result.Diagnosis) bool {
-	release := func(d result.Diagnosis) *evidence.Edit {
-		for _, c := range d.Changes {
-			if c.Implicated && c.Edit != nil && c.Edit.Released {
-				return c.Edit
-			}
-		}
-		return nil
-	}
-
-	first, second := release(x), release(y)
-	return first != nil && second != nil && isSameChange(first, second)
 }
 
 // commitHash matches the hash of a commit, and its first digits as a group.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -57,16 +56,6 @@ func firstStart(s *evidence.Snapshot, e *evidence.Edit) *evidence.Change {
 		return &evidence.Change{Time: e.Started, Kind: evidence.Restart, Entity: e.Entity}
 	}
 	return nil
-}
-
-// WasDeleted reports whether a workload of an entity was deleted in r, and none was created afterward.
-func WasDeleted(s *evidence.Snapshot, entity string, r evidence.Range) (isDeleted bool) {
-	for _, e := range s.Edits {
-		if e.Entity == entity && isWorkload(e.Object) && e.Operation != kube.Updated && r.Contains(e.At()) {
-			isDeleted = e.Operation == kube.Deleted
-		}
-	}
-	return isDeleted
 }
 
 // needsStart reports whether e takes effect only in containers that start after it.

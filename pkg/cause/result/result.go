@@ -46,13 +46,8 @@ type Diagnosis struct {
 	Rejected []Rejection
 	// Changes lists the changes near the start of the fault, by time.
 	Changes []Change
-	// Health has the state of every entity, sorted by ID.
-	Health []Health
-	// Facts is the input of the ranking, which the evaluation repeats without each feature.
+	// Facts is the input of the ranking.
 	Facts cause.Input `json:"-"`
-	// Concurrent has a diagnosis for each further, independent fault in the window. Their own
-	// Concurrent is empty.
-	Concurrent []Diagnosis
 }
 
 // Unconfirmed returns d with the verdict and the confidences of circumstantial evidence, at most.
@@ -234,27 +229,4 @@ type Change struct {
 	Assessment string
 	// OtherEdits has the other edits of a release, and those that follow from the edit of the change.
 	OtherEdits []evidence.Edit `json:",omitempty"`
-}
-
-// State is the health of an entity.
-type State string
-
-// The states.
-const (
-	Healthy  State = "healthy"
-	Degraded State = "degraded"
-	Failing  State = "failing"
-	// Unknown means that too little was measured to decide.
-	Unknown State = "unknown"
-)
-
-// Health is the posterior distribution of the state of an entity.
-type Health struct {
-	Entity string
-	// State is the most probable state.
-	State State
-	// The four probabilities sum to 1.
-	Healthy, Degraded, Failing, Unknown float64
-	// Reason is empty for a healthy entity.
-	Reason string
 }

@@ -75,18 +75,6 @@ func (c *Charge) Columns() []*[]float64 {
 	return []*[]float64{&c.Seconds, &c.Calls, &c.FailedSeconds, &c.FailedCalls, &c.Failed, &c.Degraded, &c.Rejected, &c.Unfinished}
 }
 
-// Sum adds up the values of a column of e in the given ranges, which must not overlap.
-func (e *Entry) Sum(column []float64, ranges ...Range) (sum float64) {
-	times := Series{Times: e.Times}
-	for _, r := range ranges {
-		from, to := times.Bounds(r)
-		for _, v := range column[from:to] {
-			sum += v
-		}
-	}
-	return sum
-}
-
 func (e *Entry) validate() error {
 	if err := (&Series{Times: e.Times, Values: e.Requests}).validate(); err != nil {
 		return err

@@ -1,5 +1,5 @@
-// Package evidence defines the snapshot of telemetry from which incidents and their causes are
-// computed. The service, the CLI and the evaluation all analyze snapshots, so they agree.
+// Package evidence defines the snapshot in which a cause is sought: the entities, changes and sampled traces around a fault. A
+// bundle is the stored form of a snapshot.
 //
 // All times are event times. A snapshot is not modified after it is built and may be shared between
 // goroutines.
@@ -60,12 +60,12 @@ func (w Window) InBaseline(t Time) bool {
 	return slices.ContainsFunc(w.Baseline, func(r Range) bool { return r.Contains(t) })
 }
 
-// History is the time with data before its range that every snapshot covers.
+// History is the time before a fault with which it is usually compared.
 const History = 15 * time.Minute
 
-// Snapshot is the telemetry of one tenant over a time range, with earlier data as a baseline.
+// Snapshot describes the system of one tenant over a time range.
 type Snapshot struct {
-	// Range is the time to analyze. Series, traces and changes may precede it, with gaps.
+	// Range is the time to explain. Series, traces and changes may precede it, with gaps.
 	Range Range `json:"range"`
 	// Complete is the time up to which missing data can be attributed to its sender instead of a
 	// backlog or an export interval.
@@ -74,37 +74,38 @@ type Snapshot struct {
 	Entities []Entity `json:"entities"`
 	// Edges is the call graph, from spans or from metrics that name a peer. It may be empty or have
 	// cycles.
-	Edges  []Edge   `json:"edges,omitempty"`
+	Edges []Edge `json:"edges,omitempty"`
+	// Series shows when each instance has sent spans. A bundle of format 9 or earlier has all series.
 	Series []Series `json:"series,omitempty"`
-	// Entries is the request ledger, sorted by entity and operation. It is empty without spans.
-	Entries []Entry `json:"entries,omitempty"`
-	// Revisions has a range for each window of a service whose charges were provisional, sorted by start. It extends
-	// from the end of that window to the end of the late spans that revised them.
-	Revisions []Range `json:"revisions,omitempty"`
-	// Checkpoint is the encoded state of detection from before Range. Without it, the profiles of the operations
-	// are learned from Entries alone.
-	Checkpoint []byte `json:"checkpoint,omitempty"`
 	// Traces is a sample of the stored traces, spread over time and sorted by start.
-	Traces    []Trace    `json:"traces,omitempty"`
-	Templates []Template `json:"templates,omitempty"`
+	Traces []Trace `json:"traces,omitempty"`
 	// Changes is sorted by time.
 	Changes []Change `json:"changes,omitempty"`
 	// Edits and Problems are the reports of the Kubernetes watcher, sorted by time.
 	Edits    []Edit    `json:"edits,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
-	// Earlier has the same time on earlier days. It is read only for entities with symptoms.
+	// Warnings describes evidence that was unavailable or truncated.
+	Warnings []string `json:"warnings,omitempty"`
+	// Parameters holds the rest of a bundle, which the diagnosis service encodes.
+	Parameters []byte `json:"parameters,omitempty"`
+
+	// Only a bundle of format 9 or earlier has the remaining fields.
+
+	// Entries is the request ledger, sorted by entity and operation.
+	Entries   []Entry    `json:"entries,omitempty"`
+	Templates []Template `json:"templates,omitempty"`
+	// Earlier has the same time on earlier days.
 	Earlier []Earlier `json:"earlier,omitempty"`
 	// AttributesSince, if set, is the start before which traces may lack their attributes.
 	AttributesSince Time `json:"attributesSince,omitempty"`
-	// Drops has the periods in which the SDK of a service reported that it dropped spans. Those of one service do not
-	// overlap.
+	// Drops has the periods in which the SDK of a service reported that it dropped spans.
 	Drops []Drop `json:"drops,omitempty"`
-	// Warnings describes evidence that was unavailable or truncated.
-	Warnings []string `json:"warnings,omitempty"`
-	// Partial is true if traces or logs are missing because their store was unavailable.
-	Partial bool `json:"partial,omitempty"`
-	// Parameters holds the encoded settings with which the exporter of a bundle analyzes it.
-	Parameters []byte `json:"parameters,omitempty"`
+}
+
+// Drop is a period in which an instance of a service dropped spans.
+type Drop struct {
+	Entity string `json:"entity"`
+	Range  Range  `json:"range"`
 }
 
 // Earlier holds series of a snapshot's tenant from a whole number of days before it. They cover Range,
