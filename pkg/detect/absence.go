@@ -3,6 +3,7 @@ package detect
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 )
@@ -11,17 +12,34 @@ import (
 type demand struct {
 	// calls and messages are the healthy counts of those that it has answered.
 	calls, messages float64
-	// lastMessage is the latest window in which a message was sent to it.
-	lastMessage int64
+	// lastCall and lastMessage are the latest windows in which a call to it has succeeded, and a message was sent to it.
+	lastCall, lastMessage int64
+	// sends has the operations that send its messages.
+	sends []*operation
 	// callers has the healthy calls of each caller.
 	callers map[string]float64
 }
 
+// isConsumer reports whether most jobs of a service handle messages.
+func (d *demand) isConsumer(service string, p *Profile) bool {
+	jobs := p.byKey[Operation{Class: Job, Service: service}]
+	return jobs != nil && d.messages > usualShare*jobs.Requests
+}
+
+// demandFor returns the demand for a service, which may be zero.
+func (w *window) demandFor(service string) *demand {
+	if d := w.demands[service]; d != nil {
+		return d
+	}
+
+	return &demand{}
+}
+
 // demands returns the demand for each service that has any.
-func (w *window) demands() map[string]*demand {
+func (p *Profile) demands() map[string]*demand {
 	all := map[string]*demand{}
 
-	for _, op := range w.profile.Operations {
+	for _, op := range p.Operations {
 		for callee, count := range op.Callees {
 			if all[callee] == nil {
 				all[callee] = &demand{callers: map[string]float64{}}
@@ -33,8 +51,14 @@ func (w *window) demands() map[string]*demand {
 			if op.Key.Peer.Kind == entity.Queue {
 				d.messages += count
 				d.lastMessage = max(d.lastMessage, op.LastSuccess)
+				d.sends = append(d.sends, op)
 			} else {
 				d.calls += count
+
+				// The requests of a proxy have several backends.
+				if count > usualShare*op.Requests {
+					d.lastCall = max(d.lastCall, op.LastSuccess)
+				}
 			}
 		}
 	}
@@ -62,7 +86,7 @@ func (op *operation) isExpected(now int64) bool {
 }
 
 // testSilence tests whether an operation has stopped. The demand for its service decides what that means.
-func (w *window) testSilence(op *operation, demands map[string]*demand) []*Observation {
+func (w *window) testSilence(op *operation) []*Observation {
 	service := op.Key.Service
 
 	stopped := &Observation{Subject: Subject{op.Key, Harm{Kind: StoppedWork, Owner: service}}, Windows: w.gap}
@@ -76,36 +100,57 @@ func (w *window) testSilence(op *operation, demands map[string]*demand) []*Obser
 	stopped.refute()
 	lost.refute()
 
-	d := demands[service]
-	if d == nil {
-		d = &demand{}
-	}
+	d := w.demandFor(service)
+	isCalled := isWhole && d.calls > usualShare*op.Requests
 
 	switch {
 	case w.requestsOf(op.Key) > 0, !isWhole && op.isReplaced():
 	case w.isResuming:
 		return nil
-	case isWhole && d.calls > usualShare*op.Requests:
+	case len(d.callers) == 0 && w.outage.Contains(op.service.Last):
+		return nil // it has stopped with all other telemetry, whose loss has its own alert
+	case isCalled && (d.lastCall > op.Last+stepMillis || !w.failsScrapes(service)):
 		return nil // the tests of its callers see what happens to their calls
+	case isCalled:
+		// Its callers wait for it without a timeout, so their requests have no spans either.
+		w.addAbsence(stopped, op)
+		stopped.Evidence[0] = max(stopped.Evidence[0], w.gap*failedScrapeEvidence)
+		stopped.Statement = nameOf(service) + " has stopped handling requests, and its scrapes fail."
 	case !isWhole && !op.isDemanded(d, w.profile):
 		return nil
-	case isWhole && w.servesCallees(op, demands):
+	case isWhole && (w.servesCallees(op) || w.hasLostHosts(service)), !isWhole && w.consumesWithoutSpans(service):
 		w.addAbsence(lost, op)
 	default:
 		w.addAbsence(stopped, op)
 		stopped.Statement = statementOfSilence(op.Key)
-
-		// The users of a running service may have paused.
-		if isWhole && op.service.Last-op.service.LastRequest > 2*stepMillis && w.find(op) == nil {
-			stopped.For = idleTime
-		}
+		stopped.For = w.ordinaryPause(op)
 	}
 
-	if !isWhole {
+	// One alert for lost telemetry covers all work of a service.
+	if op.Key.Class == Call || op.Key.Name != "" {
 		return []*Observation{stopped}
 	}
 
 	return []*Observation{stopped, lost}
+}
+
+// ordinaryPause returns the time for which an operation may be absent although it has never been.
+func (w *window) ordinaryPause(op *operation) time.Duration {
+	isRunning := op.service.Last-op.Last > 2*stepMillis
+	isRemoteCall := op.Key.Class == Call && w.profile.byService[op.usualCallee()] != nil && op.Key.Peer.Kind != entity.Queue
+
+	switch {
+	case op.Key.Class == Request && isRunning:
+		return idleTime
+	case op.Key.Class == Request:
+		return 0
+	case w.demandFor(op.Key.Service).isConsumer(op.Key.Service, w.profile):
+		return w.consumerWait(op.Key.Service)
+	case isRemoteCall && !w.failsScrapes(op.Key.Service):
+		return longPollTime
+	}
+
+	return 0
 }
 
 func (w *window) addAbsence(o *Observation, op *operation) {
@@ -132,8 +177,7 @@ func (op *operation) isReplaced() bool {
 // isDemanded reports whether background work has a reason to run. The work of a consumer follows its messages, and other
 // work may follow the requests of its service.
 func (op *operation) isDemanded(d *demand, p *Profile) bool {
-	jobs := p.byKey[Operation{Class: Job, Service: op.Key.Service}]
-	if jobs != nil && d.messages > usualShare*jobs.Requests {
+	if d.isConsumer(op.Key.Service, p) {
 		return d.lastMessage > op.Last
 	}
 
@@ -141,30 +185,6 @@ func (op *operation) isDemanded(d *demand, p *Profile) bool {
 	mayFollowRequests := requests != nil && requests.Rhythm.Present >= usualShare*op.Rhythm.Present
 
 	return !mayFollowRequests || requests.Last > op.Last
-}
-
-// servesCallees reports whether a service that only the silent service of an operation calls still has requests.
-func (w *window) servesCallees(op *operation, demands map[string]*demand) bool {
-	// The calls of a request that hangs have their spans.
-	if op.service.sendsSpans(w) {
-		return false
-	}
-
-	for _, call := range op.service.operations {
-		callee := call.usualCallee()
-
-		requests := w.profile.byKey[Operation{Class: Request, Service: callee}]
-		if callee == "" || requests == nil || demands[callee].callers[op.Key.Service] < maxShare*requests.Requests {
-			continue
-		}
-
-		// Its last requests may have ended a little later than those of its caller.
-		if requests.Last > op.Last+stepMillis {
-			return true
-		}
-	}
-
-	return false
 }
 
 func (s *service) sendsSpans(w *window) bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/stats/exphist"
 	"github.com/triflow/triflow/pkg/summary"
@@ -209,12 +210,17 @@ func (w *window) countEntry(s *summary.Sample) {
 
 // countCharge adds a row of the measure summary.Charged to an entry.
 func (w *window) countCharge(op *operation, s *summary.Sample) {
-	w.add(op, s)
+	owner := cmp.Or(s.Charge.Owner, s.Service)
 
-	owner := s.Charge.Owner
-	if owner == "" {
-		owner = s.Service
+	// Without the spans of its backend, a failure has another name and another owner. It is not new if its path has always failed.
+	if s.Outcome == summary.Failed {
+		if chronic, usualOwner := op.chronicWithSamePath(); chronic != nil {
+			op = chronic
+			owner = usualOwner
+		}
 	}
+
+	w.add(op, s)
 
 	switch s.Outcome {
 	case summary.Failed:
@@ -260,6 +266,34 @@ func (op *operation) withSamePath() *operation {
 	}
 
 	return nil
+}
+
+// chronicWithSamePath returns the entry with the path of another one whose requests nearly always fail, and the owner of those
+// failures. It returns nil unless the profile has no requests of op.
+func (op *operation) chronicWithSamePath() (chronic *operation, owner string) {
+	if op.Key.Detail == "" || op.Requests > 0 {
+		return nil, ""
+	}
+
+	for _, other := range op.service.operations {
+		if other.Key.Class != Entry || other.Key.Detail != op.Key.Detail || other.Requests < minSamples || methodOf(other) != methodOf(op) {
+			continue
+		}
+
+		for h, count := range other.Harmed {
+			if h.Kind == Failed && count >= maxShare*other.Requests {
+				return other, h.Owner
+			}
+		}
+	}
+
+	return nil, ""
+}
+
+// methodOf returns the first word of the name of an entry, which is the method of an HTTP request.
+func methodOf(op *operation) string {
+	method, _, _ := strings.Cut(op.Key.Name, " ")
+	return method
 }
 
 func hasRoute(name string) bool {
@@ -379,8 +413,11 @@ func countAbove(h *exphist.Histogram[float64], limit, usual float64) (total, add
 
 // classOf returns the class of the request to which a span belongs.
 func classOf(s *summary.Sample) Class {
-	if s.Flags&summary.Background != 0 {
+	switch {
+	case s.Flags&summary.Background != 0:
 		return Job
+	case s.Flags&summary.Probe != 0:
+		return Probe
 	}
 
 	return Request
@@ -486,11 +523,20 @@ func (w *window) countUnanswered(op *operation, s *summary.Sample) {
 		return
 	}
 
+	var handled float64
+	for _, class := range []Class{Request, Job, Probe} {
+		handled += w.requestsOf(Operation{Class: class, Service: callee})
+	}
+
 	kind := LostContext
-	if w.requestsOf(Operation{Class: Request, Service: callee})+w.requestsOf(Operation{Class: Job, Service: callee}) == 0 {
+	if handled == 0 {
 		kind = LostTelemetry
 	} else if w.requestsOf(Operation{Class: Entry, Service: callee}) == 0 {
 		return // only some of its spans are missing
+	}
+
+	if service := w.profile.byService[callee]; service != nil && kind == LostTelemetry {
+		service.LastLostSpans = w.End
 	}
 
 	w.addHarm(op, Harm{Kind: kind, Owner: callee}, s, s.Count, 0)

@@ -43,6 +43,8 @@ type Detector struct {
 	Profile Profile
 	// First is the first window with telemetry, and Latest the latest one. Steady is the first since the last long gap.
 	First, Latest, Steady int64
+	// Interrupted is the last window before that gap.
+	Interrupted int64
 	// Resumed is the latest window that has followed minResumedGap windows without telemetry.
 	Resumed int64
 	// Learned is the latest window in the profile, and Aged the time at which that was last discounted.
@@ -66,11 +68,19 @@ type window struct {
 	gap float64
 	// isResuming is true soon after a gap in all telemetry, when not all senders have exported again.
 	isResuming bool
+	// outage covers the last signals before the latest long gap in all telemetry, and that gap.
+	outage summary.Range
 
 	// operations is in the order of their first rows.
 	operations []*counts
 	services   map[*service]*serviceCounts
 	names      *series.Namer
+
+	// The tests read these fields. lostServices is computed when it is first needed.
+	demands      map[string]*demand
+	lostServices map[string]bool
+	lags         map[string]lag
+	states       *state.Tracker
 
 	observations []Observation
 }
@@ -86,6 +96,7 @@ func (d *Detector) Step(in *Window, watched []Subject) []Observation {
 
 	w := &window{Window: in, profile: &d.Profile, gap: d.advance(in.End), services: map[*service]*serviceCounts{}}
 	w.isResuming = in.End > d.Resumed && in.End-d.Resumed <= eventtime.ExportDelay.Milliseconds()
+	w.outage = summary.Range{Start: d.Interrupted - eventtime.ExportDelay.Milliseconds(), End: d.Steady - stepMillis}
 	d.recent = append(d.recent[max(0, len(d.recent)-recentWindows):], w)
 
 	d.omitKubernetesLogs(w)
@@ -97,6 +108,10 @@ func (d *Detector) Step(in *Window, watched []Subject) []Observation {
 	states := d.stepStates(w)
 
 	if !d.isWarmingUp() {
+		w.demands = d.Profile.demands()
+		w.lags = d.Metrics.Lags
+		w.states = &d.States
+
 		w.testShares(watched)
 		w.testCallCounts(watched)
 		w.testServices(watched)
@@ -118,6 +133,7 @@ func (d *Detector) advance(end int64) (gap float64) {
 	}
 
 	if d.Steady == 0 || end-d.Latest > OutageTime.Milliseconds() {
+		d.Interrupted = d.Latest
 		d.Steady = end
 	}
 
@@ -140,6 +156,8 @@ func (w *window) release() []Observation {
 	w.Window = &Window{End: w.End}
 	w.observations = nil
 	w.names = nil
+	w.demands = nil
+	w.lostServices = nil
 
 	for _, c := range w.operations {
 		for i := range c.harms {

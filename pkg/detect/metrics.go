@@ -34,6 +34,8 @@ type metrics struct {
 	Entities map[string]*measured
 	// SpanFailures counts the recent failed requests to each entity according to spans.
 	SpanFailures map[string]decayingCount
+	// Lags has the latest lag of each topic. Each is one of Entities.
+	Lags map[string]lag
 
 	// pendingMeters and pendingGauges have the metrics with points that have not been tested, in the order of their arrival.
 	pendingMeters []*meter
@@ -68,6 +70,7 @@ func (m *metrics) prepare() {
 	allocate(&m.Gauges)
 	allocate(&m.Entities)
 	allocate(&m.SpanFailures)
+	allocate(&m.Lags)
 
 	for _, meter := range m.Meters {
 		if len(meter.Pending) > 0 {
@@ -113,6 +116,7 @@ func (m *metrics) count(w *window) {
 		case countsRequests(p):
 			m.addRequests(w, p, e)
 		default:
+			m.addLag(p, w.End)
 			m.addLevel(w, p, e, traffic)
 		}
 	}
@@ -237,6 +241,7 @@ func (m *metrics) age(now int64, factor float64) {
 	maps.DeleteFunc(m.Meters, func(_ Operation, meter *meter) bool { return elapsed(meter.Period.Closed, now) > metricRetention })
 	maps.DeleteFunc(m.Gauges, func(_ Subject, g *gauge) bool { return elapsed(g.Period.Closed, now) > metricRetention })
 	maps.DeleteFunc(m.SpanFailures, func(_ string, c decayingCount) bool { return c.at(now) < forgottenCount })
+	maps.DeleteFunc(m.Lags, func(_ string, l lag) bool { return elapsed(l.Window, now) > lagLifetime })
 	clear(m.subjects)
 
 	for id, e := range m.Entities {

@@ -24,6 +24,8 @@ const (
 	Message
 	// Entity stands for a service, a replica or another entity as a whole.
 	Entity
+	// Probe is the work of a service for a health check, which goes on without users.
+	Probe
 )
 
 // Operation is some work of a service, at one of three levels: with its path or statement, with only its name, or without a name.

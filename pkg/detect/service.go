@@ -24,6 +24,11 @@ type service struct {
 	First, Last, LastRequest int64
 	// LastHiddenFailure is the last window in which its calls failed unusually often without failing their requests.
 	LastHiddenFailure int64
+	// LastLostSpans is the last window in which it answered calls without sending any spans.
+	LastLostSpans int64
+	// SoleCallees caches window.soleCallees for the silence that began after the window SoleCalleesTime.
+	SoleCallees     []string
+	SoleCalleesTime int64
 	// Clock counts its healthy windows, without the long gaps in all telemetry. Windows is discounted like other counts.
 	Clock, Windows float64
 
@@ -197,8 +202,6 @@ func (w *window) testServices(watched []Subject) {
 		}
 	}
 
-	d := w.demands()
-
 	for _, s := range w.profile.Services {
 		c := cmp.Or(w.services[s], &serviceCounts{})
 
@@ -211,7 +214,7 @@ func (w *window) testServices(watched []Subject) {
 
 		for _, op := range s.operations {
 			if op.isExpected(w.End) {
-				for _, o := range w.testSilence(op, d) {
+				for _, o := range w.testSilence(op) {
 					report(o)
 				}
 			}

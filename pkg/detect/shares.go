@@ -190,6 +190,14 @@ func (w *window) testShare(c *counts, h Harm) {
 		o.Waited = time.Duration(wait * float64(time.Second))
 	}
 
+	if service := c.op.Key.Service; c.op.Key.Class == Message || o.Waited > 0 && c.op.isBackground() {
+		o.For = w.consumerWait(service)
+
+		if w.consumesWithoutSpans(service) {
+			o.refute()
+		}
+	}
+
 	if o.IsBad && (h.Kind == Degraded || h.Kind == FailingWork) {
 		c.op.service.LastHiddenFailure = w.End
 	}

@@ -110,6 +110,14 @@ const (
 	minResumedGap = 6
 	// idleTime is the time for which a running service may be without requests.
 	idleTime = 2 * time.Minute
+	// rebalanceTime is the time for which messages may wait. Kafka reassigns the partitions of a replaced consumer after 45 s.
+	rebalanceTime = time.Minute
+	// longPollTime is the time for which the background calls to a service may be absent, because a long poll has a span only when
+	// it ends. Most long polls last up to a minute.
+	longPollTime = 75 * time.Second
+	// failedScrapeEvidence is the evidence of a window without requests while scrapes fail, in nats. The alert then takes 40 s, which
+	// exceeds the restart of a process.
+	failedScrapeEvidence = 1.5
 	// replicaWatch is the silence after which a replica has been removed.
 	replicaWatch = 15 * time.Minute
 	// OutageTime is the time without any telemetry that pages, and steadyTime the time for which it must have arrived before.

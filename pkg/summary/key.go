@@ -76,6 +76,8 @@ const (
 	Waits
 	// Background marks the spans of a job or a message handler, and a call that starts its trace.
 	Background
+	// Probe marks the spans that a service has for a health check.
+	Probe
 )
 
 // Peer is the target of a call, as the caller describes it.

@@ -77,6 +77,9 @@ func (g *graphBuilder) placeSpan(i int32) placement {
 	if g.isBackground(i, p.request) {
 		p.flags |= summary.Background
 	}
+	if p.request != tree.None && g.nodes[p.request].Purpose == spanclass.Probe {
+		p.flags |= summary.Probe
+	}
 
 	switch p.role {
 	case summary.Request:
