@@ -29,11 +29,19 @@ const (
 	criticalDelaySeconds = 1
 
 	// A delay of all requests is an alert from the factor noticeSlowdown, and a warning from warningSlowdown if it also adds
-	// perceivedSeconds. In both cases, the factor less one, times the duration, must reach slowdownBudget.
+	// perceivedSeconds.
 	noticeSlowdown   = 2
 	warningSlowdown  = 2.5
 	perceivedSeconds = 0.1
-	slowdownBudget   = 3 * time.Minute
+	// grossSlowdown is the factor from which fewRequests are a warning, however short they are. A dropped index caused 6.
+	grossSlowdown = 5
+	// The factor less one, times the duration, must reach noticeBudget for an alert, and slowdownBudget for a warning.
+	noticeBudget   = time.Minute
+	slowdownBudget = 3 * time.Minute
+
+	// burstDurations is the multiple of their usual duration for which requests must be slow before that pages. Requests that overlap
+	// wait in the same queue, so one burst delays all of them. A real image service had two such bursts in three weeks.
+	burstDurations = 10
 
 	// ordinaryDrifts is the number of standard deviations of its level up to which an operation is not slow. Real latency has
 	// a heavy tail.
@@ -49,11 +57,21 @@ func (t *test) isHarm() bool {
 	case t.Kind == detect.Rejected:
 		return t.replacesSuccesses()
 	case t.Kind == detect.Slow && t.Variant == detect.Delayed:
-		factor := t.Total.Slowdown()
-		return factor >= noticeSlowdown && (factor-1)*t.Duration().Seconds() >= slowdownBudget.Seconds()
+		// A new version is slow while its caches fill.
+		if t.FollowsDeploy {
+			return t.hasSpent(slowdownBudget)
+		}
+
+		return t.hasSpent(noticeBudget)
 	}
 
 	return true
+}
+
+// hasSpent reports whether a delay of all requests has exceeded a budget.
+func (t *test) hasSpent(budget time.Duration) bool {
+	factor := t.Total.Slowdown()
+	return factor >= noticeSlowdown && (factor-1)*t.Duration().Seconds() >= budget.Seconds()
 }
 
 // replacesSuccesses reports whether rejected requests would have succeeded before. Those of a scanner, or with wrong
@@ -69,6 +87,11 @@ func (t *test) replacesSuccesses() bool {
 func (t *test) grade() Severity {
 	if t.StateSeverity != 0 {
 		return t.StateSeverity
+	}
+
+	// Only its head start has fired the alert.
+	if !t.IsProven {
+		return Notice
 	}
 
 	share := max(t.Total.Share(), t.Recent.Share())
@@ -116,16 +139,34 @@ func (t *test) gradeFailures(share float64) Severity {
 }
 
 func (t *test) gradeSlowdown(share float64) Severity {
-	if t.Variant == detect.Delayed {
-		isPerceived := t.Recent.Seconds-t.Recent.UsualSeconds >= perceivedSeconds*t.Recent.Timed
-		ordinary := math.Exp(ordinaryDrifts * t.Recent.Drift / t.Recent.Timed)
+	if t.Duration().Seconds()*t.Total.Timed < burstDurations*t.Total.UsualSeconds {
+		return Notice
+	}
 
-		return warningIf(t.Recent.Slowdown() >= max(warningSlowdown, ordinary) && isPerceived && t.Total.Excess() >= manyRequests)
+	if t.Variant == detect.Delayed {
+		return warningIf(t.delaysUsers())
 	}
 
 	isSevere := share >= criticalShare && t.Recent.AddedSeconds >= criticalDelaySeconds*t.Recent.Harmed
 
 	return max(Warning, criticalIf(isSevere && t.hasLasted()))
+}
+
+// delaysUsers reports whether a delay of all requests is more than a notice.
+func (t *test) delaysUsers() bool {
+	factor := t.Recent.Slowdown()
+	ordinary := math.Exp(ordinaryDrifts * t.Recent.Drift / t.Recent.Timed)
+
+	if factor < max(warningSlowdown, ordinary) || !t.hasSpent(slowdownBudget) {
+		return false
+	}
+	if factor >= max(grossSlowdown, ordinary*noticeSlowdown) {
+		return t.Total.Excess() >= fewRequests
+	}
+
+	isPerceived := t.Recent.Seconds-t.Recent.UsualSeconds >= perceivedSeconds*t.Recent.Timed
+
+	return isPerceived && t.Total.Excess() >= manyRequests
 }
 
 func (t *test) hasLasted() bool {

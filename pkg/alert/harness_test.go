@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -22,8 +23,18 @@ type route struct {
 	// The shares of the requests that fail in db with the message, and that web rejects.
 	failing, rejected float64
 	message           string
+	// owner, if set, is charged instead of db.
+	owner string
 	// isJob makes the requests the runs of a job. There are exactly perWindow of them.
 	isJob bool
+	// isExact makes perWindow the exact number of requests.
+	isExact bool
+	// isProbe makes the requests health checks.
+	isProbe bool
+	// version is the version of web.
+	version string
+	// writes adds a second call to db.
+	writes bool
 	// weight is the adjusted count of each sampled request. 0 means 1.
 	weight float64
 }
@@ -147,7 +158,7 @@ func (s *simulation) window(routes []route) *detect.Window {
 
 // count returns the number of requests in one window, which has a Poisson distribution unless the route is a job.
 func (s *simulation) count(r route) (n int) {
-	if r.isJob {
+	if r.isJob || r.isExact {
 		return int(r.perWindow)
 	}
 
@@ -167,15 +178,19 @@ func (r route) rows(chance float64) []summary.Key {
 		flags |= summary.Background
 	}
 
+	if r.isProbe {
+		flags = summary.Probe
+	}
+
 	request := summary.Key{
-		Step: summary.Step{Service: "web", Replica: "web-1", Name: r.name},
+		Step: summary.Step{Service: "web", Replica: "web-1", Version: r.version, Name: r.name},
 		Role: summary.Request, Measure: summary.Duration, Flags: flags,
 	}
 	call := summary.Key{
 		Step: summary.Step{Service: "web", Name: "SELECT", Peer: db}, Request: r.name, Role: summary.Call, Flags: flags &^ summary.Entry,
 	}
 	charge := summary.Key{
-		Step: summary.Step{Service: "web", Name: r.name, Peer: db}, Charge: summary.Charge{Owner: db.ID, Client: "web"},
+		Step: summary.Step{Service: "web", Name: r.name, Peer: db}, Charge: summary.Charge{Owner: cmp.Or(r.owner, db.ID), Client: "web"},
 		Role: summary.Call, Measure: summary.Charged, Flags: flags,
 	}
 
@@ -195,6 +210,13 @@ func (r route) rows(chance float64) []summary.Key {
 		charge.Charge = summary.Charge{Owner: "web"}
 
 		return []summary.Key{request, charge}
+	}
+
+	if r.writes {
+		write := call
+		write.Name = "INSERT"
+
+		return []summary.Key{request, call, write, charge}
 	}
 
 	return []summary.Key{request, call, charge}

@@ -5,6 +5,7 @@ import (
 	"encoding/gob"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -235,20 +236,114 @@ func TestRouteThatHasAlwaysFailedIsANotice(t *testing.T) {
 	assert.Empty(t, s.pages())
 }
 
-func TestNewErrorLogIsANoticeBeforeItPages(t *testing.T) {
+func TestNewExceptionIsANoticeBeforeItPages(t *testing.T) {
 	s := newSimulation(1)
 	s.logs = []string{"usual noise"}
 	s.run(10*time.Minute, checkout())
 
-	s.logs = append(s.logs, "relay access denied")
+	s.logs = append(s.logs, "SMTPException: relay access denied")
 	s.run(30*time.Second, checkout())
 
 	a := only(t, s.alerts)
 	assert.Equal(t, Notice, a.Severity)
-	assert.Equal(t, "relay access denied", only(t, s.alerts).Errors()[0].Template)
+	assert.Equal(t, "SMTPException: relay access denied", only(t, s.alerts).Errors()[0].Template)
 
 	s.run(30*time.Second, checkout())
 	assert.Equal(t, Warning, a.Severity)
+}
+
+func TestNewErrorLogBesideHealthyRequestsStaysANotice(t *testing.T) {
+	s := afterHealthyTime(checkout())
+
+	s.logs = []string{"relay access denied"}
+	s.run(10*time.Minute, checkout())
+
+	assert.Equal(t, Notice, only(t, s.alerts).Severity)
+}
+
+func TestHealthChecksDoNotHideThatUsersAreGone(t *testing.T) {
+	probe := route{name: "GET /healthz", perWindow: 3, seconds: 0.001, isProbe: true}
+
+	s := afterHealthyTime(checkout(), probe)
+	s.run(90*time.Second, probe)
+	assert.Empty(t, s.pages())
+
+	s.run(time.Minute, probe)
+	assert.Equal(t, Warning, only(t, s.named("", detect.Silence)).Severity)
+}
+
+func TestSkippedWriteIsANoticeAlthoughReadsContinue(t *testing.T) {
+	s := afterHealthyTime(checkout().with(func(r *route) { r.writes = true }))
+	s.run(time.Minute, checkout())
+
+	a := only(t, s.named("POST /checkout", detect.SkippedCall))
+	assert.Equal(t, Notice, a.Severity)
+	assert.Contains(t, a.Statement, "0 calls of INSERT to postgresql@db each")
+}
+
+func TestFewFailuresAreANoticeOnlyAfterADeploy(t *testing.T) {
+	// failOnce adds one failed request to each of five windows.
+	failOnce := func(version string) *simulation {
+		healthy := checkout().with(func(r *route) { r.owner = "web"; r.version = "1" })
+		s := afterHealthyTime(healthy)
+
+		healthy.version = version
+		failure := healthy.with(func(r *route) { r.perWindow = 1; r.isExact = true; r.failing = 1 })
+
+		s.run(25*time.Second, healthy, failure)
+
+		return s
+	}
+
+	assert.Empty(t, failOnce("1").alerts)
+	assert.Equal(t, Notice, only(t, failOnce("2").named("POST /checkout", detect.Failed)).Severity)
+}
+
+func TestMildSlowdownIsANoticeUnlessAVersionWarmsUp(t *testing.T) {
+	slowDown := func(version string) *simulation {
+		healthy := checkout().with(func(r *route) { r.seconds = 0.01; r.owner = "web"; r.version = "1" })
+		s := afterHealthyTime(healthy)
+
+		healthy.version = version
+		s.run(45*time.Second, healthy.slowerBy(3))
+
+		return s
+	}
+
+	assert.Equal(t, Notice, only(t, slowDown("1").named("POST /checkout", detect.Slow)).Severity)
+	assert.Empty(t, slowDown("2").alerts)
+}
+
+func TestGrossSlowdownOfShortRequestsPages(t *testing.T) {
+	short := checkout().with(func(r *route) { r.seconds = 0.003 })
+
+	s := afterHealthyTime(short)
+	s.run(time.Minute, short.slowerBy(7))
+
+	assert.Equal(t, Warning, only(t, s.named(short.name, detect.Slow)).Severity)
+}
+
+func TestOneBurstOfLongRequestsDoesNotPage(t *testing.T) {
+	long := checkout().with(func(r *route) { r.seconds = 30 })
+
+	s := afterHealthyTime(long)
+	s.run(3*time.Minute, long.slowerBy(5))
+	assert.Empty(t, s.pages())
+
+	s.run(3*time.Minute, long.slowerBy(5))
+	assert.NotEmpty(t, s.pages())
+}
+
+func TestSlowdownResolvesOnlyWhenTheLatencyHasReturned(t *testing.T) {
+	s := afterHealthyTime(checkout())
+	s.run(2*time.Minute, checkout().slowerBy(10))
+	s.run(5*time.Minute, checkout().slowerBy(1.6))
+
+	isOpen := func(a *Alert) bool { return a.Pages() && a.IsFiring() }
+	assert.True(t, slices.ContainsFunc(s.alerts, isOpen))
+
+	s.run(5*time.Minute, checkout())
+	assert.False(t, slices.ContainsFunc(s.alerts, isOpen))
 }
 
 func TestNightlySlowdownIsUsualFromTheThirdNight(t *testing.T) {

@@ -26,6 +26,9 @@ const (
 	minBadWindows = detect.Threshold / windowEvidence
 	// maxWindows limits the windows for which one observation stands, so that one is not enough either.
 	maxWindows = minBadWindows - 1
+	// deployEvidence replaces detect.Threshold for a notice of failures that begin with a deploy. Such a fault is far more probable
+	// in advance, so its test has the usual head start of one half (Lucas and Crosier, Technometrics 24, 1982).
+	deployEvidence = detect.Threshold / 2
 	// minHarmTime exceeds the four windows that a blip of 15 s touches.
 	minHarmTime = 25 * time.Second
 
@@ -35,6 +38,9 @@ const (
 	maxQuietTime = 15 * time.Minute
 	quietShare   = 0.1
 	quietPauses  = 6
+
+	// recoveredSlowdown is the factor below which a slowdown has ended. It is halfway to noticeSlowdown.
+	recoveredSlowdown = 1.5
 
 	// Harm of up to burstTime is likely to return, so it needs burstQuietTime. If it has returned within returnTime, it
 	// needs holdPauses times that pause.
@@ -64,6 +70,10 @@ type test struct {
 	// RecentPause is the longest of the last pauses between harmed windows, up to minQuietTime.
 	RecentPause time.Duration
 
+	// FollowsDeploy is true if the harm began just after a deploy of its owner. IsProven is true once the evidence has reached
+	// detect.Threshold.
+	FollowsDeploy, IsProven bool
+
 	// For and PageAfter are those of the latest harmed observation.
 	For, PageAfter time.Duration
 	// StateSeverity is set for a bad state.
@@ -91,7 +101,7 @@ func newTest(o *detect.Observation, now int64) *test {
 		start = now - int64(max(1, o.Windows))*eventtime.Step.Milliseconds()
 	}
 
-	return &test{Alert: Alert{Subject: o.Subject, Start: start, Last: start}, First: start, Burst: start}
+	return &test{Alert: Alert{Subject: o.Subject, Start: start, Last: start}, First: start, Burst: start, FollowsDeploy: o.FollowsDeploy}
 }
 
 func (t *test) isFiring() bool { return t.Fired != 0 }
@@ -140,6 +150,7 @@ func (t *test) observe(o *detect.Observation, now int64) {
 	t.BadWindows += windows
 	t.BurstWindows += windows
 	t.RecentPause = max(min(since(t.Last, now), minQuietTime), seconds(recentKept*t.RecentPause.Seconds()))
+	t.IsProven = t.IsProven || t.strength() >= detect.Threshold && t.BadWindows >= minBadWindows
 	t.addHarm(o, now)
 }
 
@@ -197,6 +208,10 @@ func (t *test) isDue(now int64) bool {
 
 	hasEvidence := t.strength() >= detect.Threshold && t.BadWindows >= minBadWindows
 
+	if t.FollowsDeploy && (t.Kind == detect.Failed || t.Kind == detect.Degraded) {
+		hasEvidence = t.strength() >= deployEvidence && t.BadWindows >= minBadWindows-1
+	}
+
 	return hasEvidence && t.Duration() >= max(minHarmTime, t.For) && t.isHarm()
 }
 
@@ -210,7 +225,7 @@ func (t *test) isOver(now int64) bool {
 		return quiet > 0
 	case t.isFiring():
 		// Without requests, nothing shows that the harm has ended.
-		return quiet > t.quietTime() && isRefuted && !t.mayBeSpared() || quiet > max(maxQuietTime, 2*t.quietTime())
+		return quiet > t.quietTime() && isRefuted && !t.mayBeSpared() && !t.isStillSlow() || quiet > max(maxQuietTime, 2*t.quietTime())
 	case isRefuted:
 		return t.strength() == 0 || quiet > maxPendingTime
 	}
@@ -222,6 +237,12 @@ func (t *test) isOver(now int64) bool {
 func (t *test) mayBeSpared() bool {
 	share := t.Total.Share()
 	return !t.IsSymptom() && share < criticalShare && t.Healthy.Requests > 0 && share*t.Healthy.Requests < quietPauses
+}
+
+// isStillSlow reports whether the requests since a slowdown that has paged are still clearly slower than usual. A saturated queue
+// drains by chance, but its latency stays high.
+func (t *test) isStillSlow() bool {
+	return t.Kind == detect.Slow && t.Pages() && t.Healthy.Slowdown() >= recoveredSlowdown
 }
 
 // quietTime returns the time without harm after which a firing alert resolves.

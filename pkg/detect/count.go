@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/stats/exphist"
 	"github.com/triflow/triflow/pkg/summary"
 )
@@ -432,6 +433,7 @@ func (w *window) countRequest(s *summary.Sample) {
 	w.add(op, s)
 	w.addCallee(op, s)
 	w.serviceCounts(op.service).addRequests(s)
+	op.service.noteVersion(s.Version, w.End)
 }
 
 // countHanging counts a request that has not ended. It has no name yet, because its first span is still open.
@@ -483,6 +485,11 @@ func (w *window) countCall(s *summary.Sample, charged map[Operation]bool) {
 	if request := w.requestOf(s); request != nil {
 		request.calls = addCount(request.calls, Operation{}, s.Count)
 		request.calls = addCount(request.calls, widest.Key, s.Count)
+
+		// A request may skip its write and still read from the same database.
+		if named := op.named(); named != widest && s.Peer.Kind != entity.Queue {
+			request.calls = addCount(request.calls, named.Key, s.Count)
+		}
 	}
 
 	// The tests of the entries cover the errors that reach them.

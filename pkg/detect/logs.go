@@ -1,6 +1,8 @@
 package detect
 
 import (
+	"regexp"
+
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/triflow/triflow/pkg/summary"
@@ -67,23 +69,42 @@ func (w *window) testLogs(s *service, c *serviceCounts) *Observation {
 		return nil
 	}
 
-	o := &Observation{Subject: Subject{Operation{Class: Entity, Service: s.ID}, Harm{Kind: NewErrorLog, Owner: s.ID}}, PageAfter: logPageTime}
+	o := &Observation{Subject: Subject{Operation{Class: Entity, Service: s.ID}, Harm{Kind: NewErrorLog, Owner: s.ID}}, PageAfter: Never}
 	o.Requests = 1
+
+	for _, l := range c.logs {
+		if !s.isRare(messageOf(l)) {
+			continue
+		}
+
+		o.Harmed = 1
+		o.Time = max(o.Time, l.Window)
+
+		if len(o.Examples) < maxExamples {
+			o.Examples = append(o.Examples, Example{Key: l.Key, Count: l.Count, Trace: l.Trace})
+		}
+
+		// Any other error is small if spans show that the requests to its service succeed.
+		if reportsFailedWork(l) || w.profile.byKey[Operation{Class: Request, Service: s.ID}] == nil {
+			o.PageAfter = logPageTime
+		}
+	}
 
 	// The spans of such failures show how many requests they concern.
 	if w.End-s.LastHiddenFailure < logPageTime.Milliseconds() {
 		o.PageAfter = Never
 	}
 
-	for _, l := range c.logs {
-		if s.isRare(messageOf(l)) && len(o.Examples) < maxExamples {
-			o.Harmed = 1
-			o.Time = max(o.Time, l.Window)
-			o.Examples = append(o.Examples, Example{Key: l.Key, Count: l.Count, Trace: l.Trace})
-		}
-	}
-
 	o.bernoulli(normalShare(ratio(s.LogWindows, max(s.Windows, 1/logFloor)), logFloor))
 
 	return o
+}
+
+// exceptionClass matches the name of an exception in Java, .NET, Python, JavaScript, Ruby and PHP.
+var exceptionClass = regexp.MustCompile(`[a-zA-Z](Exception|Error)\b`)
+
+// reportsFailedWork reports whether a log record stands for a request or a job that has failed: it has an error status, belongs to a
+// trace, or names an exception.
+func reportsFailedWork(l *summary.Sample) bool {
+	return l.Status != "" || !l.Trace.IsZero() || exceptionClass.MatchString(l.Template)
 }

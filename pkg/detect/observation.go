@@ -157,6 +157,8 @@ type Observation struct {
 	IsBad bool
 	// IsIndirect is true if the operation has no requests, while other requests of its service succeed.
 	IsIndirect bool
+	// FollowsDeploy is true if a new version of the owner has just begun to run.
+	FollowsDeploy bool
 	// Windows is the number of windows that the observation stands for, such as 12 for a metric with one point a minute.
 	// 0 means 1.
 	Windows float64

@@ -52,7 +52,8 @@ type operation struct {
 
 	// Callees counts the calls that each service has answered, or the requests that it has answered for a proxy.
 	Callees map[string]float64
-	// Calls counts the calls of the requests, by the widest level of their operation. The zero key has all of them.
+	// Calls counts the calls of the requests, by their operation without its statement, and again by its widest level.
+	// The zero key has all of them.
 	Calls map[Operation]float64
 
 	// wider is nil at the widest level.
@@ -153,6 +154,8 @@ func (o Operation) wider() Operation {
 // widest returns the widest level.
 func (o Operation) widest() Operation { return o.wider().wider() }
 
+func (o Operation) isWidest() bool { return o.wider() == o }
+
 // operation returns an operation, which it adds if necessary. Beyond a limit, it returns a wider level or nil.
 func (p *Profile) operation(key Operation, now int64) *operation {
 	if op := p.byKey[key]; op != nil {
@@ -207,6 +210,15 @@ func (op *operation) known() *operation {
 func (op *operation) timed() *operation {
 	for op.Total.Count < minSamples && op.wider != nil {
 		op = op.wider
+	}
+
+	return op
+}
+
+// named returns the level without a path or a statement.
+func (op *operation) named() *operation {
+	if op.Key.Detail != "" && op.wider != nil {
+		return op.wider
 	}
 
 	return op

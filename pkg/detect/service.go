@@ -3,6 +3,7 @@ package detect
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -31,6 +32,10 @@ type service struct {
 	SoleCalleesTime int64
 	// Clock counts its healthy windows, without the long gaps in all telemetry. Windows is discounted like other counts.
 	Clock, Windows float64
+
+	// Versions has the last window with a request of each version. Deployed is the first window of the latest new version.
+	Versions map[string]int64
+	Deployed int64
 
 	Traffic  traffic
 	Replicas []*replica
@@ -118,6 +123,26 @@ func (c *serviceCounts) addRequests(s *summary.Sample) {
 	}
 }
 
+// noteVersion records a request of a version.
+func (s *service) noteVersion(version string, now int64) {
+	allocate(&s.Versions)
+
+	_, isKnown := s.Versions[version]
+	if !isKnown && len(s.Versions) > 0 {
+		s.Deployed = now
+	}
+
+	if isKnown || len(s.Versions) < maxKinds {
+		s.Versions[version] = now
+	}
+}
+
+// followsDeploy reports whether a new version of a service has just begun to run.
+func (w *window) followsDeploy(service string) bool {
+	s := w.profile.byService[service]
+	return s != nil && s.Deployed != 0 && elapsed(s.Deployed, w.End) <= startTime
+}
+
 // countSenders records who has been heard. The rows must have been counted.
 func (w *window) countSenders() {
 	p := w.profile
@@ -183,6 +208,14 @@ func (s *service) age(now int64, factor float64) {
 	s.LogWindows *= factor
 	scale(s.Logs, factor)
 
+	// The return of a version that was replaced an hour ago is a deploy.
+	var latest int64
+	for _, last := range s.Versions {
+		latest = max(latest, last)
+	}
+
+	maps.DeleteFunc(s.Versions, func(_ string, last int64) bool { return elapsed(last, latest) > time.Hour })
+
 	s.Replicas = slices.DeleteFunc(s.Replicas, func(r *replica) bool { return now-r.Last > time.Hour.Milliseconds() })
 	for _, r := range s.Replicas {
 		r.Rhythm.age(factor)
@@ -228,6 +261,8 @@ func statementOfCalls(request, call Operation, perRequest, usual float64) string
 	calls := "calls"
 
 	switch {
+	case call.Peer.ID != "" && call.Name != "":
+		calls += fmt.Sprintf(" of %s to %s", call.Name, nameOf(call.Peer.ID))
 	case call.Peer.ID != "":
 		calls += " to " + nameOf(call.Peer.ID)
 	case call != Operation{}:

@@ -184,6 +184,7 @@ func (w *window) testShare(c *counts, h Harm) {
 	}
 
 	o.bernoulli(normalShare(usual, floor))
+	o.FollowsDeploy = w.followsDeploy(h.Owner)
 
 	// Requests that have hung end together, as when a lock is released. Their harm began many windows earlier.
 	if wait := ratio(o.AddedSeconds, o.Harmed); h.Variant == Stalled && o.Harmed >= max(minReleased, o.Requests/2) && wait >= minHangSeconds {
@@ -280,7 +281,10 @@ func (w *window) testCallCounts(watched []Subject) {
 		}
 
 		for _, call := range op.usualCalls() {
-			report(c.testCallCount(call, MoreCalls))
+			if call.isWidest() {
+				report(c.testCallCount(call, MoreCalls))
+			}
+
 			report(c.testCallCount(call, SkippedCall))
 		}
 
@@ -294,7 +298,7 @@ const minCallRequests = 30
 // usualCalls returns the calls that the requests of an operation make at least every second time.
 func (op *operation) usualCalls() (calls []Operation) {
 	for _, call := range op.service.operations {
-		if call.wider == nil && call.Key.Class == Call && op.Calls[call.Key] >= usualShare*op.Requests {
+		if call.Key.Class == Call && call.Key.Detail == "" && op.Calls[call.Key] >= usualShare*op.Requests {
 			calls = append(calls, call.Key)
 		}
 	}
@@ -322,7 +326,7 @@ func (c *counts) testCallCount(call Operation, kind Kind) Observation {
 		o.poisson(count, expected/tolerance, expected/callFactor/callFactor/tolerance, max(1, perRequest))
 	}
 
-	if kind == SkippedCall && c.hasOtherCall() {
+	if kind == SkippedCall && c.hasOtherCall(call) {
 		o.refute()
 	}
 
@@ -339,9 +343,14 @@ func (c *counts) testCallCount(call Operation, kind Kind) Observation {
 	return o
 }
 
-// hasOtherCall reports whether the requests make a call that they seldom made, which may replace another one.
-func (c *counts) hasOtherCall() bool {
+// hasOtherCall reports whether the requests make a call that they seldom made, which may replace a skipped one.
+func (c *counts) hasOtherCall(skipped Operation) bool {
 	for _, call := range c.calls {
+		// A new statement does not replace all calls to another peer.
+		if skipped.isWidest() && !call.key.isWidest() {
+			continue
+		}
+
 		if call.count >= usualShare*c.requests && c.op.Calls[call.key] < usualShare*c.op.Requests/tolerance {
 			return true
 		}

@@ -55,7 +55,7 @@ const (
 
 	// A request is delayed, slow or stalled beyond a multiple of its usual duration, plus a margin.
 	delayFactor        = 1.5
-	delayMarginSeconds = 0.02
+	delayMarginSeconds = 0.005
 	slowFactor         = 3
 	slowMarginSeconds  = 0.05
 	stallFactor        = 10
