@@ -121,7 +121,7 @@ func kindOf(p *series.Point, names *series.Namer) Kind {
 	switch {
 	case m.Class == semantics.Lag:
 		return Backlog
-	case isOfMachine, names.IsCovered(cmp.Or(p.Peer, p.Entity)):
+	case isOfMachine, names.IsCovered(cmp.Or(p.Peer, p.Entity)) && m.Class != semantics.Memory:
 		return ""
 	case m.Class == semantics.Availability, m.Class == semantics.Errors && m.Harmful == semantics.Up:
 		return Failed

@@ -256,7 +256,7 @@ func (g *gauge) minDuration(value, median float64) time.Duration {
 		return Never
 	case isStalled:
 		return stallTime
-	case g.IsRatio && value >= outageRatio:
+	case g.IsRatio && value >= outageRatio, kind == HighMemory: // senders do not average memory
 		return 0
 	}
 

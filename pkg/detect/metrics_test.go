@@ -110,7 +110,11 @@ func TestGauges(t *testing.T) {
 			minutes: 15, metrics: []metric{gauge("queue_depth", "", steps(2, 10, 500))}, want: []string{"api lag warning 11-"},
 		},
 		"memory usage is a notice": {
-			minutes: 15, metrics: []metric{gauge("process.memory.usage", "By", steps(1e8, 10, 9e8))}, want: []string{"api memory notice 11-"},
+			minutes: 15, metrics: []metric{gauge("process.memory.usage", "By", steps(1e8, 10, 9e8))}, want: []string{"api memory notice 10-"},
+		},
+		"memory usage is a notice beside healthy spans": {
+			minutes: 15, requests: steps(20), metrics: []metric{{from: web, name: "process.memory.usage", unit: "By", value: steps(1e8, 10, 9e8)}},
+			want: []string{"web memory notice 11-"},
 		},
 		"a counter of errors appears": {
 			minutes: 15, metrics: []metric{latency(steps(20)), {from: service("api"), name: "payment_errors_total", count: steps(absent, 10, 30)}},

@@ -109,7 +109,8 @@ func NeedOf(m *semantics.Meaning, isDistribution bool) Need {
 	}
 
 	switch m.Class {
-	case semantics.Lag:
+	case semantics.Lag, semantics.Memory:
+		// These grow before any request shows harm.
 		return Always
 	case semantics.Latency, semantics.Traffic:
 		// These may count failures that spans lack.
@@ -118,7 +119,7 @@ func NeedOf(m *semantics.Meaning, isDistribution bool) Need {
 		}
 
 		return WithoutSpans
-	case semantics.Errors, semantics.Availability, semantics.CPU, semantics.Memory:
+	case semantics.Errors, semantics.Availability, semantics.CPU:
 		return WithoutSpans
 	default:
 		return Unneeded
