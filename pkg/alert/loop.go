@@ -165,9 +165,22 @@ func (l *Loop) fire(t *test, u *Update) {
 	t.ID = xxhash.Sum64String(fmt.Sprint(t.Subject, t.Fired))
 	t.Blame = l.currentNames().blame(&t.Alert)
 
+	l.alignStart(t)
 	l.History.noteReturn(t)
 	l.addEarlierPoints(t)
 	l.escalate(t, u)
+}
+
+// alignStart keeps the alert of a route from starting before the same alert of its whole service. A rare route cannot tell an earlier
+// blip from the start of a fault, whereas the other routes have shown the healthy time between them.
+func (l *Loop) alignStart(t *test) {
+	all := detect.Operation{Class: t.Class, Service: t.Service, Peer: t.Peer, Metric: t.Metric}
+	whole := l.bySubject[detect.Subject{Operation: all, Harm: t.Harm}]
+
+	if whole != nil && whole.isFiring() && t.Start < whole.Start && whole.Start < t.Last {
+		t.Start = whole.Start
+		t.Burst = max(t.Burst, t.Start)
+	}
 }
 
 // addEarlierPoints begins the chart of an alert with the windows before its test.

@@ -49,6 +49,26 @@ func TestOutageIsOneAlertWithItsOwnerAndItsError(t *testing.T) {
 	assert.Less(t, a.Points[0].Time, a.Start, "the chart shows the time before the fault")
 }
 
+func TestBlipOfARareRouteDoesNotBackdateAnOutage(t *testing.T) {
+	rare := checkout().with(func(r *route) { r.name = "DELETE /cart"; r.perWindow = 1; r.isExact = true })
+
+	// runMinutes adds one request to the rare route in each minute.
+	runMinutes := func(s *simulation, minutes int, busy, rare route) {
+		for range minutes {
+			s.run(55*time.Second, busy)
+			s.run(5*time.Second, busy, rare)
+		}
+	}
+
+	s := newSimulation(1)
+	runMinutes(s, 60, checkout(), rare)
+	runMinutes(s, 1, checkout(), rare.failingBy(1))
+	runMinutes(s, 3, checkout(), rare)
+	runMinutes(s, 8, checkout().failingBy(1), rare.failingBy(1))
+
+	assert.Equal(t, 64*time.Minute, elapsed(only(t, s.named(rare.name, detect.Failed)).Start))
+}
+
 func TestSeverityFollowsTheHarm(t *testing.T) {
 	for _, c := range []struct {
 		name   string
