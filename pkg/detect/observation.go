@@ -24,6 +24,8 @@ const (
 	Message
 	// Entity stands for a service, a replica or another entity as a whole.
 	Entity
+	// Probe is the work of a service for a health check, which goes on without users.
+	Probe
 )
 
 // Operation is some work of a service, at one of three levels: with its path or statement, with only its name, or without a name.
@@ -155,6 +157,8 @@ type Observation struct {
 	IsBad bool
 	// IsIndirect is true if the operation has no requests, while other requests of its service succeed.
 	IsIndirect bool
+	// FollowsDeploy is true if a new version of the owner has just begun to run.
+	FollowsDeploy bool
 	// Windows is the number of windows that the observation stands for, such as 12 for a metric with one point a minute.
 	// 0 means 1.
 	Windows float64
