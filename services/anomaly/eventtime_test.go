@@ -30,7 +30,7 @@ func TestLateAndSkewedServicesAreDetectedAsFastAsPunctualOnes(t *testing.T) {
 	require.ElementsMatch(t, want, h.anomalies(), "10 s after the second failing window")
 }
 
-func TestOnlyACompletedWindowTriggersAnEvaluation(t *testing.T) {
+func TestOnlyACompletedWindowTriggersAReportOfProgress(t *testing.T) {
 	h := newHarness(t, nil)
 	h.live(1, 4, healthy("pay"))
 	<-h.s.monitor.WindowCompleted()

@@ -131,6 +131,7 @@ func (h *harness) wait(d time.Duration) {
 		require.NoError(h.t, err)
 		_, err = h.ReportProgress(h.t.Context(), h.logs.Report("logs", handoffv1.Signal_SIGNAL_LOGS))
 		require.NoError(h.t, err)
+		h.s.monitor.ReportMetricProgress()
 		require.NoError(h.t, h.s.evaluate(h.t.Context()))
 	}
 }

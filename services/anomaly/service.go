@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/internal/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
@@ -58,6 +59,7 @@ var ErrStopped = errors.New("anomaly service has stopped")
 
 const (
 	evaluationInterval = time.Second
+	progressInterval   = time.Second
 	// maxExportHold is how long remote write waits for the data queued for a service that is down.
 	maxExportHold = time.Hour
 )
@@ -248,34 +250,39 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 func (s *Service) run(ctx context.Context) {
-	var export sync.WaitGroup
+	var tasks sync.WaitGroup
 	if s.remote != nil {
-		export.Go(func() { s.remote.Run(ctx) })
+		tasks.Go(func() { s.remote.Run(ctx) })
 	}
 
-	timer := time.NewTimer(evaluationInterval)
-	defer timer.Stop()
+	// The alert loop depends on this progress, so a long evaluation must not delay it.
+	tasks.Go(func() { s.reportProgress(ctx) })
 
-	for s.awaitEvaluation(ctx, timer) {
+	for range ctxtime.Ticks(ctx, evaluationInterval) {
 		if err := s.evaluate(ctx); err != nil && ctx.Err() == nil {
 			s.deps.Log.Error("failed to evaluate series", "error", err)
 		}
 	}
-	export.Wait()
+	tasks.Wait()
 }
 
-// awaitEvaluation waits until a window is complete or the timer expires, and restarts the timer. It
-// returns false if ctx is done.
-func (s *Service) awaitEvaluation(ctx context.Context, timer *time.Timer) bool {
-	select {
-	case <-timer.C:
-	case <-s.monitor.WindowCompleted():
-	case <-ctx.Done():
-		return false
-	}
+// reportProgress reports the progress of OTLP metrics periodically and after each completed window,
+// until ctx is done.
+func (s *Service) reportProgress(ctx context.Context) {
+	timer := time.NewTimer(progressInterval)
+	defer timer.Stop()
 
-	timer.Reset(evaluationInterval)
-	return true
+	for {
+		select {
+		case <-timer.C:
+		case <-s.monitor.WindowCompleted():
+		case <-ctx.Done():
+			return
+		}
+
+		timer.Reset(progressInterval)
+		s.monitor.ReportMetricProgress()
+	}
 }
 
 func (s *Service) evaluate(ctx context.Context) (err error) {

@@ -17,15 +17,13 @@ const (
 )
 
 // Evaluate advances all groups toward their watermarks and stores the changed anomalies. Call it
-// about every second, after WindowCompleted, and again at once if it returns true. Failed work is
-// retried by the next call.
+// about every second, and again at once if it returns true. Failed work is retried by the next call.
 func (m *Monitor) Evaluate(ctx context.Context) (more bool, err error) {
 	if err := m.opts.Anomalies.Flush(); err != nil {
 		return false, err
 	}
 	m.applyMerges()
 	now := m.now()
-	m.watermarks.AddProgress(now, m.metricProgress.ReportChanges("anomaly", metrics))
 	err = m.readAllBack(now)
 	behind := map[string]bool{} // by tenant
 	for _, g := range m.dueGroups(now) {

@@ -163,8 +163,14 @@ func (m *Monitor) AddProgress(in *anomalyv1.ReportProgressRequest) {
 	}
 }
 
-// WindowCompleted receives a value when a report of progress has completed a window of a signal, so
-// that Evaluate has work to do.
+// ReportMetricProgress passes the progress of OTLP metrics to the watermarks. Call it about every second
+// and after WindowCompleted. Calls must not overlap.
+func (m *Monitor) ReportMetricProgress() {
+	m.watermarks.AddProgress(m.now(), m.metricProgress.ReportChanges("anomaly", metrics))
+}
+
+// WindowCompleted receives a value when a report of progress has completed a window of a signal. The
+// watermark of a tenant then waits for ReportMetricProgress.
 func (m *Monitor) WindowCompleted() <-chan struct{} { return m.completed }
 
 // AddBacklog records the backlog of an ingestion instance.
@@ -172,8 +178,10 @@ func (m *Monitor) AddBacklog(in *anomalyv1.ReportBacklogRequest) {
 	m.watermarks.AddBacklog(m.now(), in)
 }
 
-// CurrentWatermarks returns the event times up to which telemetry has been stored.
-func (m *Monitor) CurrentWatermarks() watermark.Watermarks { return m.watermarks.Compute(m.now()) }
+// CurrentWatermarks returns the event times up to which the telemetry of each tenant has been stored.
+func (m *Monitor) CurrentWatermarks() watermark.Watermarks {
+	return m.watermarks.ComputeTenants(m.now())
+}
 
 // reason says why a point was not evaluated.
 type reason string

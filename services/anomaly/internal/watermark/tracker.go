@@ -168,15 +168,22 @@ func (w Watermarks) Of(key Key) Marks {
 	return Marks{Lead: w.Tenants[key.Tenant], Complete: w.Tenants[key.Tenant]}
 }
 
-// Compute returns the current watermarks and removes idle senders.
-func (t *Tracker) Compute(now int64) Watermarks {
+// ComputeTenants returns the current watermarks without Services, which take most of the time of Compute.
+func (t *Tracker) ComputeTenants(now int64) Watermarks {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	frontiers, lowest := t.queues.frontiers(now, maxHold)
+	w, _, _ := t.computeTenants(now)
+	return w
+}
+
+// computeTenants also returns the frontier of each signal, and the lowest frontier.
+func (t *Tracker) computeTenants(now int64) (w Watermarks, frontiers map[handoffv1.Signal]int64, lowest int64) {
+	frontiers, lowest = t.queues.frontiers(now, maxHold)
 	// Whether a log template is new depends on when the other signals of its service began.
 	frontiers[handoffv1.Signal_SIGNAL_LOGS] = min(frontiers[handoffv1.Signal_SIGNAL_LOGS], lowest)
-	w := Watermarks{Tenants: t.tenants(lowest), Services: make(map[Key]Marks, len(t.services)), Backlogs: map[handoffv1.Signal]time.Duration{}}
+
+	w = Watermarks{Tenants: t.tenants(lowest), Backlogs: map[handoffv1.Signal]time.Duration{}}
 	for signal, frontier := range frontiers {
 		if frontier == 0 {
 			frontier = t.queues.started
@@ -184,6 +191,16 @@ func (t *Tracker) Compute(now int64) Watermarks {
 
 		w.Backlogs[signal] = time.Duration(now - frontier)
 	}
+	return w, frontiers, lowest
+}
+
+// Compute returns the current watermarks and removes idle senders.
+func (t *Tracker) Compute(now int64) Watermarks {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	w, frontiers, lowest := t.computeTenants(now)
+	w.Services = make(map[Key]Marks, len(t.services))
 
 	for key, s := range t.services {
 		frontier := frontiers[key.Signal]
