@@ -33,8 +33,8 @@ type StreamQuery struct {
 	Keep func(id uint64) bool
 	// Limit is the maximum number of streams.
 	Limit int
-	// OmitBuckets reads only the count and the sum of a histogram with explicit buckets. Its quantiles then equal its mean,
-	// and it is omitted if it has no sum. The buckets are most of the series of many systems.
+	// OmitBuckets reads only the count and the sum of a histogram with explicit buckets. It is then omitted if it has no
+	// sum. The buckets are most of the series of many systems.
 	OmitBuckets bool
 	// OmitConstant omits the gauges that have one value throughout, and the sums that do not increase. They count toward Limit.
 	OmitConstant bool

@@ -52,13 +52,12 @@ func TestReadStreamsRestoresOTLPAfterReorderingAndRestart(t *testing.T) {
 		Columns:  restore.Columns{Times: times, Values: []float64{2, 3}},
 	}, got["Queue.Wait"])
 
-	for name, initial := range map[string]float64{"total": 10, "delta": 0} {
-		require.Equal(t, restore.Columns{Times: times, Values: []float64{3, 5}, Rate: true, InitialTotal: initial}, got[name].Columns)
+	for _, name := range []string{"total", "delta"} {
+		require.Equal(t, restore.Columns{Times: times, Values: []float64{3, 5}, Rate: true}, got[name].Columns)
 
-		for suffix, p90 := range map[string]float64{".classic": 1.9, ".native": math.Exp2(0.9)} {
+		for _, suffix := range []string{".classic", ".native"} {
 			require.Equal(t, []float64{1.5, 1.5}, got[name+suffix].Values)
 			require.Equal(t, []float64{3, 5}, got[name+suffix].Counts)
-			require.InDeltaSlice(t, []float64{p90, p90}, got[name+suffix].P90, 1e-9)
 		}
 	}
 }
@@ -87,7 +86,6 @@ func TestReadStreamsOmitsBucketsAndConstantStreams(t *testing.T) {
 	require.ElementsMatch(t, []string{"used", "steady", "duration.classic", "duration.native"}, slices.Collect(maps.Keys(byName)))
 	require.Equal(t, []float64{1, 1}, byName["duration.classic"].Counts)
 	require.Equal(t, []float64{1.5, 1.5}, byName["duration.classic"].Values)
-	require.Equal(t, []float64{1.5, 1.5}, byName["duration.classic"].P90, "its buckets give 1.9")
 }
 
 func TestReadStreamsRestoresFederatedDistributions(t *testing.T) {
@@ -105,9 +103,9 @@ func TestReadStreamsRestoresFederatedDistributions(t *testing.T) {
 
 	got := h.streams(0)
 	require.Len(t, got, 3)
-	require.Equal(t, restore.Columns{Times: []int64{2}, Values: []float64{1.2}, Counts: []float64{10}, P50: []float64{1.5}, P90: []float64{1.9}}, got["wait"].Columns)
+	require.Equal(t, restore.Columns{Times: []int64{2}, Values: []float64{1.2}, Counts: []float64{10}}, got["wait"].Columns)
 	require.Equal(t, map[string]string{"code": "200"}, got["wait"].Attributes)
-	require.Equal(t, []float64{7}, got["gc"].P90)
+	require.Equal(t, []float64{3}, got["gc"].Values)
 	require.Equal(t, []float64{5, 5}, got["thread_count"].Values)
 	require.Equal(t, "cart", got["wait"].Resource.Service.ID())
 }

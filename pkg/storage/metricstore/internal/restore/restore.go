@@ -100,11 +100,8 @@ type Columns struct {
 	// Values holds gauge values, increases per second if Rate is set, or the means of a distribution.
 	Values []float64
 	Rate   bool
-	// InitialTotal is the value of a cumulative sum at the start of its first interval, and otherwise 0.
-	InitialTotal float64
-	// These are set for distributions, whose intervals without observations are omitted. A quantile
-	// that the stream does not provide equals the mean.
-	Counts, P50, P90 []float64
+	// Counts is set for distributions, whose intervals without observations are omitted.
+	Counts []float64
 }
 
 // IsConstant reports whether c is a gauge that has one value throughout, or a sum that does not increase.
@@ -140,10 +137,6 @@ func ToColumns(points []Point, temporality translate.Temporality, after int64) (
 		case p.IsDistribution():
 			c.addDistribution(s)
 		default:
-			if len(c.Times) == 0 {
-				c.InitialTotal = p.Count() - s.Value
-			}
-
 			c.Rate = true
 			c.add(s.Time, s.Rate())
 		}
@@ -162,8 +155,6 @@ func (c *Columns) addDistribution(s Sample) {
 	if mean := finiteOr(s.Mean, s.P50); translate.Finite(mean) {
 		c.add(s.Time, mean)
 		c.Counts = append(c.Counts, s.Value)
-		c.P50 = append(c.P50, finiteOr(s.P50, mean))
-		c.P90 = append(c.P90, finiteOr(s.P90, mean))
 	}
 }
 
