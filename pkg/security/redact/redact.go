@@ -149,7 +149,11 @@ func maskProse(s string) string {
 // Telemetry is like Message, and also masks the values of all URL parameters, which may hold the data
 // of users.
 func Telemetry(s string) string {
-	return secretValue.ReplaceAllString(Message(s), "${1}"+mask)
+	s = Message(s)
+	if !strings.Contains(s, "=") {
+		return s
+	}
+	return secretValue.ReplaceAllString(s, "${1}"+mask)
 }
 
 // Attribute masks the value of an attribute, a label or a parameter. Unlike Value, it keeps IDs.

@@ -15,6 +15,8 @@ const maxBytes = 32 << 10
 
 // format is the notation of the frames of one runtime.
 type format struct {
+	// marker, if set, occurs in every frame. The search for it is far cheaper than a search for frames.
+	marker string
 	// frame has the groups "function", "file" and "line".
 	frame *regexp.Regexp
 	// library matches a frame of the runtime or of a dependency.
@@ -29,15 +31,18 @@ var formats = []format{
 		library: regexp.MustCompile(`node_modules|[( ](node:|internal/)`),
 	},
 	{
+		marker:        `File "`,
 		frame:         regexp.MustCompile(`(?m)^[\s|]*File "(?P<file>[^"]+)", line (?P<line>\d+), in (?P<function>\S+)`),
 		library:       regexp.MustCompile(`(site|dist)-packages|[/\\]lib[/\\]python\d|"<`),
 		innermostLast: true,
 	},
 	{
+		marker:  "rb:",
 		frame:   regexp.MustCompile(`(?m)^\s*(?:from )?(?P<file>\S+\.e?rb):(?P<line>\d+):in .(?P<function>[^']+)'`),
 		library: regexp.MustCompile(`/gems/|/lib/ruby/`),
 	},
 	{
+		marker:  ".go:",
 		frame:   regexp.MustCompile(`(?m)^(?:\S*/)?(?P<function>\S+)\(.*\)\n\t(?P<file>\S+\.go):(?P<line>\d+)`),
 		library: regexp.MustCompile(`@v\d|/vendor/|/go[\w.-]*/src/[a-z]+/|^(runtime|panic|net|reflect|sync|database)\b|^go\.opentelemetry\.io/`),
 	},
@@ -48,6 +53,7 @@ var formats = []format{
 			`io\.(grpc|lettuce|micronaut|netty|opentelemetry|quarkus|undertow|vertx)|com\.(fasterxml|google|mongodb|mysql|sun|zaxxer))\.`),
 	},
 	{
+		marker:  ":line ",
 		frame:   regexp.MustCompile(`(?m)^\s*at (?P<function>[^\s(]+)\(.*\) in (?P<file>.+):line (?P<line>\d+)`),
 		library: regexp.MustCompile(`at (System|Microsoft|Npgsql|Grpc|StackExchange)\.`),
 	},
@@ -60,6 +66,10 @@ func ApplicationFrame(trace string) string {
 	trace = strings.ReplaceAll(truncate.Prefix(trace, maxBytes), "\r\n", "\n")
 
 	for _, f := range formats {
+		if !strings.Contains(trace, f.marker) {
+			continue
+		}
+
 		frames := f.frame.FindAllStringSubmatch(trace, -1)
 		if f.innermostLast {
 			slices.Reverse(frames)

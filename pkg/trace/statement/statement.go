@@ -39,16 +39,19 @@ var (
 	appendix = regexp.MustCompile(`(?s)\s*(\bLINE \d+: |\[SQL: |\[parameters: |\nparams: ).*`)
 
 	// values match the errors in which a server repeats a value. The groups are the text before and after it.
-	values = []*regexp.Regexp{
+	values = []struct {
+		opening string // the delimiter that precedes the value
+		pattern *regexp.Regexp
+	}{
 		// PostgreSQL
-		regexp.MustCompile(`(?s)((?:invalid input (?:syntax|value) for|malformed|out of range|invalid value for) ?[^:"]{0,60}: |at or near |\b(?:invalid )?value )".*"()`),
-		regexp.MustCompile(`(?s)(\bKey \(.*?\)=\(|Failing row contains \().*(\))`),
+		{`"`, regexp.MustCompile(`(?s)((?:invalid input (?:syntax|value) for|malformed|out of range|invalid value for) ?[^:"]{0,60}: |at or near |\b(?:invalid )?value )".*"()`)},
+		{"(", regexp.MustCompile(`(?s)(\bKey \(.*?\)=\(|Failing row contains \().*(\))`)},
 		// MySQL and SQL Server
-		regexp.MustCompile(`(?s)(Duplicate entry |[Ii]ncorrect \w+ value: |converting the \w+ value |\bnear )'.*'( for (?:key|column) | at line | to data type )`),
-		regexp.MustCompile(`(?s)(Truncated (?:incorrect \w+ )?value: )'.*'()`),
-		regexp.MustCompile(`(?s)(duplicate key value is \().*(\))`),
+		{"'", regexp.MustCompile(`(?s)(Duplicate entry |[Ii]ncorrect \w+ value: |converting the \w+ value |\bnear )'.*'( for (?:key|column) | at line | to data type )`)},
+		{"'", regexp.MustCompile(`(?s)(Truncated (?:incorrect \w+ )?value: )'.*'()`)},
+		{"(", regexp.MustCompile(`(?s)(duplicate key value is \().*(\))`)},
 		// MongoDB
-		regexp.MustCompile(`(?s)(dup key: ){.*}()`),
+		{"{", regexp.MustCompile(`(?s)(dup key: ){.*}()`)},
 	}
 )
 
@@ -98,10 +101,15 @@ func dialectOf(system string) sqllexer.DBMSType {
 // quotes. A statement that
 // precedes the message is removed, so that the message survives truncation.
 func MaskIn(message string) string {
-	message = appendix.ReplaceAllString(message, "")
+	// Most messages lack the punctuation that these expressions need, and the search for it is far cheaper.
+	if strings.Contains(message, ": ") {
+		message = appendix.ReplaceAllString(message, "")
+	}
 
 	for _, value := range values {
-		message = value.ReplaceAllString(message, "${1}?${2}")
+		if strings.Contains(message, value.opening) {
+			message = value.pattern.ReplaceAllString(message, "${1}?${2}")
+		}
 	}
 
 	at := quoted.FindStringIndex(message)
