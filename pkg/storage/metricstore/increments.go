@@ -232,9 +232,14 @@ type IncrementQuery struct {
 // ReadIncrements returns the exact increases of the series written by AddIncrements, sorted by
 // labels. It omits series and intervals without an increase, and may fail with ErrTooManyValues.
 func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*anomalyv1.IncrementSeries, err error) {
-	err = s.ViewDerived(ctx, q.Matchers, func(all []DerivedSeries) error {
-		slices.SortFunc(all, func(a, b DerivedSeries) int { return labels.Compare(a.Labels, b.Labels) })
+	type result struct {
+		labels labels.Labels
+		series *anomalyv1.IncrementSeries
+	}
 
+	var read []result
+	err = s.ViewDerived(ctx, q.Matchers, func(all []DerivedSeries) error {
+		// The series are sorted afterward. Reading them out of storage order would load a block for each.
 		values := 0
 		for _, series := range all {
 			increments := series.sumIntervals(q)
@@ -255,12 +260,20 @@ func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*
 			case values > maxReadValues:
 				return ErrTooManyValues
 			case len(increments) > 0:
-				found = append(found, series.describe(q, increments))
+				read = append(read, result{series.Labels, series.describe(q, increments)})
 			}
 		}
 		return nil
 	})
-	return found, err
+	if err != nil {
+		return nil, err
+	}
+
+	slices.SortFunc(read, func(a, b result) int { return labels.Compare(a.labels, b.labels) })
+	for _, r := range read {
+		found = append(found, r.series)
+	}
+	return found, nil
 }
 
 func (s DerivedSeries) describe(q IncrementQuery, increments []*anomalyv1.Increment) *anomalyv1.IncrementSeries {
