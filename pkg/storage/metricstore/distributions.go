@@ -2,7 +2,7 @@ package metricstore
 
 import "github.com/triflow/triflow/pkg/spanseries"
 
-// AddWithBuckets is like AddTo, but includes the buckets, from which quantiles are computed.
+// AddWithBuckets adds the increments in the range to windows, with the buckets from which quantiles are computed.
 func (s DerivedSeries) AddWithBuckets(windows *spanseries.Windows, start, end int64) {
 	var class spanseries.Class
 	classified := false

@@ -2,7 +2,6 @@ package tracesample
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -124,10 +123,9 @@ func (c *Converter) convertSpan(tv *model.TraceView, i int32, class *spanclass.C
 	resource := tv.Resource(i)
 	isClientCall := s.Kind == tree.Client && class.Role == spanclass.Call
 	out := &evidencev1.Span{
-		Id: binary.BigEndian.Uint64(s.ID[:]), Parent: -1, Entity: resource.ServiceID, Kind: int32(s.Kind),
+		Parent: -1, Entity: resource.ServiceID, Kind: int32(s.Kind),
 		Instance: truncate.Valid(resource.Instance, maxTextBytes),
 		Duration: int64(tv.Tree.Duration(i)), Connect: class.Role == spanclass.Connect, Failed: node.Failed(), Marks: uint32(node.Marks),
-		Unidentified: isClientCall && class.Peer.Kind == spanclass.NoPeer && len(tv.Tree.Children(i)) == 0,
 	}
 
 	if class.Role != spanclass.Request {
@@ -138,14 +136,6 @@ func (c *Converter) convertSpan(tv *model.TraceView, i int32, class *spanclass.C
 
 	if isClientCall {
 		out.Url = calledURL(tv, i)
-	}
-
-	if isClientCall && out.GetCallee() == "" {
-		out.Route = calledRoute(tv, i)
-	}
-
-	if s.Kind == tree.Consumer {
-		out.Route = truncate.Valid(tv.AttrText(i, jobClassKeys...), maxTextBytes)
 	}
 
 	if out.GetFailed() {

@@ -17,9 +17,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
-// jobClassKeys are the attributes in which job queues name the class of a job. The semantic conventions have none.
-var jobClassKeys = []string{"bullmq.job.name", "celery.task_name", "messaging.sidekiq.job_class"}
-
 // queryText returns the SQL statement of span i without its literals. For other query languages, it returns the
 // summary, or the operation and its collection, or "".
 func (c *Converter) queryText(tv *model.TraceView, i int32) string {
@@ -43,25 +40,6 @@ func (c *Converter) queryText(tv *model.TraceView, i int32) string {
 
 // routeWord matches a segment of a path that is a word or a version.
 var routeWord = regexp.MustCompile(`^([a-z][a-z_-]{0,23}|v\d{1,2})$`)
-
-// calledRoute returns the method and the route of the HTTP call of span i, or "". Without a template, the route is the
-// start of the path, up to the first segment that may be an identifier or a token.
-func calledRoute(tv *model.TraceView, i int32) string {
-	method := tv.AttrText(i, semconv.HTTPMethod.Keys()...)
-	if method == "" {
-		return ""
-	}
-
-	if template := tv.AttrText(i, semconv.URLTemplate.Keys()...); template != "" {
-		return truncate.Valid(method+" "+template, maxTextBytes)
-	}
-
-	u, err := url.Parse(cmp.Or(tv.AttrText(i, semconv.URLFull.Keys()...), tv.AttrText(i, semconv.URLPath.Keys()...)))
-	if err != nil || len(u.Path) < 2 {
-		return ""
-	}
-	return truncate.Valid(method+" "+routeOf(u.Path), maxTextBytes)
-}
 
 // calledURL returns the URL of the HTTP call of span i, or "". It has no user and no query, and only the start of the path.
 func calledURL(tv *model.TraceView, i int32) string {

@@ -71,11 +71,10 @@ func TestErrorIsTheMostSpecificText(t *testing.T) {
 	}
 }
 
-func TestFailedJobHasItsClassAndItsReason(t *testing.T) {
-	job := WithAttrs(NewSpan(1, 1, 0, "process tasks", KindConsumer, 0, 10), StringAttr("bullmq.job.name", "invoice"))
+func TestFailedJobHasItsReason(t *testing.T) {
+	job := NewSpan(1, 1, 0, "process tasks", KindConsumer, 0, 10)
 	_, spans := evidenceOf(t, withEvent(job, "job failed", "bullmq.job.failed.reason", "no tax rate"))
 
-	require.Equal(t, "invoice", spans[0].GetRoute())
 	require.Equal(t, "no tax rate", spans[0].GetError())
 }
 
@@ -147,17 +146,17 @@ func TestFailedSpanHasItsApplicationFrame(t *testing.T) {
 	require.Equal(t, "rate (/app/tax.js:88)", spans[0].GetFrame())
 }
 
-func TestCalledRouteHasNoIdentifiers(t *testing.T) {
+func TestCalledURLHasNoIdentifiers(t *testing.T) {
 	for target, want := range map[string]string{
-		"https://api.example/v1/charges?key=abc":       "POST /v1/charges",
-		"https://api.example/v1/charges/ch_3Nx/refund": "POST /v1/charges/*",
-		"https://hooks.example/services/T0A1/secret":   "POST /services/*",
-		"https://api.example/":                         "",
+		"https://api.example/v1/charges?key=abc":       "https://api.example/v1/charges",
+		"https://api.example/v1/charges/ch_3Nx/refund": "https://api.example/v1/charges/*",
+		"https://hooks.example/services/T0A1/secret":   "https://hooks.example/services/*",
+		"https://api.example/":                         "https://api.example",
 	} {
 		call := NewSpan(1, 1, 0, "POST", KindClient, 0, 10)
 		call.Attributes = append(call.Attributes, StringAttr("http.request.method", "POST"), StringAttr("url.full", target))
 
 		_, spans := evidenceOf(t, call)
-		require.Equal(t, want, spans[0].GetRoute())
+		require.Equal(t, want, spans[0].GetUrl())
 	}
 }

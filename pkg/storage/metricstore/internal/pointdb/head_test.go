@@ -56,7 +56,7 @@ func TestUncompressedLogCanBeContinued(t *testing.T) {
 
 		r, err := reopened.NewReader()
 		require.NoError(t, err)
-		require.Equal(t, []Sum{{Time: window, Count: want}}, r.Sums(reopened.Select(nil)[0], 0, hour, 1))
+		require.Equal(t, []pointSum{{Time: window, Count: want}}, sums(r, reopened.Select(nil)[0], 0, hour, 1))
 		require.NoError(t, r.Close())
 
 		commit(t, reopened, 2, add)
@@ -84,8 +84,8 @@ func TestRowsOfEarlierVersionsCanBeRevised(t *testing.T) {
 		require.NoError(t, err)
 
 		s := reopened.Select(nil)[0]
-		want := []Sum{{Time: window, Count: 3, Total: 0.3}, {Time: 2 * window, Count: 1, Total: 0.1}, {Time: hour, Count: 1, Total: 0.1}}
-		require.Equal(t, want, r.Sums(s, 0, hour, 1), stage)
+		want := []pointSum{{Time: window, Count: 3, Total: 0.3}, {Time: 2 * window, Count: 1, Total: 0.1}, {Time: hour, Count: 1, Total: 0.1}}
+		require.Equal(t, want, sums(r, s, 0, hour, 1), stage)
 
 		var total Value
 		for p := range r.Points(s, 0, hour, 0) {
@@ -165,7 +165,7 @@ func sumAll(table *Table) (total float64, err error) {
 	}
 
 	for _, s := range table.Select(nil) {
-		for _, sum := range r.Sums(s, -1, MaxTime, 0) {
+		for _, sum := range sums(r, s, -1, MaxTime, 0) {
 			total += sum.Count
 		}
 	}
@@ -205,7 +205,25 @@ func TestLargeTransactionsAreLoggedInSmallParts(t *testing.T) {
 	require.Len(t, all, seriesCount)
 
 	for _, s := range all {
-		require.Equal(t, []Sum{{Time: window, Count: 3}}, r.Sums(s, 0, hour, 1))
+		require.Equal(t, []pointSum{{Time: window, Count: 3}}, sums(r, s, 0, hour, 1))
 	}
 	require.NoError(t, r.Close())
+}
+
+// pointSum is a point without buckets. Total is the sum of the observations of a histogram.
+type pointSum struct {
+	Time         int64
+	Count, Total float64
+}
+
+func sums(r *Reader, s Series, from, to, step int64) (all []pointSum) {
+	for p := range r.Points(s, from, to, step) {
+		sum := pointSum{Time: p.Time, Count: p.Count()}
+		if p.H != nil {
+			sum.Total = p.H.Sum
+		}
+
+		all = append(all, sum)
+	}
+	return all
 }

@@ -29,7 +29,6 @@ type Reader struct {
 	saved   map[*entry]chunk
 	input   codec.Reader
 	scratch [2]histogram.FloatHistogram
-	sums    []Sum
 	err     error
 }
 
@@ -71,28 +70,6 @@ func (r *Reader) HasPoints(s Series, from, to int64) (found bool) {
 		return false
 	})
 	return found
-}
-
-// Sum is a point without buckets.
-type Sum struct {
-	Time int64
-	// Count is as in Value. Total is the sum of the observations of a histogram, and otherwise zero.
-	Count, Total float64
-}
-
-// Sums is like Points, but does not decode buckets. The result is valid until the next call.
-func (r *Reader) Sums(s Series, from, to, step int64) []Sum {
-	r.sums = r.sums[:0]
-	r.read(s, from, to, step, readWithoutBuckets, func(p Point) bool {
-		sum := Sum{Time: p.Time, Count: p.Count()}
-		if p.H != nil {
-			sum.Total = p.H.Sum
-		}
-
-		r.sums = append(r.sums, sum)
-		return true
-	})
-	return r.sums
 }
 
 // decoder decodes a value. A histogram is decoded into h.

@@ -1320,7 +1320,6 @@ func (x *Trace) GetDropped() bool {
 // Span is a span with times in nanoseconds.
 type Span struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
-	Id       uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
 	Parent   int32                  `protobuf:"zigzag32,2,opt,name=parent,proto3" json:"parent,omitempty"`
 	Entity   string                 `protobuf:"bytes,3,opt,name=entity,proto3" json:"entity,omitempty"`
 	Instance string                 `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
@@ -1337,18 +1336,14 @@ type Span struct {
 	Error    string `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
 	Query    string `protobuf:"bytes,15,opt,name=query,proto3" json:"query,omitempty"`
 	// Bits of spanclass.Marks: 1 excluded, 2 abandoned, 4 long-running.
-	Marks uint32 `protobuf:"varint,16,opt,name=marks,proto3" json:"marks,omitempty"`
-	// The span is a call without an address and without children.
-	Unidentified bool `protobuf:"varint,17,opt,name=unidentified,proto3" json:"unidentified,omitempty"`
-	Orphan       bool `protobuf:"varint,18,opt,name=orphan,proto3" json:"orphan,omitempty"`
+	Marks  uint32 `protobuf:"varint,16,opt,name=marks,proto3" json:"marks,omitempty"`
+	Orphan bool   `protobuf:"varint,18,opt,name=orphan,proto3" json:"orphan,omitempty"`
 	// The attributes that may define a cohort. A trace has at most 256.
 	Attributes []*Attribute `protobuf:"bytes,19,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	// The response refuses the credentials of the caller.
 	Denied bool `protobuf:"varint,20,opt,name=denied,proto3" json:"denied,omitempty"`
 	// The frame of application code in which the exception of a failed span arose.
 	Frame string `protobuf:"bytes,21,opt,name=frame,proto3" json:"frame,omitempty"`
-	// For an HTTP call that no span answers, its method and its path with * in place of identifiers. For a job, its class.
-	Route string `protobuf:"bytes,22,opt,name=route,proto3" json:"route,omitempty"`
 	// For an HTTP call, its scheme, host, port and path, with * in place of identifiers.
 	Url           string `protobuf:"bytes,23,opt,name=url,proto3" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1383,13 +1378,6 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
 	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
-}
-
-func (x *Span) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
 }
 
 func (x *Span) GetParent() int32 {
@@ -1497,13 +1485,6 @@ func (x *Span) GetMarks() uint32 {
 	return 0
 }
 
-func (x *Span) GetUnidentified() bool {
-	if x != nil {
-		return x.Unidentified
-	}
-	return false
-}
-
 func (x *Span) GetOrphan() bool {
 	if x != nil {
 		return x.Orphan
@@ -1528,13 +1509,6 @@ func (x *Span) GetDenied() bool {
 func (x *Span) GetFrame() string {
 	if x != nil {
 		return x.Frame
-	}
-	return ""
-}
-
-func (x *Span) GetRoute() string {
-	if x != nil {
-		return x.Route
 	}
 	return ""
 }
@@ -2498,9 +2472,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x16\n" +
 	"\x06weight\x18\x03 \x01(\x01R\x06weight\x12/\n" +
 	"\x05spans\x18\x04 \x03(\v2\x19.triflow.evidence.v1.SpanR\x05spans\x12\x18\n" +
-	"\adropped\x18\x05 \x01(\bR\adropped\"\xd2\x04\n" +
-	"\x04Span\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
+	"\adropped\x18\x05 \x01(\bR\adropped\"\x9a\x04\n" +
+	"\x04Span\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\x11R\x06parent\x12\x16\n" +
 	"\x06entity\x18\x03 \x01(\tR\x06entity\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\tR\binstance\x12\x12\n" +
@@ -2516,16 +2489,14 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06failed\x18\r \x01(\bR\x06failed\x12\x14\n" +
 	"\x05error\x18\x0e \x01(\tR\x05error\x12\x14\n" +
 	"\x05query\x18\x0f \x01(\tR\x05query\x12\x14\n" +
-	"\x05marks\x18\x10 \x01(\rR\x05marks\x12\"\n" +
-	"\funidentified\x18\x11 \x01(\bR\funidentified\x12\x16\n" +
+	"\x05marks\x18\x10 \x01(\rR\x05marks\x12\x16\n" +
 	"\x06orphan\x18\x12 \x01(\bR\x06orphan\x12>\n" +
 	"\n" +
 	"attributes\x18\x13 \x03(\v2\x1e.triflow.evidence.v1.AttributeR\n" +
 	"attributes\x12\x16\n" +
 	"\x06denied\x18\x14 \x01(\bR\x06denied\x12\x14\n" +
-	"\x05frame\x18\x15 \x01(\tR\x05frame\x12\x14\n" +
-	"\x05route\x18\x16 \x01(\tR\x05route\x12\x10\n" +
-	"\x03url\x18\x17 \x01(\tR\x03url\"O\n" +
+	"\x05frame\x18\x15 \x01(\tR\x05frame\x12\x10\n" +
+	"\x03url\x18\x17 \x01(\tR\x03urlJ\x04\b\x01\x10\x02J\x04\b\x11\x10\x12J\x04\b\x16\x10\x17\"O\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x1a\n" +
