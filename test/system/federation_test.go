@@ -31,7 +31,6 @@ const cartPod = "cart-7c9d5b6f4-k2x8q"
 // interval. Set TRIFLOW_TEST_SCRAPE_INTERVAL=30s for that of the guide, which takes about 12 minutes.
 func TestIntegrationKubePrometheusStack(t *testing.T) {
 	t.Parallel()
-	const baselineScrapes = 20
 	interval := cmp.Or(os.Getenv("TRIFLOW_TEST_SCRAPE_INTERVAL"), "2s")
 	guide, ports := readStackGuide(t), freePorts(t, 2)
 	prometheus, alertmanager := "127.0.0.1:"+ports[0], "127.0.0.1:"+ports[1]
@@ -45,10 +44,12 @@ func TestIntegrationKubePrometheusStack(t *testing.T) {
 	startStackPrometheus(t, guide, prometheus, alertmanager, interval, &faultStart)
 	cluster := kubetest.New(t, root)
 	collector := startStackCollector(t, guide, cluster, "PROMETHEUS_ADDRESS="+prometheus, "SCRAPE_INTERVAL="+interval, "TRIFLOW_ENDPOINT="+s.otlp)
-	baseline := url.QueryEscape(fmt.Sprintf(`count_over_time(http_requests_total{job="cart"}[1h]) >= %d`, baselineScrapes))
 	period, err := time.ParseDuration(interval)
 	require.NoError(t, err)
-	collector.await(2*time.Minute+2*baselineScrapes*period, "a baseline", func() bool { return strings.Contains(get("/prometheus/api/v1/query?query="+baseline), "cart") })
+
+	baselineTime := max(baselinePeriod, 20*period)
+	baseline := url.QueryEscape(fmt.Sprintf(`count_over_time(http_requests_total{job="cart"}[1h]) >= %d`, baselineTime/period))
+	collector.await(2*time.Minute+2*baselineTime, "a baseline", func() bool { return strings.Contains(get("/prometheus/api/v1/query?query="+baseline), "cart") })
 
 	faultStart.Store(new(time.Now()))
 	require.NoError(t, cluster.Apply(t.Context(), "shop", fmt.Sprintf(`{apiVersion: v1, kind: Event, metadata: {name: probe},
