@@ -75,6 +75,8 @@ func TestIntegrationClickHouseStoreConformance(t *testing.T) {
 
 // newHarness uses ClickHouse within this test.
 func TestIntegrationServiceOnClickHouse(t *testing.T) {
+	clickhousetest.New(t) // skips before a cluster has opened its first store
+
 	for name, test := range map[string]func(*testing.T){
 		"filters":        TestFiltersApplyToLiveAndStoredTraces,
 		"copies":         TestMostCompleteCopyReplacesStoredSpan,
