@@ -270,6 +270,7 @@ func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*
 	}
 
 	slices.SortFunc(read, func(a, b result) int { return labels.Compare(a.labels, b.labels) })
+
 	for _, r := range read {
 		found = append(found, r.series)
 	}

@@ -73,6 +73,7 @@ func (m *Monitor) pack(st *stream) {
 // evict is like pack for a stream that has no new points. It moves the detectors out of memory.
 func (m *Monitor) evict(st *stream) {
 	m.unpack(st)
+
 	for i := range st.series {
 		m.finish(st.group, &st.series[i].series)
 	}

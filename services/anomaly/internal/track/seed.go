@@ -27,6 +27,7 @@ func (t *Track) Seed(first detect.Point, peers []*Track) {
 	}
 
 	closest.untrim()
+
 	t.state.First = first.At
 	t.detector = t.cfg.newDetector()
 	t.detector.Seed(closest.detector)

@@ -149,6 +149,7 @@ func TestUnreadableBaselineIsLearnedAgain(t *testing.T) {
 	storage := newMemoryStorage()
 	cfg := gaugeConfig(storage)
 	track := New(cfg)
+
 	for n := 1; n <= 100; n++ {
 		track.Add(dailyPoint(n))
 	}
