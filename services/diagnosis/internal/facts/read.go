@@ -48,7 +48,6 @@ func (in *reading) readExtent(ctx context.Context) (stored summary.Ranges, err e
 		}
 
 		switch last := len(stored) - 1; {
-		case u.GetSource() == evidencev1.Source_SOURCE_STORED_TRACES: // these depend on the sampling policy
 		case last >= 0 && r.Start < stored[last].End+minOutage.Milliseconds():
 			stored[last].End = max(stored[last].End, r.End)
 		default:
@@ -289,8 +288,8 @@ func (in *reading) readMetrics(ctx context.Context) error {
 	}
 
 	out, err := in.Series.ReadSeries(ctx, &evidencev1.ReadSeriesRequest{
-		Source: evidencev1.Source_SOURCE_METRICS, Range: &evidencev1.Range{Start: in.whole().Start, End: in.Period.End},
-		Services: in.preferredSenders(), StateMetrics: in.Meanings.StateMetrics(names), OmitTelemetryRates: true,
+		Range:    &evidencev1.Range{Start: in.whole().Start, End: in.Period.End},
+		Services: in.preferredSenders(), StateMetrics: in.Meanings.StateMetrics(names),
 		HealthMetrics: in.rankedMetrics(listed.GetMetrics()), QuantilesAfter: in.Period.End, OmitConstant: true,
 	})
 
@@ -299,6 +298,8 @@ func (in *reading) readMetrics(ctx context.Context) error {
 			in.Metrics = append(in.Metrics, toMetric(s, in.meaningOf(s)))
 		}
 	}
+
+	in.warnOfDroppedSpans()
 
 	if len(out.GetWarnings()) > 0 {
 		in.warn("There are too many metric series to compare all of them. Select a service to compare its metrics first.")
@@ -326,7 +327,7 @@ func (in *reading) rankedMetrics(all []*evidencev1.Metric) (names []string) {
 	for _, m := range all {
 		meaning := in.Meanings.Resolve(semantics.Series{Name: m.GetName(), Unit: m.GetUnit(), Distribution: m.GetDistribution()})
 
-		isDetail := meaning.Class == semantics.Ignored && !diff.IsStartTime(m.GetName())
+		isDetail := meaning.Class == semantics.Ignored && !diff.IsStartTime(m.GetName()) && !countsExportedSpans(m.GetName())
 
 		if (meaning.Scope == "" || meaning.Exporter != "") && (!hasSpans || !isDetail) {
 			names = append(names, m.GetName())
