@@ -40,7 +40,7 @@ type Scope struct {
 	// Environment excludes the entities of other environments.
 	Environment string
 	// IncludesBackends adds the traced services that the selected ones may use, if none of these has spans or a known user.
-	// That describes a proxy with only logs.
+	// That describes a proxy with only logs or metrics. If none of its dependencies is known, it may use any entity.
 	IncludesBackends bool
 }
 
@@ -191,7 +191,9 @@ func (c *comparison) includeBackends(roots map[*identity.Entity]bool) {
 
 	for _, e := range c.table.Entities() {
 		for root := range roots {
-			if e.IsTraced && mayEqual(e.Namespace, root.Namespace) && mayEqual(e.Environment, root.Environment) {
+			mayBeBackend := e.IsTraced || len(root.Dependencies) == 0
+
+			if mayBeBackend && mayEqual(e.Namespace, root.Namespace) && mayEqual(e.Environment, root.Environment) {
 				c.includeWithDependencies(e)
 			}
 		}
