@@ -130,7 +130,7 @@ var serviceImports = map[string]map[string][]string{
 }
 
 // algorithmDirs lists the directories of pkg that contain only algorithm packages.
-var algorithmDirs = []string{"pkg/trace", "pkg/summary", "pkg/identity", "pkg/diff", "pkg/detect", "pkg/alert", "pkg/incident", "pkg/notification", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/rules", "pkg/instrumentation", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
+var algorithmDirs = []string{"pkg/trace", "pkg/summary", "pkg/identity", "pkg/diff", "pkg/detect", "pkg/alert", "pkg/cause", "pkg/incident", "pkg/notification", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/rules", "pkg/instrumentation", "pkg/eventtime", "internal/fairshare", "internal/seqmap", "pkg/spanseries"}
 
 // ioPackages lists the import path prefixes that algorithm packages must not use.
 var ioPackages = []string{

@@ -9,8 +9,8 @@ import (
 	"gonum.org/v1/gonum/graph/path"
 	"gonum.org/v1/gonum/graph/simple"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // The strengths of the edges of the causal graph. They are guesses.

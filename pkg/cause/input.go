@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/stats/granger"
 )
 

@@ -4,7 +4,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
@@ -89,41 +88,6 @@ func (at location) listensOn(port uint16) bool {
 
 	p := spanclass.Peer{System: []byte(at.system), Port: port}
 	return at.port == 0 && string(p.AppendName(nil)) == at.system
-}
-
-// Mention is how precisely a text names a dependency.
-type Mention int
-
-// The mentions, from the least precise.
-const (
-	NotMentioned Mention = iota
-	// BySystem includes the port on which the dependency listens.
-	BySystem
-	ByHost
-	ByHostAndSystem
-)
-
-// MentionIn returns how a text, such as a connection error, names the dependency with an ID.
-func MentionIn(id, text string) (mention Mention) {
-	at := new(Index).locate(ParseService(id))
-	isSeparator := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(".-_", r)
-	}
-
-	for _, word := range strings.FieldsFunc(strings.ToLower(text), isSeparator) {
-		word = strings.TrimRight(word, ".")
-		port, err := strconv.ParseUint(word, 10, 16)
-		isPort := err == nil && port > 0 && strings.Contains(text, ":"+word) && at.listensOn(uint16(port))
-
-		switch {
-		case word == "":
-		case word == at.host:
-			mention |= ByHost
-		case isPort, canonicalSystem(word) == at.system:
-			mention |= BySystem
-		}
-	}
-	return mention
 }
 
 // SameSystem reports whether two names, such as "postgres" and "postgresql", stand for the same database protocol.

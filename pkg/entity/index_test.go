@@ -141,19 +141,6 @@ func TestDatabasesAtOneAddressAreOneEntity(t *testing.T) {
 	assert.Equal(t, "mysql@sql", x.ResolveID("sql:3306", External).Service.ID())
 }
 
-func TestMentionIn(t *testing.T) {
-	for text, want := range map[string]Mention{
-		"dial tcp: lookup cache: no such host":        ByHost,
-		"connect ECONNREFUSED 10.0.0.7:6379":          BySystem,
-		"dial tcp cache:6379: connection refused":     ByHostAndSystem,
-		"Redis connection lost":                       BySystem,
-		"connect ECONNREFUSED 10.0.0.7:5432":          NotMentioned,
-		"cannot reach cache-warmer after 6379 tries.": NotMentioned,
-	} {
-		require.Equal(t, want, MentionIn("redis@cache", text), text)
-	}
-}
-
 func TestLoopbackNamesAreOneDatabase(t *testing.T) {
 	byName := Resource{Service: Service{Name: "postgresql@localhost:6432"}, Dependency: Database}
 	byAddress := Resource{Service: Service{Name: "postgresql@127.0.0.1:6432"}, Dependency: Database}

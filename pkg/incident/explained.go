@@ -8,9 +8,9 @@ import (
 
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // minWidespreadOwners is the number of services from which slowdowns that begin together are one fault. Two may be a coincidence.

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // diagnosed is a harm with the fields of its cause, which defaults to its owner.

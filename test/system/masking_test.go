@@ -24,8 +24,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/triflow/triflow/internal/testing/kubetest"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/remediation/audit"
 	"github.com/triflow/triflow/pkg/storage/format"
 	backupv1 "github.com/triflow/triflow/proto/gen/triflow/backup/v1"

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // support is the evidence that connects a changed field with a fault. A greater value is stronger.

@@ -8,11 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/kube/objectdiff"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // effect is the usual way in which a changed field harms requests. It orders suspects, and never clears one.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 func TestOnlyAMinorSlowdownHasALaterStep(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // relation is the way in which a workload can have a part in the fault of the cause.

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // The symptoms of the evidence that this package adds.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 )
 
 const (

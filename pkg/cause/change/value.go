@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // trial returns one of a mix of failures and delays. In a third of them, only every fifth unharmed request is stored.

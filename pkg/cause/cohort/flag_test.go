@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const taxFlag = evidence.FlagPrefix + "tax"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 

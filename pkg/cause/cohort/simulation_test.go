@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause/cohort"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 )
 
 // Source is the attribute value that most of the added requests of an entry have.

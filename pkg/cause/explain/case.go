@@ -12,9 +12,9 @@ import (
 
 	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // Case collects the facts of one incident. It is not safe for concurrent use.

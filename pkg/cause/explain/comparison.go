@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/redact"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // IsOf returns a function that selects the spans of the own work of an entity, and of the calls to it.

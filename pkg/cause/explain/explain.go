@@ -11,11 +11,11 @@ import (
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/change"
 	"github.com/triflow/triflow/pkg/cause/cohort"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/incident"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // Incident is a group of alerts at one time.

@@ -9,13 +9,13 @@ import (
 
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/incident"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/summary"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/cohort"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const (

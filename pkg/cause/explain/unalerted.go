@@ -5,9 +5,9 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/change"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // minUnalertedPoints is the evidence from which a period without an alert has a cause.

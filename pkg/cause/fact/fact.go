@@ -4,8 +4,8 @@ package fact
 import (
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/diff"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // Source is the part of Triflow that has counted a fact.

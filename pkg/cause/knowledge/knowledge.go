@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/internal/wordmatch"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // Kind names a fault type. Users can add types to the built-in ones.

@@ -2,7 +2,7 @@ package series
 
 import (
 	"cmp"
-	"net"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -160,8 +160,8 @@ func (n *Namer) target(t kube.Target) string {
 	names := append([]string{t.Name}, t.Services...)
 
 	for _, address := range t.Addresses {
-		if host, _, err := net.SplitHostPort(address); err == nil {
-			names = append(names, host)
+		if u := (url.URL{Host: address}); u.Port() != "" {
+			names = append(names, u.Hostname())
 		}
 	}
 
@@ -287,7 +287,11 @@ func (n *Namer) peerOf(s *Series) string {
 	}
 
 	if port := s.Attribute(semconv.ServerPort.Keys()...); port != "" && port != "0" {
-		address = net.JoinHostPort(address, port)
+		if strings.Contains(address, ":") { // IPv6
+			address = "[" + address + "]"
+		}
+
+		address += ":" + port
 	}
 
 	return n.endpoint(&scope, s.Attribute(semconv.DBSystem.Keys()...), address)

@@ -1,8 +1,6 @@
 package spanclass
 
 import (
-	"strings"
-
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -63,19 +61,6 @@ func EntryName(route, graphQL string) string {
 	}
 
 	return route + " [" + graphQL + "]"
-}
-
-// EntryRoute returns the route in a result of EntryName.
-func EntryRoute(name string) string {
-	if !strings.HasSuffix(name, "]") {
-		return name
-	}
-
-	if end := strings.LastIndex(name, " ["); end >= 0 {
-		return name[:end]
-	}
-
-	return name
 }
 
 // recordExecution updates the execution of the request of span i. The parent must have been visited. An operation

@@ -58,12 +58,6 @@ func IsRouteOf(unrouted, name string) bool {
 	return ok && hasRoute(name, method)
 }
 
-// MayBeNamed reports whether a request of an entry could have had a name if it had ended. The route behind a proxy and
-// the GraphQL operation are in spans that end with it.
-func MayBeNamed(entry, name string) bool {
-	return name == entry || EntryRoute(name) == entry || IsRouteOf(entry, name)
-}
-
 // proxyMethod reports whether a span name says nothing about the route. It also returns the HTTP method, if
 // the name has one.
 func proxyMethod(name string) (method string, ok bool) {

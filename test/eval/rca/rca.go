@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/test/eval/rca/client"
 	"github.com/triflow/triflow/test/eval/rca/dataset"
 	"github.com/triflow/triflow/test/eval/rca/grade"

@@ -18,10 +18,10 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/otlpfile"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/translator/convert"
 )
 

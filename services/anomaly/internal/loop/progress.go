@@ -8,7 +8,6 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/summary"
-	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
@@ -57,12 +56,10 @@ func (s *Server) readProgress(hasInputEnded bool) map[string]progress {
 		p := progress{now: s.deps.Now().UnixMilli(), backlog: backlog, updates: bySource, revision: revision, isFinal: hasInputEnded}
 		p.watermark = marks.Tenants[name] / int64(time.Millisecond) / stepMillis * stepMillis
 
-		for source, log := range bySource {
+		for _, log := range bySource {
 			for _, e := range log {
-				if source != evidencev1.Source_SOURCE_STORED_TRACES {
-					p.stored = append(p.stored, summary.Range{Start: e.Start / stepMillis * stepMillis, End: alignUp(e.End)})
-					p.written = max(p.written, revisionTime(e.Revision))
-				}
+				p.stored = append(p.stored, summary.Range{Start: e.Start / stepMillis * stepMillis, End: alignUp(e.End)})
+				p.written = max(p.written, revisionTime(e.Revision))
 			}
 		}
 

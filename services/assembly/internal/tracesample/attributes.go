@@ -7,9 +7,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/trace/tree"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"

@@ -43,7 +43,7 @@ func TestBundleOfEarlierFormatHasItsIncident(t *testing.T) {
 }
 
 func TestBundleOfFormat8HasItsIncident(t *testing.T) {
-	b := readBundle(t, "../../../../pkg/rca/evidence/testdata/format8.bundle")
+	b := readBundle(t, "../../../../pkg/cause/evidence/testdata/format8.bundle")
 
 	records, err := b.Diagnose(knowledge.Default())
 	require.NoError(t, err)

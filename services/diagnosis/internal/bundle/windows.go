@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/detect/series"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/summary"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/services/diagnosis/internal/scene"
 )
 

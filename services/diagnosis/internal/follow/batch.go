@@ -14,10 +14,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/alert"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/incident"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"

@@ -8,8 +8,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/internal/instrument"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 

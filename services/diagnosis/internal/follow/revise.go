@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/alert"
-	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"

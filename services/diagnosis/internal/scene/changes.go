@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 

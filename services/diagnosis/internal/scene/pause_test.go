@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 )
 
 func TestGapInAllDataDoesNotHideAnEarlierStart(t *testing.T) {

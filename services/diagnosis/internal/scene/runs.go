@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // timeline is the telemetry of one key. Its ranges begin and end at the ends of windows with data.

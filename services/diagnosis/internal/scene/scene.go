@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 

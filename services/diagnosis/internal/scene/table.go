@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/summary"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )

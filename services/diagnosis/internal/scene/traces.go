@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/security/redact"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause"
+	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/notification/dispatch"
-	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rules"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"

@@ -6,7 +6,7 @@
 
 // Package triflow.evidence.v1 defines the internal services from which diagnosis reads telemetry.
 // The gateway does not expose them. Methods are scoped to the caller's tenant unless noted. Fields
-// without a comment are documented in the Go package pkg/rca/evidence.
+// without a comment are documented in the Go package pkg/cause/evidence.
 
 package evidencev1
 
@@ -34,8 +34,6 @@ const (
 	Source_SOURCE_SPANS       Source = 1
 	Source_SOURCE_METRICS     Source = 2
 	Source_SOURCE_LOGS        Source = 3
-	// No longer reported.
-	Source_SOURCE_STORED_TRACES Source = 4
 )
 
 // Enum value maps for Source.
@@ -45,14 +43,12 @@ var (
 		1: "SOURCE_SPANS",
 		2: "SOURCE_METRICS",
 		3: "SOURCE_LOGS",
-		4: "SOURCE_STORED_TRACES",
 	}
 	Source_value = map[string]int32{
-		"SOURCE_UNSPECIFIED":   0,
-		"SOURCE_SPANS":         1,
-		"SOURCE_METRICS":       2,
-		"SOURCE_LOGS":          3,
-		"SOURCE_STORED_TRACES": 4,
+		"SOURCE_UNSPECIFIED": 0,
+		"SOURCE_SPANS":       1,
+		"SOURCE_METRICS":     2,
+		"SOURCE_LOGS":        3,
 	}
 )
 
@@ -139,9 +135,7 @@ func (x *Range) GetEnd() int64 {
 // ReadSeriesRequest selects OTLP metrics.
 type ReadSeriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ignored.
-	Source Source `protobuf:"varint,1,opt,name=source,proto3,enum=triflow.evidence.v1.Source" json:"source,omitempty"`
-	Range  *Range `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
+	Range *Range                 `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
 	// IDs of the entities whose series are preferred if a limit is reached, most important first.
 	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
 	// Names of the OTLP metrics that bad states depend on, in order of priority. The caller has the table
@@ -149,8 +143,6 @@ type ReadSeriesRequest struct {
 	StateMetrics []string `protobuf:"bytes,7,rep,name=state_metrics,json=stateMetrics,proto3" json:"state_metrics,omitempty"`
 	// If set, the names of the only OTLP metrics to return, besides the state metrics.
 	HealthMetrics []string `protobuf:"bytes,11,rep,name=health_metrics,json=healthMetrics,proto3" json:"health_metrics,omitempty"`
-	// Ignored.
-	OmitTelemetryRates bool `protobuf:"varint,14,opt,name=omit_telemetry_rates,json=omitTelemetryRates,proto3" json:"omit_telemetry_rates,omitempty"`
 	// A time in Unix milliseconds. Until then, histograms without a sum may have no points.
 	QuantilesAfter int64 `protobuf:"varint,15,opt,name=quantiles_after,json=quantilesAfter,proto3" json:"quantiles_after,omitempty"`
 	// Whether to omit the gauges that have one value throughout, and the sums that do not increase.
@@ -189,13 +181,6 @@ func (*ReadSeriesRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *ReadSeriesRequest) GetSource() Source {
-	if x != nil {
-		return x.Source
-	}
-	return Source_SOURCE_UNSPECIFIED
-}
-
 func (x *ReadSeriesRequest) GetRange() *Range {
 	if x != nil {
 		return x.Range
@@ -222,13 +207,6 @@ func (x *ReadSeriesRequest) GetHealthMetrics() []string {
 		return x.HealthMetrics
 	}
 	return nil
-}
-
-func (x *ReadSeriesRequest) GetOmitTelemetryRates() bool {
-	if x != nil {
-		return x.OmitTelemetryRates
-	}
-	return false
 }
 
 func (x *ReadSeriesRequest) GetQuantilesAfter() int64 {
@@ -2383,16 +2361,14 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\x1a\x1etriflow/api/v1/stability.proto\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\x86\x03\n" +
-	"\x11ReadSeriesRequest\x123\n" +
-	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\x9f\x02\n" +
+	"\x11ReadSeriesRequest\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x1a\n" +
 	"\bservices\x18\x04 \x03(\tR\bservices\x12#\n" +
 	"\rstate_metrics\x18\a \x03(\tR\fstateMetrics\x12%\n" +
-	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x120\n" +
-	"\x14omit_telemetry_rates\x18\x0e \x01(\bR\x12omitTelemetryRates\x12'\n" +
+	"\x0ehealth_metrics\x18\v \x03(\tR\rhealthMetrics\x12'\n" +
 	"\x0fquantiles_after\x18\x0f \x01(\x03R\x0equantilesAfter\x12#\n" +
-	"\romit_constant\x18\x10 \x01(\bR\fomitConstantJ\x04\b\x03\x10\x04J\x04\b\x05\x10\x06J\x04\b\x06\x10\aJ\x04\b\b\x10\vJ\x04\b\f\x10\rJ\x04\b\r\x10\x0e\"k\n" +
+	"\romit_constant\x18\x10 \x01(\bR\fomitConstantJ\x04\b\x01\x10\x02J\x04\b\x03\x10\x04J\x04\b\x05\x10\x06J\x04\b\x06\x10\aJ\x04\b\b\x10\vJ\x04\b\f\x10\x0f\"k\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarningsJ\x04\b\x03\x10\x04\"\x80\x02\n" +
@@ -2555,13 +2531,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x04live\x18\x03 \x01(\bR\x04live\x12\x14\n" +
 	"\x05delay\x18\x04 \x01(\x03R\x05delay\x12+\n" +
 	"\x11backfill_sequence\x18\x05 \x01(\x04R\x10backfillSequence\x12#\n" +
-	"\rends_backfill\x18\x06 \x01(\bR\fendsBackfill*q\n" +
+	"\rends_backfill\x18\x06 \x01(\bR\fendsBackfill*]\n" +
 	"\x06Source\x12\x16\n" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSOURCE_SPANS\x10\x01\x12\x12\n" +
 	"\x0eSOURCE_METRICS\x10\x02\x12\x0f\n" +
-	"\vSOURCE_LOGS\x10\x03\x12\x18\n" +
-	"\x14SOURCE_STORED_TRACES\x10\x042\xae\x04\n" +
+	"\vSOURCE_LOGS\x10\x03\"\x04\b\x04\x10\x042\xae\x04\n" +
 	"\x15SeriesEvidenceService\x12c\n" +
 	"\n" +
 	"ReadSeries\x12&.triflow.evidence.v1.ReadSeriesRequest\x1a'.triflow.evidence.v1.ReadSeriesResponse\"\x04ب\x19\x02\x12f\n" +
@@ -2631,54 +2606,53 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*ReadAlertsResponse_Update)(nil),    // 34: triflow.evidence.v1.ReadAlertsResponse.Update
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
-	0,  // 0: triflow.evidence.v1.ReadSeriesRequest.source:type_name -> triflow.evidence.v1.Source
-	1,  // 1: triflow.evidence.v1.ReadSeriesRequest.range:type_name -> triflow.evidence.v1.Range
-	5,  // 2: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
-	4,  // 3: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
-	31, // 4: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
-	1,  // 5: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
-	1,  // 6: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
-	10, // 7: triflow.evidence.v1.ReadSummaryTotalsResponse.windows:type_name -> triflow.evidence.v1.SummaryTotals
-	13, // 8: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
-	16, // 9: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
-	0,  // 10: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
-	1,  // 11: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
-	1,  // 12: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
-	19, // 13: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
-	20, // 14: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
-	21, // 15: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
-	1,  // 16: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	25, // 17: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	24, // 18: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	24, // 19: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	28, // 20: triflow.evidence.v1.ListLoopsResponse.loops:type_name -> triflow.evidence.v1.LoopPosition
-	32, // 21: triflow.evidence.v1.ReadAlertsRequest.knowledge:type_name -> triflow.evidence.v1.ReadAlertsRequest.File
-	33, // 22: triflow.evidence.v1.ReadAlertsRequest.links:type_name -> triflow.evidence.v1.ReadAlertsRequest.Link
-	34, // 23: triflow.evidence.v1.ReadAlertsResponse.updates:type_name -> triflow.evidence.v1.ReadAlertsResponse.Update
-	28, // 24: triflow.evidence.v1.ReadAlertsResponse.position:type_name -> triflow.evidence.v1.LoopPosition
-	2,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	6,  // 26: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
-	8,  // 27: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
-	11, // 28: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	14, // 29: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	26, // 30: triflow.evidence.v1.AlertEvidenceService.ListLoops:input_type -> triflow.evidence.v1.ListLoopsRequest
-	29, // 31: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:input_type -> triflow.evidence.v1.ReadAlertsRequest
-	17, // 32: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	22, // 33: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	3,  // 34: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	7,  // 35: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
-	9,  // 36: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
-	12, // 37: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	15, // 38: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	27, // 39: triflow.evidence.v1.AlertEvidenceService.ListLoops:output_type -> triflow.evidence.v1.ListLoopsResponse
-	30, // 40: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:output_type -> triflow.evidence.v1.ReadAlertsResponse
-	18, // 41: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	23, // 42: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	34, // [34:43] is the sub-list for method output_type
-	25, // [25:34] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	1,  // 0: triflow.evidence.v1.ReadSeriesRequest.range:type_name -> triflow.evidence.v1.Range
+	5,  // 1: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
+	4,  // 2: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
+	31, // 3: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	1,  // 4: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
+	1,  // 5: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
+	10, // 6: triflow.evidence.v1.ReadSummaryTotalsResponse.windows:type_name -> triflow.evidence.v1.SummaryTotals
+	13, // 7: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
+	16, // 8: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
+	0,  // 9: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
+	1,  // 10: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
+	1,  // 11: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
+	19, // 12: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
+	20, // 13: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
+	21, // 14: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
+	1,  // 15: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	25, // 16: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	24, // 17: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	24, // 18: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	28, // 19: triflow.evidence.v1.ListLoopsResponse.loops:type_name -> triflow.evidence.v1.LoopPosition
+	32, // 20: triflow.evidence.v1.ReadAlertsRequest.knowledge:type_name -> triflow.evidence.v1.ReadAlertsRequest.File
+	33, // 21: triflow.evidence.v1.ReadAlertsRequest.links:type_name -> triflow.evidence.v1.ReadAlertsRequest.Link
+	34, // 22: triflow.evidence.v1.ReadAlertsResponse.updates:type_name -> triflow.evidence.v1.ReadAlertsResponse.Update
+	28, // 23: triflow.evidence.v1.ReadAlertsResponse.position:type_name -> triflow.evidence.v1.LoopPosition
+	2,  // 24: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	6,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
+	8,  // 26: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
+	11, // 27: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	14, // 28: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	26, // 29: triflow.evidence.v1.AlertEvidenceService.ListLoops:input_type -> triflow.evidence.v1.ListLoopsRequest
+	29, // 30: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:input_type -> triflow.evidence.v1.ReadAlertsRequest
+	17, // 31: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	22, // 32: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	3,  // 33: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	7,  // 34: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
+	9,  // 35: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
+	12, // 36: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	15, // 37: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	27, // 38: triflow.evidence.v1.AlertEvidenceService.ListLoops:output_type -> triflow.evidence.v1.ListLoopsResponse
+	30, // 39: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:output_type -> triflow.evidence.v1.ReadAlertsResponse
+	18, // 40: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	23, // 41: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	33, // [33:42] is the sub-list for method output_type
+	24, // [24:33] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }

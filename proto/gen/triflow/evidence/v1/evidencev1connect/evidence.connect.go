@@ -4,7 +4,7 @@
 
 // Package triflow.evidence.v1 defines the internal services from which diagnosis reads telemetry.
 // The gateway does not expose them. Methods are scoped to the caller's tenant unless noted. Fields
-// without a comment are documented in the Go package pkg/rca/evidence.
+// without a comment are documented in the Go package pkg/cause/evidence.
 package evidencev1connect
 
 import (
