@@ -213,6 +213,10 @@ func (s *Service) addIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 		return err
 	}
 
+	if in.GetDeleteSummaries() {
+		return s.loops.NoteDeleted(tenant.FromContext(ctx))
+	}
+
 	s.loops.NoteStored(tenant.FromContext(ctx), in)
 
 	return nil

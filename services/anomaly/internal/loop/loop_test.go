@@ -271,3 +271,18 @@ func TestSenderWhoseClockIsAnHourBehindHasOneLiveAlert(t *testing.T) {
 	assert.InDelta(t, failedRequests, failures[0].Total.Harmed, 0.01)
 	assert.True(t, c.updates[0].isLive)
 }
+
+func TestDeletionRemovesTheQuotesOfAFiringAlert(t *testing.T) {
+	c := newSystem(t)
+
+	c.run(faultEnd+10*time.Second, c.sendFault)
+	require.NotEmpty(t, c.requireFault().Parts)
+
+	require.NoError(t, c.NoteDeleted(c.name))
+	c.start()
+	c.run(9*time.Minute, c.sendFault)
+
+	resolved := c.requireFault()
+	assert.False(t, resolved.IsFiring())
+	assert.Empty(t, resolved.Parts)
+}

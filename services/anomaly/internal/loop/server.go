@@ -86,6 +86,9 @@ func (s *Server) NoteStored(tenant string, in *anomalyv1.AddIncrementsRequest) {
 	}
 }
 
+// NoteDeleted must follow the deletion of the summaries of a tenant. It waits for the loop of that tenant.
+func (s *Server) NoteDeleted(tenant string) error { return s.loopOf(tenant).redact() }
+
 // ListLoops implements AlertEvidenceService.
 func (s *Server) ListLoops(_ context.Context, in *evidencev1.ListLoopsRequest) (*evidencev1.ListLoopsResponse, error) {
 	out := &evidencev1.ListLoopsResponse{}

@@ -313,8 +313,7 @@ func RedactGroup(stored *diagnosisv1.IncidentRecord_Group) {
 	g, _ := incident.DecodeGroup(stored.GetAlerts())
 
 	for _, a := range g {
-		a.Parts = nil
-		a.Statement = ""
+		a.Redact()
 
 		if a.Detail != "" {
 			a.Detail = summary.Overflow
