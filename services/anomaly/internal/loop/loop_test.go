@@ -276,7 +276,7 @@ func TestDeletionRemovesTheQuotesOfAFiringAlert(t *testing.T) {
 	c := newSystem(t)
 
 	c.run(faultEnd+10*time.Second, c.sendFault)
-	require.NotEmpty(t, c.requireFault().Parts)
+	require.NotEmpty(t, c.onlyAlert().Parts)
 
 	require.NoError(t, c.NoteDeleted(c.name))
 	c.start()
