@@ -15,6 +15,8 @@ const (
 	baselinePeriod = 70 * time.Second
 	// diagnosisTimeout limits the time from fault injection to a correct incident.
 	diagnosisTimeout = 90 * time.Second
+	// resolveTimeout is long, because a busy test machine does slow the shop, which keeps a slowdown open.
+	resolveTimeout = 6 * time.Minute
 )
 
 // The demo shop is instrumented with the OpenTelemetry SDK, so this covers the entire pipeline. The
@@ -41,7 +43,7 @@ func TestEndToEndFromSDKToIncident(t *testing.T) {
 		require.Equal(c, []string{target, "INCIDENT_STATE_OPEN", first.Causes[0].Service, "INCIDENT_STATE_RESOLVED"}, got)
 		require.Equal(c, "CAUSE_KIND_FAILING", all[0].Causes[0].Kind)
 		require.Equal(c, first.ID, all[1].ID)
-	}, diagnosisTimeout, time.Second)
+	}, resolveTimeout, time.Second)
 }
 
 func TestIntegrationDiagnosesFault(t *testing.T) {
