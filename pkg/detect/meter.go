@@ -41,6 +41,9 @@ type requestSums struct {
 	Durations      exphist.Histogram[float64]
 }
 
+// failingRoute names the requests of one route of an entity or, without a route, all its requests.
+type failingRoute struct{ Server, Route string }
+
 // decayingCount is a sum that forgets with the time constant spanFailureMemory.
 type decayingCount struct {
 	Count float64
@@ -90,12 +93,27 @@ func (m *metrics) countSpanFailures(w *window) {
 		default:
 		}
 
-		if server != "" && len(m.SpanFailures) < maxMetrics {
-			id := w.names.Service(server, "")
-			m.SpanFailures[id] = decayingCount{Count: m.SpanFailures[id].at(w.End) + s.Count, Time: w.End}
+		if server == "" {
+			continue
+		}
+
+		id := w.names.Service(server, "")
+		m.addSpanFailures(failingRoute{Server: id}, s.Count, w.End)
+
+		// The name of a server span is its method and its route.
+		if s.Measure == summary.Duration && s.Role == summary.Request && s.Name != "" {
+			m.addSpanFailures(failingRoute{Server: id, Route: lastWord(s.Name)}, s.Count, w.End)
 		}
 	}
 }
+
+func (m *metrics) addSpanFailures(at failingRoute, count float64, now int64) {
+	if known, isKnown := m.SpanFailures[at]; isKnown || len(m.SpanFailures) < maxMetrics {
+		m.SpanFailures[at] = decayingCount{Count: known.at(now) + count, Time: now}
+	}
+}
+
+func lastWord(name string) string { return name[strings.LastIndexByte(name, ' ')+1:] }
 
 func (m *metrics) addRequests(w *window, p *series.Point, e *measured) {
 	// Prometheus exposes the count and the sum of a histogram as two counters.
@@ -223,31 +241,60 @@ func (m *metrics) closeMeters(w *window) {
 
 	for _, own := range due {
 		server := cmp.Or(own.Key.Peer.ID, own.Key.Service)
-		own.close(w, server, m.SpanFailures[server].at(w.End))
+		own.close(w, server, own.routesWithFailedSpans(server, m.SpanFailures, w.End))
 	}
 }
 
+// routesWithFailedSpans returns the routes whose pending failures spans have also shown. It compares the totals of the server
+// unless the metric and the spans have the same name for some failing route.
+func (m *meter) routesWithFailedSpans(server string, spanFailures map[failingRoute]decayingCount, now int64) map[string]bool {
+	failed := map[string]float64{}
+
+	var total float64
+
+	for _, s := range m.Pending {
+		if s.IsFailed {
+			failed[s.Route] += s.Count
+			total += s.Count
+		}
+	}
+
+	isShown := func(route string, count float64) bool {
+		return 2*spanFailures[failingRoute{server, lastWord(route)}].at(now) >= count
+	}
+
+	shown := map[string]bool{}
+
+	for route, count := range failed {
+		if route != "" && isShown(route, count) {
+			shown[route] = true
+		}
+	}
+
+	hasCommonName := len(shown) > 0
+
+	for route := range failed {
+		if route == "" || !hasCommonName {
+			shown[route] = isShown("", total)
+		}
+	}
+
+	return shown
+}
+
 // close counts the pending requests. If spans show the requests to their server, it counts only the failures that spans lack.
-func (m *meter) close(w *window, server string, spanFailures float64) {
-	var failed float64
+func (m *meter) close(w *window, server string, hasFailedSpans map[string]bool) {
+	isCovered := w.names.IsCovered(server)
 
 	m.Requests = 0
 
 	for _, s := range m.Pending {
 		m.Requests += s.Count
 
-		if s.IsFailed {
-			failed += s.Count
-		}
-	}
-
-	isCovered := w.names.IsCovered(server)
-
-	for _, s := range m.Pending {
 		key := m.Key
 		key.Name = s.Route
 
-		if s.Count <= 0 || s.IsFailed && isCovered && 2*spanFailures >= failed {
+		if s.Count <= 0 || s.IsFailed && isCovered && hasFailedSpans[s.Route] {
 			continue
 		}
 

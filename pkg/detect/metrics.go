@@ -32,8 +32,8 @@ type metrics struct {
 	Meters   map[Operation]*meter
 	Gauges   map[Subject]*gauge
 	Entities map[string]*measured
-	// SpanFailures counts the recent failed requests to each entity according to spans.
-	SpanFailures map[string]decayingCount
+	// SpanFailures counts the recent failed requests to each entity and route according to spans.
+	SpanFailures map[failingRoute]decayingCount
 	// Lags has the latest lag of each topic. Each is one of Entities.
 	Lags map[string]lag
 
@@ -240,7 +240,7 @@ func (e *measured) testSilence(w *window, id string, states *state.Tracker) {
 func (m *metrics) age(now int64, factor float64) {
 	maps.DeleteFunc(m.Meters, func(_ Operation, meter *meter) bool { return elapsed(meter.Period.Closed, now) > metricRetention })
 	maps.DeleteFunc(m.Gauges, func(_ Subject, g *gauge) bool { return elapsed(g.Period.Closed, now) > metricRetention })
-	maps.DeleteFunc(m.SpanFailures, func(_ string, c decayingCount) bool { return c.at(now) < forgottenCount })
+	maps.DeleteFunc(m.SpanFailures, func(_ failingRoute, c decayingCount) bool { return c.at(now) < forgottenCount })
 	maps.DeleteFunc(m.Lags, func(_ string, l lag) bool { return elapsed(l.Window, now) > lagLifetime })
 	clear(m.subjects)
 
