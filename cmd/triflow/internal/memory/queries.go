@@ -86,6 +86,7 @@ func queryMethods() []string {
 		diagnosisv1.DiagnosisService_ListIdentities_FullMethodName,
 		diagnosisv1.EvidenceService_ExportEvidence_FullMethodName,
 
+		evidencev1.SeriesEvidenceService_ListSenders_FullMethodName,
 		evidencev1.SeriesEvidenceService_ReadSeries_FullMethodName,
 		evidencev1.SeriesEvidenceService_ReadSummary_FullMethodName,
 		evidencev1.TraceEvidenceService_SampleTraces_FullMethodName,

@@ -4,10 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"time"
 
-	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
@@ -135,23 +132,19 @@ func (r *reader) scan(ctx context.Context, ranges summary.Ranges, accept func(so
 
 // readSenders returns the windows of a range in which any resource has sent a signal, by their end.
 func (r *reader) readSenders(ctx context.Context, period summary.Range) (map[int64]*detect.Window, error) {
-	all, err := r.store.ReadIncrements(ctx, metricstore.IncrementQuery{
-		Matchers: [][]*labels.Matcher{{labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, entity.ItemsSeries)}},
-		Start:    time.UnixMilli(period.Start), End: time.UnixMilli(period.End), Step: eventtime.Step,
-	})
+	all, err := r.store.ReadSenders(ctx, period, eventtime.Step)
 	if err != nil {
 		return nil, fmt.Errorf("read senders: %w", err)
 	}
 
 	windows := map[int64]*detect.Window{}
 
-	for _, series := range all {
+	for _, stored := range all {
 		var s identity.Sender
 
-		s.Resource, s.Signal = entity.FromLabels(series.GetLabels())
+		s.Resource, s.Signal = entity.FromLabels(stored.Labels.Map())
 
-		for _, increment := range series.GetIncrements() {
-			end := increment.GetTime()
+		for _, end := range stored.Windows {
 			if windows[end] == nil {
 				windows[end] = &detect.Window{End: end}
 			}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
@@ -15,7 +14,6 @@ import (
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/summary"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
@@ -24,8 +22,6 @@ const (
 	maxBaselineAge = 2 * time.Hour
 	// minOutage is the time without any telemetry that is left out of a baseline.
 	minOutage = 6 * time.Minute
-	// maxSenderWindows limits the windows that are read for each sender. A longer time has longer windows.
-	maxSenderWindows = 720
 )
 
 // readExtent returns the times with telemetry.
@@ -252,19 +248,11 @@ func (in *reading) readSenders(ctx context.Context) (err error) {
 }
 
 func (in *reading) sendersIn(ctx context.Context, r summary.Range) (senders []diff.Sender, err error) {
-	step := eventtime.Step + (r.Duration() / maxSenderWindows).Truncate(eventtime.Step)
+	out, err := in.Series.ListSenders(ctx, &evidencev1.ListSendersRequest{Range: &evidencev1.Range{Start: r.Start, End: r.End}})
 
-	out, err := in.Increments.ReadIncrements(ctx, &anomalyv1.ReadIncrementsRequest{
-		Selectors: []string{entity.ItemsSeries}, StartTime: timestamp(r.Start), EndTime: timestamp(r.End), Step: durationpb.New(step),
-	})
-
-	for _, series := range out.GetSeries() {
-		var s diff.Sender
-
-		s.Resource, s.Signal = entity.FromLabels(series.GetLabels())
-		for _, increment := range series.GetIncrements() {
-			s.Windows = append(s.Windows, min(increment.GetTime(), r.End))
-		}
+	for _, listed := range out.GetSenders() {
+		s := diff.Sender{Windows: listed.GetWindows()}
+		s.Resource, s.Signal = entity.FromLabels(listed.GetLabels())
 
 		senders = append(senders, s)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/summary"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
@@ -21,7 +20,6 @@ import (
 // history is an hour of steady traffic, in which each service sends spans from some minute on.
 type history struct {
 	evidencev1.SeriesEvidenceServiceClient
-	anomalyv1.SeriesServiceClient
 	Store
 
 	firstMinutes map[string]int64
@@ -36,18 +34,18 @@ func (*history) ReadSummaryTotals(context.Context, *evidencev1.ReadSummaryTotals
 	return &evidencev1.ReadSummaryTotalsResponse{}, nil
 }
 
-func (h *history) ReadIncrements(context.Context, *anomalyv1.ReadIncrementsRequest, ...grpc.CallOption) (*anomalyv1.ReadIncrementsResponse, error) {
-	out := &anomalyv1.ReadIncrementsResponse{}
+func (h *history) ListSenders(context.Context, *evidencev1.ListSendersRequest, ...grpc.CallOption) (*evidencev1.ListSendersResponse, error) {
+	out := &evidencev1.ListSendersResponse{}
 
 	for name, first := range h.firstMinutes {
-		series := &anomalyv1.IncrementSeries{Labels: map[string]string{"service_id": name, entity.SignalLabel: string(entity.Traces)}}
+		s := &evidencev1.ListSendersResponse_Sender{Labels: map[string]string{"service_id": name, entity.SignalLabel: string(entity.Traces)}}
 		life := minutes(first, 60)
 
 		for window := life.Start; window <= life.End; window += eventtime.Step.Milliseconds() {
-			series.Increments = append(series.Increments, &anomalyv1.Increment{Time: window})
+			s.Windows = append(s.Windows, window)
 		}
 
-		out.Series = append(out.Series, series)
+		out.Senders = append(out.Senders, s)
 	}
 
 	return out, nil
@@ -83,7 +81,7 @@ func TestBaselineBesideTheIncidentOfAnotherService(t *testing.T) {
 				firstMinutes: map[string]int64{"search": 0, "cart": 40, "basket": 58},
 				incidents:    map[string]summary.Range{"search": test.incident},
 			}
-			in := &reading{Deps: &Deps{Now: time.Now, Series: h, Increments: h, Store: h, Aliases: map[string]string{"basket": "cart"}}}
+			in := &reading{Deps: &Deps{Now: time.Now, Series: h, Store: h, Aliases: map[string]string{"basket": "cart"}}}
 			in.Period = minutes(55, 60)
 			in.Scope.Services = []string{test.service}
 

@@ -769,6 +769,96 @@ func (x *SummaryTotals) GetStalled() float64 {
 	return 0
 }
 
+// ListSendersRequest selects windows.
+type ListSendersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Range         *Range                 `protobuf:"bytes,1,opt,name=range,proto3" json:"range,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSendersRequest) Reset() {
+	*x = ListSendersRequest{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSendersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSendersRequest) ProtoMessage() {}
+
+func (x *ListSendersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSendersRequest.ProtoReflect.Descriptor instead.
+func (*ListSendersRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListSendersRequest) GetRange() *Range {
+	if x != nil {
+		return x.Range
+	}
+	return nil
+}
+
+// ListSendersResponse lists senders in the order of their labels.
+type ListSendersResponse struct {
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	Senders       []*ListSendersResponse_Sender `protobuf:"bytes,1,rep,name=senders,proto3" json:"senders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSendersResponse) Reset() {
+	*x = ListSendersResponse{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSendersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSendersResponse) ProtoMessage() {}
+
+func (x *ListSendersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSendersResponse.ProtoReflect.Descriptor instead.
+func (*ListSendersResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListSendersResponse) GetSenders() []*ListSendersResponse_Sender {
+	if x != nil {
+		return x.Senders
+	}
+	return nil
+}
+
 // ListMetricsRequest is empty.
 type ListMetricsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -778,7 +868,7 @@ type ListMetricsRequest struct {
 
 func (x *ListMetricsRequest) Reset() {
 	*x = ListMetricsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +880,7 @@ func (x *ListMetricsRequest) String() string {
 func (*ListMetricsRequest) ProtoMessage() {}
 
 func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[10]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +893,7 @@ func (x *ListMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{10}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
 }
 
 // ListMetricsResponse lists metrics in any order.
@@ -816,7 +906,7 @@ type ListMetricsResponse struct {
 
 func (x *ListMetricsResponse) Reset() {
 	*x = ListMetricsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +918,7 @@ func (x *ListMetricsResponse) String() string {
 func (*ListMetricsResponse) ProtoMessage() {}
 
 func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[11]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +931,7 @@ func (x *ListMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListMetricsResponse) GetMetrics() []*Metric {
@@ -866,7 +956,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +968,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[12]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +981,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{12}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Metric) GetName() string {
@@ -934,7 +1024,7 @@ type ListUpdatesRequest struct {
 
 func (x *ListUpdatesRequest) Reset() {
 	*x = ListUpdatesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -946,7 +1036,7 @@ func (x *ListUpdatesRequest) String() string {
 func (*ListUpdatesRequest) ProtoMessage() {}
 
 func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[13]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -959,7 +1049,7 @@ func (x *ListUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*ListUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{13}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListUpdatesRequest) GetAfterRevision() uint64 {
@@ -988,7 +1078,7 @@ type ListUpdatesResponse struct {
 
 func (x *ListUpdatesResponse) Reset() {
 	*x = ListUpdatesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1090,7 @@ func (x *ListUpdatesResponse) String() string {
 func (*ListUpdatesResponse) ProtoMessage() {}
 
 func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[14]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1103,7 @@ func (x *ListUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*ListUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{14}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListUpdatesResponse) GetUpdates() []*Update {
@@ -1044,7 +1134,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1146,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[15]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1159,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{15}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Update) GetTenant() string {
@@ -1116,7 +1206,7 @@ type SampleTracesRequest struct {
 
 func (x *SampleTracesRequest) Reset() {
 	*x = SampleTracesRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1218,7 @@ func (x *SampleTracesRequest) String() string {
 func (*SampleTracesRequest) ProtoMessage() {}
 
 func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[16]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1231,7 @@ func (x *SampleTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesRequest.ProtoReflect.Descriptor instead.
 func (*SampleTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{16}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SampleTracesRequest) GetRange() *Range {
@@ -1182,7 +1272,7 @@ type SampleTracesResponse struct {
 
 func (x *SampleTracesResponse) Reset() {
 	*x = SampleTracesResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1284,7 @@ func (x *SampleTracesResponse) String() string {
 func (*SampleTracesResponse) ProtoMessage() {}
 
 func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[17]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1297,7 @@ func (x *SampleTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleTracesResponse.ProtoReflect.Descriptor instead.
 func (*SampleTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{17}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SampleTracesResponse) GetTraces() []*Trace {
@@ -1232,7 +1322,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1334,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[18]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1347,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{18}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Trace) GetId() []byte {
@@ -1330,7 +1420,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1432,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[19]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1445,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{19}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Span) GetParent() int32 {
@@ -1512,7 +1602,7 @@ type Attribute struct {
 
 func (x *Attribute) Reset() {
 	*x = Attribute{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1614,7 @@ func (x *Attribute) String() string {
 func (*Attribute) ProtoMessage() {}
 
 func (x *Attribute) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[20]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1627,7 @@ func (x *Attribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attribute.ProtoReflect.Descriptor instead.
 func (*Attribute) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{20}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Attribute) GetKey() string {
@@ -1571,7 +1661,7 @@ type ListKubernetesEventsRequest struct {
 
 func (x *ListKubernetesEventsRequest) Reset() {
 	*x = ListKubernetesEventsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1673,7 @@ func (x *ListKubernetesEventsRequest) String() string {
 func (*ListKubernetesEventsRequest) ProtoMessage() {}
 
 func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[21]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1686,7 @@ func (x *ListKubernetesEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{21}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListKubernetesEventsRequest) GetRange() *Range {
@@ -1621,7 +1711,7 @@ type ListKubernetesEventsResponse struct {
 
 func (x *ListKubernetesEventsResponse) Reset() {
 	*x = ListKubernetesEventsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1723,7 @@ func (x *ListKubernetesEventsResponse) String() string {
 func (*ListKubernetesEventsResponse) ProtoMessage() {}
 
 func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[22]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1736,7 @@ func (x *ListKubernetesEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKubernetesEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListKubernetesEventsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{22}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListKubernetesEventsResponse) GetEvents() []*KubernetesEvent {
@@ -1697,7 +1787,7 @@ type KubernetesReport struct {
 
 func (x *KubernetesReport) Reset() {
 	*x = KubernetesReport{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1709,7 +1799,7 @@ func (x *KubernetesReport) String() string {
 func (*KubernetesReport) ProtoMessage() {}
 
 func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[23]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1722,7 +1812,7 @@ func (x *KubernetesReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesReport.ProtoReflect.Descriptor instead.
 func (*KubernetesReport) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{23}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *KubernetesReport) GetData() []byte {
@@ -1759,7 +1849,7 @@ type KubernetesEvent struct {
 
 func (x *KubernetesEvent) Reset() {
 	*x = KubernetesEvent{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1771,7 +1861,7 @@ func (x *KubernetesEvent) String() string {
 func (*KubernetesEvent) ProtoMessage() {}
 
 func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[24]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1784,7 +1874,7 @@ func (x *KubernetesEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesEvent.ProtoReflect.Descriptor instead.
 func (*KubernetesEvent) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{24}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *KubernetesEvent) GetTime() int64 {
@@ -1854,7 +1944,7 @@ type ListLoopsRequest struct {
 
 func (x *ListLoopsRequest) Reset() {
 	*x = ListLoopsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +1956,7 @@ func (x *ListLoopsRequest) String() string {
 func (*ListLoopsRequest) ProtoMessage() {}
 
 func (x *ListLoopsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[25]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +1969,7 @@ func (x *ListLoopsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLoopsRequest.ProtoReflect.Descriptor instead.
 func (*ListLoopsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{25}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListLoopsRequest) GetInputEnded() bool {
@@ -1899,7 +1989,7 @@ type ListLoopsResponse struct {
 
 func (x *ListLoopsResponse) Reset() {
 	*x = ListLoopsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2001,7 @@ func (x *ListLoopsResponse) String() string {
 func (*ListLoopsResponse) ProtoMessage() {}
 
 func (x *ListLoopsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[26]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2014,7 @@ func (x *ListLoopsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLoopsResponse.ProtoReflect.Descriptor instead.
 func (*ListLoopsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{26}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListLoopsResponse) GetLoops() []*LoopPosition {
@@ -1952,7 +2042,7 @@ type LoopPosition struct {
 
 func (x *LoopPosition) Reset() {
 	*x = LoopPosition{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2054,7 @@ func (x *LoopPosition) String() string {
 func (*LoopPosition) ProtoMessage() {}
 
 func (x *LoopPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[27]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2067,7 @@ func (x *LoopPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoopPosition.ProtoReflect.Descriptor instead.
 func (*LoopPosition) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{27}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LoopPosition) GetTenant() string {
@@ -2032,7 +2122,7 @@ type ReadAlertsRequest struct {
 
 func (x *ReadAlertsRequest) Reset() {
 	*x = ReadAlertsRequest{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2134,7 @@ func (x *ReadAlertsRequest) String() string {
 func (*ReadAlertsRequest) ProtoMessage() {}
 
 func (x *ReadAlertsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[28]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2147,7 @@ func (x *ReadAlertsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsRequest.ProtoReflect.Descriptor instead.
 func (*ReadAlertsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReadAlertsRequest) GetAfter() int64 {
@@ -2107,7 +2197,7 @@ type ReadAlertsResponse struct {
 
 func (x *ReadAlertsResponse) Reset() {
 	*x = ReadAlertsResponse{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2209,7 @@ func (x *ReadAlertsResponse) String() string {
 func (*ReadAlertsResponse) ProtoMessage() {}
 
 func (x *ReadAlertsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[29]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2222,7 @@ func (x *ReadAlertsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsResponse.ProtoReflect.Descriptor instead.
 func (*ReadAlertsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReadAlertsResponse) GetUpdates() []*ReadAlertsResponse_Update {
@@ -2149,6 +2239,62 @@ func (x *ReadAlertsResponse) GetPosition() *LoopPosition {
 	return nil
 }
 
+// Sender is a resource that has sent one signal.
+type ListSendersResponse_Sender struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The input of the Go function entity.FromLabels.
+	Labels map[string]string `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The end of each window with telemetry, in Unix milliseconds and in order. A range of an hour or
+	// more has longer windows.
+	Windows       []int64 `protobuf:"fixed64,2,rep,packed,name=windows,proto3" json:"windows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSendersResponse_Sender) Reset() {
+	*x = ListSendersResponse_Sender{}
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSendersResponse_Sender) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSendersResponse_Sender) ProtoMessage() {}
+
+func (x *ListSendersResponse_Sender) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSendersResponse_Sender.ProtoReflect.Descriptor instead.
+func (*ListSendersResponse_Sender) Descriptor() ([]byte, []int) {
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{11, 0}
+}
+
+func (x *ListSendersResponse_Sender) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ListSendersResponse_Sender) GetWindows() []int64 {
+	if x != nil {
+		return x.Windows
+	}
+	return nil
+}
+
 // File is a knowledge file.
 type ReadAlertsRequest_File struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2160,7 +2306,7 @@ type ReadAlertsRequest_File struct {
 
 func (x *ReadAlertsRequest_File) Reset() {
 	*x = ReadAlertsRequest_File{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2318,7 @@ func (x *ReadAlertsRequest_File) String() string {
 func (*ReadAlertsRequest_File) ProtoMessage() {}
 
 func (x *ReadAlertsRequest_File) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[31]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2331,7 @@ func (x *ReadAlertsRequest_File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsRequest_File.ProtoReflect.Descriptor instead.
 func (*ReadAlertsRequest_File) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28, 0}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{30, 0}
 }
 
 func (x *ReadAlertsRequest_File) GetName() string {
@@ -2214,7 +2360,7 @@ type ReadAlertsRequest_Link struct {
 
 func (x *ReadAlertsRequest_Link) Reset() {
 	*x = ReadAlertsRequest_Link{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2226,7 +2372,7 @@ func (x *ReadAlertsRequest_Link) String() string {
 func (*ReadAlertsRequest_Link) ProtoMessage() {}
 
 func (x *ReadAlertsRequest_Link) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[32]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2239,7 +2385,7 @@ func (x *ReadAlertsRequest_Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsRequest_Link.ProtoReflect.Descriptor instead.
 func (*ReadAlertsRequest_Link) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{28, 1}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{30, 1}
 }
 
 func (x *ReadAlertsRequest_Link) GetKind() int32 {
@@ -2284,7 +2430,7 @@ type ReadAlertsResponse_Update struct {
 
 func (x *ReadAlertsResponse_Update) Reset() {
 	*x = ReadAlertsResponse_Update{}
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[33]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2442,7 @@ func (x *ReadAlertsResponse_Update) String() string {
 func (*ReadAlertsResponse_Update) ProtoMessage() {}
 
 func (x *ReadAlertsResponse_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[33]
+	mi := &file_triflow_evidence_v1_evidence_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2455,7 @@ func (x *ReadAlertsResponse_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAlertsResponse_Update.ProtoReflect.Descriptor instead.
 func (*ReadAlertsResponse_Update) Descriptor() ([]byte, []int) {
-	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{29, 0}
+	return file_triflow_evidence_v1_evidence_proto_rawDescGZIP(), []int{31, 0}
 }
 
 func (x *ReadAlertsResponse_Update) GetTime() int64 {
@@ -2415,7 +2561,17 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x01(\x01R\aentries\x12#\n" +
 	"\rentry_seconds\x18\x03 \x01(\x01R\fentrySeconds\x12\x16\n" +
 	"\x06errors\x18\x04 \x01(\x01R\x06errors\x12\x18\n" +
-	"\astalled\x18\x05 \x01(\x01R\astalled\"\x14\n" +
+	"\astalled\x18\x05 \x01(\x01R\astalled\"F\n" +
+	"\x12ListSendersRequest\x120\n" +
+	"\x05range\x18\x01 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\"\x95\x02\n" +
+	"\x13ListSendersResponse\x12I\n" +
+	"\asenders\x18\x01 \x03(\v2/.triflow.evidence.v1.ListSendersResponse.SenderR\asenders\x1a\xb2\x01\n" +
+	"\x06Sender\x12S\n" +
+	"\x06labels\x18\x01 \x03(\v2;.triflow.evidence.v1.ListSendersResponse.Sender.LabelsEntryR\x06labels\x12\x18\n" +
+	"\awindows\x18\x02 \x03(\x10R\awindows\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x14\n" +
 	"\x12ListMetricsRequest\"L\n" +
 	"\x13ListMetricsResponse\x125\n" +
 	"\ametrics\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.MetricR\ametrics\"{\n" +
@@ -2536,12 +2692,13 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x12SOURCE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSOURCE_SPANS\x10\x01\x12\x12\n" +
 	"\x0eSOURCE_METRICS\x10\x02\x12\x0f\n" +
-	"\vSOURCE_LOGS\x10\x03\"\x04\b\x04\x10\x042\xae\x04\n" +
+	"\vSOURCE_LOGS\x10\x03\"\x04\b\x04\x10\x042\x96\x05\n" +
 	"\x15SeriesEvidenceService\x12c\n" +
 	"\n" +
 	"ReadSeries\x12&.triflow.evidence.v1.ReadSeriesRequest\x1a'.triflow.evidence.v1.ReadSeriesResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vReadSummary\x12'.triflow.evidence.v1.ReadSummaryRequest\x1a(.triflow.evidence.v1.ReadSummaryResponse\"\x04ب\x19\x02\x12x\n" +
 	"\x11ReadSummaryTotals\x12-.triflow.evidence.v1.ReadSummaryTotalsRequest\x1a..triflow.evidence.v1.ReadSummaryTotalsResponse\"\x04ب\x19\x02\x12f\n" +
+	"\vListSenders\x12'.triflow.evidence.v1.ListSendersRequest\x1a(.triflow.evidence.v1.ListSendersResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vListMetrics\x12'.triflow.evidence.v1.ListMetricsRequest\x1a(.triflow.evidence.v1.ListMetricsResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vListUpdates\x12'.triflow.evidence.v1.ListUpdatesRequest\x1a(.triflow.evidence.v1.ListUpdatesResponse\"\x04ب\x19\x022\xdd\x01\n" +
 	"\x14AlertEvidenceService\x12`\n" +
@@ -2567,7 +2724,7 @@ func file_triflow_evidence_v1_evidence_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_evidence_v1_evidence_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_triflow_evidence_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(Source)(0),                          // 0: triflow.evidence.v1.Source
 	(*Range)(nil),                        // 1: triflow.evidence.v1.Range
@@ -2580,79 +2737,88 @@ var file_triflow_evidence_v1_evidence_proto_goTypes = []any{
 	(*ReadSummaryTotalsRequest)(nil),     // 8: triflow.evidence.v1.ReadSummaryTotalsRequest
 	(*ReadSummaryTotalsResponse)(nil),    // 9: triflow.evidence.v1.ReadSummaryTotalsResponse
 	(*SummaryTotals)(nil),                // 10: triflow.evidence.v1.SummaryTotals
-	(*ListMetricsRequest)(nil),           // 11: triflow.evidence.v1.ListMetricsRequest
-	(*ListMetricsResponse)(nil),          // 12: triflow.evidence.v1.ListMetricsResponse
-	(*Metric)(nil),                       // 13: triflow.evidence.v1.Metric
-	(*ListUpdatesRequest)(nil),           // 14: triflow.evidence.v1.ListUpdatesRequest
-	(*ListUpdatesResponse)(nil),          // 15: triflow.evidence.v1.ListUpdatesResponse
-	(*Update)(nil),                       // 16: triflow.evidence.v1.Update
-	(*SampleTracesRequest)(nil),          // 17: triflow.evidence.v1.SampleTracesRequest
-	(*SampleTracesResponse)(nil),         // 18: triflow.evidence.v1.SampleTracesResponse
-	(*Trace)(nil),                        // 19: triflow.evidence.v1.Trace
-	(*Span)(nil),                         // 20: triflow.evidence.v1.Span
-	(*Attribute)(nil),                    // 21: triflow.evidence.v1.Attribute
-	(*ListKubernetesEventsRequest)(nil),  // 22: triflow.evidence.v1.ListKubernetesEventsRequest
-	(*ListKubernetesEventsResponse)(nil), // 23: triflow.evidence.v1.ListKubernetesEventsResponse
-	(*KubernetesReport)(nil),             // 24: triflow.evidence.v1.KubernetesReport
-	(*KubernetesEvent)(nil),              // 25: triflow.evidence.v1.KubernetesEvent
-	(*ListLoopsRequest)(nil),             // 26: triflow.evidence.v1.ListLoopsRequest
-	(*ListLoopsResponse)(nil),            // 27: triflow.evidence.v1.ListLoopsResponse
-	(*LoopPosition)(nil),                 // 28: triflow.evidence.v1.LoopPosition
-	(*ReadAlertsRequest)(nil),            // 29: triflow.evidence.v1.ReadAlertsRequest
-	(*ReadAlertsResponse)(nil),           // 30: triflow.evidence.v1.ReadAlertsResponse
-	nil,                                  // 31: triflow.evidence.v1.Series.AttributesEntry
-	(*ReadAlertsRequest_File)(nil),       // 32: triflow.evidence.v1.ReadAlertsRequest.File
-	(*ReadAlertsRequest_Link)(nil),       // 33: triflow.evidence.v1.ReadAlertsRequest.Link
-	(*ReadAlertsResponse_Update)(nil),    // 34: triflow.evidence.v1.ReadAlertsResponse.Update
+	(*ListSendersRequest)(nil),           // 11: triflow.evidence.v1.ListSendersRequest
+	(*ListSendersResponse)(nil),          // 12: triflow.evidence.v1.ListSendersResponse
+	(*ListMetricsRequest)(nil),           // 13: triflow.evidence.v1.ListMetricsRequest
+	(*ListMetricsResponse)(nil),          // 14: triflow.evidence.v1.ListMetricsResponse
+	(*Metric)(nil),                       // 15: triflow.evidence.v1.Metric
+	(*ListUpdatesRequest)(nil),           // 16: triflow.evidence.v1.ListUpdatesRequest
+	(*ListUpdatesResponse)(nil),          // 17: triflow.evidence.v1.ListUpdatesResponse
+	(*Update)(nil),                       // 18: triflow.evidence.v1.Update
+	(*SampleTracesRequest)(nil),          // 19: triflow.evidence.v1.SampleTracesRequest
+	(*SampleTracesResponse)(nil),         // 20: triflow.evidence.v1.SampleTracesResponse
+	(*Trace)(nil),                        // 21: triflow.evidence.v1.Trace
+	(*Span)(nil),                         // 22: triflow.evidence.v1.Span
+	(*Attribute)(nil),                    // 23: triflow.evidence.v1.Attribute
+	(*ListKubernetesEventsRequest)(nil),  // 24: triflow.evidence.v1.ListKubernetesEventsRequest
+	(*ListKubernetesEventsResponse)(nil), // 25: triflow.evidence.v1.ListKubernetesEventsResponse
+	(*KubernetesReport)(nil),             // 26: triflow.evidence.v1.KubernetesReport
+	(*KubernetesEvent)(nil),              // 27: triflow.evidence.v1.KubernetesEvent
+	(*ListLoopsRequest)(nil),             // 28: triflow.evidence.v1.ListLoopsRequest
+	(*ListLoopsResponse)(nil),            // 29: triflow.evidence.v1.ListLoopsResponse
+	(*LoopPosition)(nil),                 // 30: triflow.evidence.v1.LoopPosition
+	(*ReadAlertsRequest)(nil),            // 31: triflow.evidence.v1.ReadAlertsRequest
+	(*ReadAlertsResponse)(nil),           // 32: triflow.evidence.v1.ReadAlertsResponse
+	nil,                                  // 33: triflow.evidence.v1.Series.AttributesEntry
+	(*ListSendersResponse_Sender)(nil),   // 34: triflow.evidence.v1.ListSendersResponse.Sender
+	nil,                                  // 35: triflow.evidence.v1.ListSendersResponse.Sender.LabelsEntry
+	(*ReadAlertsRequest_File)(nil),       // 36: triflow.evidence.v1.ReadAlertsRequest.File
+	(*ReadAlertsRequest_Link)(nil),       // 37: triflow.evidence.v1.ReadAlertsRequest.Link
+	(*ReadAlertsResponse_Update)(nil),    // 38: triflow.evidence.v1.ReadAlertsResponse.Update
 }
 var file_triflow_evidence_v1_evidence_proto_depIdxs = []int32{
 	1,  // 0: triflow.evidence.v1.ReadSeriesRequest.range:type_name -> triflow.evidence.v1.Range
 	5,  // 1: triflow.evidence.v1.ReadSeriesResponse.series:type_name -> triflow.evidence.v1.Series
 	4,  // 2: triflow.evidence.v1.Series.resource:type_name -> triflow.evidence.v1.Resource
-	31, // 3: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
+	33, // 3: triflow.evidence.v1.Series.attributes:type_name -> triflow.evidence.v1.Series.AttributesEntry
 	1,  // 4: triflow.evidence.v1.ReadSummaryRequest.ranges:type_name -> triflow.evidence.v1.Range
 	1,  // 5: triflow.evidence.v1.ReadSummaryTotalsRequest.ranges:type_name -> triflow.evidence.v1.Range
 	10, // 6: triflow.evidence.v1.ReadSummaryTotalsResponse.windows:type_name -> triflow.evidence.v1.SummaryTotals
-	13, // 7: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
-	16, // 8: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
-	0,  // 9: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
-	1,  // 10: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
-	1,  // 11: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
-	19, // 12: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
-	20, // 13: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
-	21, // 14: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
-	1,  // 15: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
-	25, // 16: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
-	24, // 17: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
-	24, // 18: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
-	28, // 19: triflow.evidence.v1.ListLoopsResponse.loops:type_name -> triflow.evidence.v1.LoopPosition
-	32, // 20: triflow.evidence.v1.ReadAlertsRequest.knowledge:type_name -> triflow.evidence.v1.ReadAlertsRequest.File
-	33, // 21: triflow.evidence.v1.ReadAlertsRequest.links:type_name -> triflow.evidence.v1.ReadAlertsRequest.Link
-	34, // 22: triflow.evidence.v1.ReadAlertsResponse.updates:type_name -> triflow.evidence.v1.ReadAlertsResponse.Update
-	28, // 23: triflow.evidence.v1.ReadAlertsResponse.position:type_name -> triflow.evidence.v1.LoopPosition
-	2,  // 24: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
-	6,  // 25: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
-	8,  // 26: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
-	11, // 27: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
-	14, // 28: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
-	26, // 29: triflow.evidence.v1.AlertEvidenceService.ListLoops:input_type -> triflow.evidence.v1.ListLoopsRequest
-	29, // 30: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:input_type -> triflow.evidence.v1.ReadAlertsRequest
-	17, // 31: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
-	22, // 32: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
-	3,  // 33: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
-	7,  // 34: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
-	9,  // 35: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
-	12, // 36: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
-	15, // 37: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
-	27, // 38: triflow.evidence.v1.AlertEvidenceService.ListLoops:output_type -> triflow.evidence.v1.ListLoopsResponse
-	30, // 39: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:output_type -> triflow.evidence.v1.ReadAlertsResponse
-	18, // 40: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
-	23, // 41: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
-	33, // [33:42] is the sub-list for method output_type
-	24, // [24:33] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	1,  // 7: triflow.evidence.v1.ListSendersRequest.range:type_name -> triflow.evidence.v1.Range
+	34, // 8: triflow.evidence.v1.ListSendersResponse.senders:type_name -> triflow.evidence.v1.ListSendersResponse.Sender
+	15, // 9: triflow.evidence.v1.ListMetricsResponse.metrics:type_name -> triflow.evidence.v1.Metric
+	18, // 10: triflow.evidence.v1.ListUpdatesResponse.updates:type_name -> triflow.evidence.v1.Update
+	0,  // 11: triflow.evidence.v1.Update.source:type_name -> triflow.evidence.v1.Source
+	1,  // 12: triflow.evidence.v1.Update.range:type_name -> triflow.evidence.v1.Range
+	1,  // 13: triflow.evidence.v1.SampleTracesRequest.range:type_name -> triflow.evidence.v1.Range
+	21, // 14: triflow.evidence.v1.SampleTracesResponse.traces:type_name -> triflow.evidence.v1.Trace
+	22, // 15: triflow.evidence.v1.Trace.spans:type_name -> triflow.evidence.v1.Span
+	23, // 16: triflow.evidence.v1.Span.attributes:type_name -> triflow.evidence.v1.Attribute
+	1,  // 17: triflow.evidence.v1.ListKubernetesEventsRequest.range:type_name -> triflow.evidence.v1.Range
+	27, // 18: triflow.evidence.v1.ListKubernetesEventsResponse.events:type_name -> triflow.evidence.v1.KubernetesEvent
+	26, // 19: triflow.evidence.v1.ListKubernetesEventsResponse.edits:type_name -> triflow.evidence.v1.KubernetesReport
+	26, // 20: triflow.evidence.v1.ListKubernetesEventsResponse.problems:type_name -> triflow.evidence.v1.KubernetesReport
+	30, // 21: triflow.evidence.v1.ListLoopsResponse.loops:type_name -> triflow.evidence.v1.LoopPosition
+	36, // 22: triflow.evidence.v1.ReadAlertsRequest.knowledge:type_name -> triflow.evidence.v1.ReadAlertsRequest.File
+	37, // 23: triflow.evidence.v1.ReadAlertsRequest.links:type_name -> triflow.evidence.v1.ReadAlertsRequest.Link
+	38, // 24: triflow.evidence.v1.ReadAlertsResponse.updates:type_name -> triflow.evidence.v1.ReadAlertsResponse.Update
+	30, // 25: triflow.evidence.v1.ReadAlertsResponse.position:type_name -> triflow.evidence.v1.LoopPosition
+	35, // 26: triflow.evidence.v1.ListSendersResponse.Sender.labels:type_name -> triflow.evidence.v1.ListSendersResponse.Sender.LabelsEntry
+	2,  // 27: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:input_type -> triflow.evidence.v1.ReadSeriesRequest
+	6,  // 28: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:input_type -> triflow.evidence.v1.ReadSummaryRequest
+	8,  // 29: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:input_type -> triflow.evidence.v1.ReadSummaryTotalsRequest
+	11, // 30: triflow.evidence.v1.SeriesEvidenceService.ListSenders:input_type -> triflow.evidence.v1.ListSendersRequest
+	13, // 31: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:input_type -> triflow.evidence.v1.ListMetricsRequest
+	16, // 32: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:input_type -> triflow.evidence.v1.ListUpdatesRequest
+	28, // 33: triflow.evidence.v1.AlertEvidenceService.ListLoops:input_type -> triflow.evidence.v1.ListLoopsRequest
+	31, // 34: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:input_type -> triflow.evidence.v1.ReadAlertsRequest
+	19, // 35: triflow.evidence.v1.TraceEvidenceService.SampleTraces:input_type -> triflow.evidence.v1.SampleTracesRequest
+	24, // 36: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:input_type -> triflow.evidence.v1.ListKubernetesEventsRequest
+	3,  // 37: triflow.evidence.v1.SeriesEvidenceService.ReadSeries:output_type -> triflow.evidence.v1.ReadSeriesResponse
+	7,  // 38: triflow.evidence.v1.SeriesEvidenceService.ReadSummary:output_type -> triflow.evidence.v1.ReadSummaryResponse
+	9,  // 39: triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals:output_type -> triflow.evidence.v1.ReadSummaryTotalsResponse
+	12, // 40: triflow.evidence.v1.SeriesEvidenceService.ListSenders:output_type -> triflow.evidence.v1.ListSendersResponse
+	14, // 41: triflow.evidence.v1.SeriesEvidenceService.ListMetrics:output_type -> triflow.evidence.v1.ListMetricsResponse
+	17, // 42: triflow.evidence.v1.SeriesEvidenceService.ListUpdates:output_type -> triflow.evidence.v1.ListUpdatesResponse
+	29, // 43: triflow.evidence.v1.AlertEvidenceService.ListLoops:output_type -> triflow.evidence.v1.ListLoopsResponse
+	32, // 44: triflow.evidence.v1.AlertEvidenceService.ReadAlerts:output_type -> triflow.evidence.v1.ReadAlertsResponse
+	20, // 45: triflow.evidence.v1.TraceEvidenceService.SampleTraces:output_type -> triflow.evidence.v1.SampleTracesResponse
+	25, // 46: triflow.evidence.v1.LogEvidenceService.ListKubernetesEvents:output_type -> triflow.evidence.v1.ListKubernetesEventsResponse
+	37, // [37:47] is the sub-list for method output_type
+	27, // [27:37] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_triflow_evidence_v1_evidence_proto_init() }
@@ -2666,7 +2832,7 @@ func file_triflow_evidence_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_evidence_v1_evidence_proto_rawDesc), len(file_triflow_evidence_v1_evidence_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -26,6 +26,7 @@ const (
 	SeriesEvidenceService_ReadSeries_FullMethodName        = "/triflow.evidence.v1.SeriesEvidenceService/ReadSeries"
 	SeriesEvidenceService_ReadSummary_FullMethodName       = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummary"
 	SeriesEvidenceService_ReadSummaryTotals_FullMethodName = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummaryTotals"
+	SeriesEvidenceService_ListSenders_FullMethodName       = "/triflow.evidence.v1.SeriesEvidenceService/ListSenders"
 	SeriesEvidenceService_ListMetrics_FullMethodName       = "/triflow.evidence.v1.SeriesEvidenceService/ListMetrics"
 	SeriesEvidenceService_ListUpdates_FullMethodName       = "/triflow.evidence.v1.SeriesEvidenceService/ListUpdates"
 )
@@ -44,6 +45,8 @@ type SeriesEvidenceServiceClient interface {
 	ReadSummary(ctx context.Context, in *ReadSummaryRequest, opts ...grpc.CallOption) (*ReadSummaryResponse, error)
 	// ReadSummaryTotals returns the totals of each window that has summaries.
 	ReadSummaryTotals(ctx context.Context, in *ReadSummaryTotalsRequest, opts ...grpc.CallOption) (*ReadSummaryTotalsResponse, error)
+	// ListSenders returns the resources that have sent telemetry, and when. Errors: INVALID_ARGUMENT.
+	ListSenders(ctx context.Context, in *ListSendersRequest, opts ...grpc.CallOption) (*ListSendersResponse, error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(ctx context.Context, in *ListMetricsRequest, opts ...grpc.CallOption) (*ListMetricsResponse, error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -88,6 +91,16 @@ func (c *seriesEvidenceServiceClient) ReadSummaryTotals(ctx context.Context, in 
 	return out, nil
 }
 
+func (c *seriesEvidenceServiceClient) ListSenders(ctx context.Context, in *ListSendersRequest, opts ...grpc.CallOption) (*ListSendersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListSendersResponse)
+	err := c.cc.Invoke(ctx, SeriesEvidenceService_ListSenders_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *seriesEvidenceServiceClient) ListMetrics(ctx context.Context, in *ListMetricsRequest, opts ...grpc.CallOption) (*ListMetricsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListMetricsResponse)
@@ -122,6 +135,8 @@ type SeriesEvidenceServiceServer interface {
 	ReadSummary(context.Context, *ReadSummaryRequest) (*ReadSummaryResponse, error)
 	// ReadSummaryTotals returns the totals of each window that has summaries.
 	ReadSummaryTotals(context.Context, *ReadSummaryTotalsRequest) (*ReadSummaryTotalsResponse, error)
+	// ListSenders returns the resources that have sent telemetry, and when. Errors: INVALID_ARGUMENT.
+	ListSenders(context.Context, *ListSendersRequest) (*ListSendersResponse, error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(context.Context, *ListMetricsRequest) (*ListMetricsResponse, error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -144,6 +159,9 @@ func (UnimplementedSeriesEvidenceServiceServer) ReadSummary(context.Context, *Re
 }
 func (UnimplementedSeriesEvidenceServiceServer) ReadSummaryTotals(context.Context, *ReadSummaryTotalsRequest) (*ReadSummaryTotalsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadSummaryTotals not implemented")
+}
+func (UnimplementedSeriesEvidenceServiceServer) ListSenders(context.Context, *ListSendersRequest) (*ListSendersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSenders not implemented")
 }
 func (UnimplementedSeriesEvidenceServiceServer) ListMetrics(context.Context, *ListMetricsRequest) (*ListMetricsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListMetrics not implemented")
@@ -226,6 +244,24 @@ func _SeriesEvidenceService_ReadSummaryTotals_Handler(srv interface{}, ctx conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SeriesEvidenceService_ListSenders_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSendersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SeriesEvidenceServiceServer).ListSenders(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SeriesEvidenceService_ListSenders_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SeriesEvidenceServiceServer).ListSenders(ctx, req.(*ListSendersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _SeriesEvidenceService_ListMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListMetricsRequest)
 	if err := dec(in); err != nil {
@@ -280,6 +316,10 @@ var SeriesEvidenceService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadSummaryTotals",
 			Handler:    _SeriesEvidenceService_ReadSummaryTotals_Handler,
+		},
+		{
+			MethodName: "ListSenders",
+			Handler:    _SeriesEvidenceService_ListSenders_Handler,
 		},
 		{
 			MethodName: "ListMetrics",

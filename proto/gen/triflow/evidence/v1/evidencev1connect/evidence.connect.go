@@ -51,6 +51,9 @@ const (
 	// SeriesEvidenceServiceReadSummaryTotalsProcedure is the fully-qualified name of the
 	// SeriesEvidenceService's ReadSummaryTotals RPC.
 	SeriesEvidenceServiceReadSummaryTotalsProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ReadSummaryTotals"
+	// SeriesEvidenceServiceListSendersProcedure is the fully-qualified name of the
+	// SeriesEvidenceService's ListSenders RPC.
+	SeriesEvidenceServiceListSendersProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ListSenders"
 	// SeriesEvidenceServiceListMetricsProcedure is the fully-qualified name of the
 	// SeriesEvidenceService's ListMetrics RPC.
 	SeriesEvidenceServiceListMetricsProcedure = "/triflow.evidence.v1.SeriesEvidenceService/ListMetrics"
@@ -82,6 +85,8 @@ type SeriesEvidenceServiceClient interface {
 	ReadSummary(context.Context, *connect.Request[v1.ReadSummaryRequest]) (*connect.Response[v1.ReadSummaryResponse], error)
 	// ReadSummaryTotals returns the totals of each window that has summaries.
 	ReadSummaryTotals(context.Context, *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error)
+	// ListSenders returns the resources that have sent telemetry, and when. Errors: INVALID_ARGUMENT.
+	ListSenders(context.Context, *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -117,6 +122,12 @@ func NewSeriesEvidenceServiceClient(httpClient connect.HTTPClient, baseURL strin
 			connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSummaryTotals")),
 			connect.WithClientOptions(opts...),
 		),
+		listSenders: connect.NewClient[v1.ListSendersRequest, v1.ListSendersResponse](
+			httpClient,
+			baseURL+SeriesEvidenceServiceListSendersProcedure,
+			connect.WithSchema(seriesEvidenceServiceMethods.ByName("ListSenders")),
+			connect.WithClientOptions(opts...),
+		),
 		listMetrics: connect.NewClient[v1.ListMetricsRequest, v1.ListMetricsResponse](
 			httpClient,
 			baseURL+SeriesEvidenceServiceListMetricsProcedure,
@@ -137,6 +148,7 @@ type seriesEvidenceServiceClient struct {
 	readSeries        *connect.Client[v1.ReadSeriesRequest, v1.ReadSeriesResponse]
 	readSummary       *connect.Client[v1.ReadSummaryRequest, v1.ReadSummaryResponse]
 	readSummaryTotals *connect.Client[v1.ReadSummaryTotalsRequest, v1.ReadSummaryTotalsResponse]
+	listSenders       *connect.Client[v1.ListSendersRequest, v1.ListSendersResponse]
 	listMetrics       *connect.Client[v1.ListMetricsRequest, v1.ListMetricsResponse]
 	listUpdates       *connect.Client[v1.ListUpdatesRequest, v1.ListUpdatesResponse]
 }
@@ -154,6 +166,11 @@ func (c *seriesEvidenceServiceClient) ReadSummary(ctx context.Context, req *conn
 // ReadSummaryTotals calls triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals.
 func (c *seriesEvidenceServiceClient) ReadSummaryTotals(ctx context.Context, req *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error) {
 	return c.readSummaryTotals.CallUnary(ctx, req)
+}
+
+// ListSenders calls triflow.evidence.v1.SeriesEvidenceService.ListSenders.
+func (c *seriesEvidenceServiceClient) ListSenders(ctx context.Context, req *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error) {
+	return c.listSenders.CallUnary(ctx, req)
 }
 
 // ListMetrics calls triflow.evidence.v1.SeriesEvidenceService.ListMetrics.
@@ -177,6 +194,8 @@ type SeriesEvidenceServiceHandler interface {
 	ReadSummary(context.Context, *connect.Request[v1.ReadSummaryRequest]) (*connect.Response[v1.ReadSummaryResponse], error)
 	// ReadSummaryTotals returns the totals of each window that has summaries.
 	ReadSummaryTotals(context.Context, *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error)
+	// ListSenders returns the resources that have sent telemetry, and when. Errors: INVALID_ARGUMENT.
+	ListSenders(context.Context, *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error)
 	// ListMetrics returns the OTLP metrics that the tenant has sent.
 	ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error)
 	// ListUpdates returns the event-time ranges that were written after a revision.
@@ -208,6 +227,12 @@ func NewSeriesEvidenceServiceHandler(svc SeriesEvidenceServiceHandler, opts ...c
 		connect.WithSchema(seriesEvidenceServiceMethods.ByName("ReadSummaryTotals")),
 		connect.WithHandlerOptions(opts...),
 	)
+	seriesEvidenceServiceListSendersHandler := connect.NewUnaryHandler(
+		SeriesEvidenceServiceListSendersProcedure,
+		svc.ListSenders,
+		connect.WithSchema(seriesEvidenceServiceMethods.ByName("ListSenders")),
+		connect.WithHandlerOptions(opts...),
+	)
 	seriesEvidenceServiceListMetricsHandler := connect.NewUnaryHandler(
 		SeriesEvidenceServiceListMetricsProcedure,
 		svc.ListMetrics,
@@ -228,6 +253,8 @@ func NewSeriesEvidenceServiceHandler(svc SeriesEvidenceServiceHandler, opts ...c
 			seriesEvidenceServiceReadSummaryHandler.ServeHTTP(w, r)
 		case SeriesEvidenceServiceReadSummaryTotalsProcedure:
 			seriesEvidenceServiceReadSummaryTotalsHandler.ServeHTTP(w, r)
+		case SeriesEvidenceServiceListSendersProcedure:
+			seriesEvidenceServiceListSendersHandler.ServeHTTP(w, r)
 		case SeriesEvidenceServiceListMetricsProcedure:
 			seriesEvidenceServiceListMetricsHandler.ServeHTTP(w, r)
 		case SeriesEvidenceServiceListUpdatesProcedure:
@@ -251,6 +278,10 @@ func (UnimplementedSeriesEvidenceServiceHandler) ReadSummary(context.Context, *c
 
 func (UnimplementedSeriesEvidenceServiceHandler) ReadSummaryTotals(context.Context, *connect.Request[v1.ReadSummaryTotalsRequest]) (*connect.Response[v1.ReadSummaryTotalsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ReadSummaryTotals is not implemented"))
+}
+
+func (UnimplementedSeriesEvidenceServiceHandler) ListSenders(context.Context, *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.evidence.v1.SeriesEvidenceService.ListSenders is not implemented"))
 }
 
 func (UnimplementedSeriesEvidenceServiceHandler) ListMetrics(context.Context, *connect.Request[v1.ListMetricsRequest]) (*connect.Response[v1.ListMetricsResponse], error) {

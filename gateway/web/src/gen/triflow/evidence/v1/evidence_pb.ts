@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/evidence/v1/evidence.proto.
  */
 export const file_triflow_evidence_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyLTAQoRUmVhZFNlcmllc1JlcXVlc3QSKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEhAKCHNlcnZpY2VzGAQgAygJEhUKDXN0YXRlX21ldHJpY3MYByADKAkSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSFwoPcXVhbnRpbGVzX2FmdGVyGA8gASgDEhUKDW9taXRfY29uc3RhbnQYECABKAhKBAgBEAJKBAgDEARKBAgFEAZKBAgGEAdKBAgIEAtKBAgMEA8iWQoSUmVhZFNlcmllc1Jlc3BvbnNlEisKBnNlcmllcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzEhAKCHdhcm5pbmdzGAIgAygJSgQIAxAEIrgBCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEhAKCGluc3RhbmNlGAMgASgJEgwKBGhvc3QYBSABKAkSCwoDcG9kGAYgASgJEhQKDGNvbnRhaW5lcl9pZBgIIAEoCRIPCgdwcm9jZXNzGAwgASgJEg4KBnRhcmdldBgOIAEoCRIQCghob3N0bmFtZRgTIAEoCUoECAIQA0oECAQQBUoECAcQCEoECAkQDEoECA0QDkoECA8QEyKeAgoGU2VyaWVzEgoKAmlkGAEgASgGEi8KCHJlc291cmNlGAIgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAEaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFKBAgDEAdKBAgOEBIiUQoSUmVhZFN1bW1hcnlSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USDwoHc2V0dGxlZBgCIAEoAyI3ChNSZWFkU3VtbWFyeVJlc3BvbnNlEgwKBHJvd3MYASABKAwSEgoKaW5jb21wbGV0ZRgCIAEoCCJGChhSZWFkU3VtbWFyeVRvdGFsc1JlcXVlc3QSKgoGcmFuZ2VzGAEgAygLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSJQChlSZWFkU3VtbWFyeVRvdGFsc1Jlc3BvbnNlEjMKB3dpbmRvd3MYASADKAsyIi50cmlmbG93LmV2aWRlbmNlLnYxLlN1bW1hcnlUb3RhbHMiaAoNU3VtbWFyeVRvdGFscxIOCgZ3aW5kb3cYASABKAMSDwoHZW50cmllcxgCIAEoARIVCg1lbnRyeV9zZWNvbmRzGAMgASgBEg4KBmVycm9ycxgEIAEoARIPCgdzdGFsbGVkGAUgASgBIhQKEkxpc3RNZXRyaWNzUmVxdWVzdCJDChNMaXN0TWV0cmljc1Jlc3BvbnNlEiwKB21ldHJpY3MYASADKAsyGy50cmlmbG93LmV2aWRlbmNlLnYxLk1ldHJpYyJSCgZNZXRyaWMSDAoEbmFtZRgBIAEoCRIMCgR1bml0GAIgASgJEhQKDGRpc3RyaWJ1dGlvbhgDIAEoCBIWCg5hdHRyaWJ1dGVfa2V5cxgEIAMoCSJBChJMaXN0VXBkYXRlc1JlcXVlc3QSFgoOYWZ0ZXJfcmV2aXNpb24YASABKAQSEwoLYWxsX3RlbmFudHMYAiABKAgiWwoTTGlzdFVwZGF0ZXNSZXNwb25zZRIsCgd1cGRhdGVzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5VcGRhdGUSEAoIcmV2aXNpb24YAiABKARKBAgDEAQiggEKBlVwZGF0ZRIOCgZ0ZW5hbnQYASABKAkSKwoGc291cmNlGAIgASgOMhsudHJpZmxvdy5ldmlkZW5jZS52MS5Tb3VyY2USKQoFcmFuZ2UYAyABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEhAKCHJldmlzaW9uGAQgASgEIogBChNTYW1wbGVUcmFjZXNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRINCgVsaW1pdBgCIAEoBRIXCg93aXRoX2F0dHJpYnV0ZXMYAyABKAgSDQoFdW50aWwYBSABKANKBAgEEAVSCXRyYWNlX2lkcyJOChRTYW1wbGVUcmFjZXNSZXNwb25zZRIqCgZ0cmFjZXMYASADKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlRyYWNlSgQIAhADSgQIAxAEIm0KBVRyYWNlEgoKAmlkGAEgASgMEg0KBXN0YXJ0GAIgASgDEg4KBndlaWdodBgDIAEoARIoCgVzcGFucxgEIAMoCzIZLnRyaWZsb3cuZXZpZGVuY2UudjEuU3BhbhIPCgdkcm9wcGVkGAUgASgIIvkCCgRTcGFuEg4KBnBhcmVudBgCIAEoERIOCgZlbnRpdHkYAyABKAkSEAoIaW5zdGFuY2UYBCABKAkSDAoEbmFtZRgFIAEoCRIMCgRraW5kGAYgASgFEg8KB2FkZHJlc3MYByABKAkSDgoGY2FsbGVlGAggASgJEg4KBm9mZnNldBgJIAEoAxIQCghkdXJhdGlvbhgKIAEoAxIQCghjcml0aWNhbBgLIAEoAxIPCgdjb25uZWN0GAwgASgIEg4KBmZhaWxlZBgNIAEoCBINCgVlcnJvchgOIAEoCRINCgVxdWVyeRgPIAEoCRINCgVtYXJrcxgQIAEoDRIOCgZvcnBoYW4YEiABKAgSMgoKYXR0cmlidXRlcxgTIAMoCzIeLnRyaWZsb3cuZXZpZGVuY2UudjEuQXR0cmlidXRlEg4KBmRlbmllZBgUIAEoCBINCgVmcmFtZRgVIAEoCRILCgN1cmwYFyABKAlKBAgBEAJKBAgREBJKBAgWEBciOQoJQXR0cmlidXRlEgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCRIQCghyZXNvdXJjZRgDIAEoCCJIChtMaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QSKQoFcmFuZ2UYASABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlIu4BChxMaXN0S3ViZXJuZXRlc0V2ZW50c1Jlc3BvbnNlEjQKBmV2ZW50cxgBIAMoCzIkLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc0V2ZW50EhEKCXRydW5jYXRlZBgCIAEoCBI0CgVlZGl0cxgDIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBI3Cghwcm9ibGVtcxgEIAMoCzIlLnRyaWZsb3cuZXZpZGVuY2UudjEuS3ViZXJuZXRlc1JlcG9ydBIWCg5pbnZhbGlkX3JlcG9ydBgFIAEoCSIxChBLdWJlcm5ldGVzUmVwb3J0EgwKBGRhdGEYASABKAwSDwoHY2x1c3RlchgCIAEoCSKPAQoPS3ViZXJuZXRlc0V2ZW50EgwKBHRpbWUYASABKAMSDAoEa2luZBgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDAoEbmFtZRgEIAEoCRIOCgZyZWFzb24YBSABKAkSDwoHbWVzc2FnZRgGIAEoCRIPCgd3YXJuaW5nGAcgASgIEg0KBWNvdW50GAggASgDIicKEExpc3RMb29wc1JlcXVlc3QSEwoLaW5wdXRfZW5kZWQYASABKAgiRQoRTGlzdExvb3BzUmVzcG9uc2USMAoFbG9vcHMYASADKAsyIS50cmlmbG93LmV2aWRlbmNlLnYxLkxvb3BQb3NpdGlvbiJaCgxMb29wUG9zaXRpb24SDgoGdGVuYW50GAEgASgJEg4KBmp1ZGdlZBgCIAEoAxILCgNkdWUYAyABKAgSDQoFZGVsYXkYBCABKAMSDgoGc3RvcmVkGAUgASgDIp8CChFSZWFkQWxlcnRzUmVxdWVzdBINCgVhZnRlchgBIAEoAxITCgtpbnB1dF9lbmRlZBgCIAEoCBI+Cglrbm93bGVkZ2UYAyADKAsyKy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRBbGVydHNSZXF1ZXN0LkZpbGUSOgoFbGlua3MYBCADKAsyKy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRBbGVydHNSZXF1ZXN0LkxpbmsSFgoOYWZ0ZXJfYmFja2ZpbGwYBSABKAQaIgoERmlsZRIMCgRuYW1lGAEgASgJEgwKBHRleHQYAiABKAkaLgoETGluaxIMCgRraW5kGAEgASgFEgwKBGZyb20YAiABKAkSCgoCdG8YAyABKAki/wEKElJlYWRBbGVydHNSZXNwb25zZRI/Cgd1cGRhdGVzGAEgAygLMi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVzcG9uc2UuVXBkYXRlEjMKCHBvc2l0aW9uGAIgASgLMiEudHJpZmxvdy5ldmlkZW5jZS52MS5Mb29wUG9zaXRpb24acwoGVXBkYXRlEgwKBHRpbWUYASABKAMSDAoEZGF0YRgCIAEoDBIMCgRsaXZlGAMgASgIEg0KBWRlbGF5GAQgASgDEhkKEWJhY2tmaWxsX3NlcXVlbmNlGAUgASgEEhUKDWVuZHNfYmFja2ZpbGwYBiABKAgqXQoGU291cmNlEhYKElNPVVJDRV9VTlNQRUNJRklFRBAAEhAKDFNPVVJDRV9TUEFOUxABEhIKDlNPVVJDRV9NRVRSSUNTEAISDwoLU09VUkNFX0xPR1MQAyIECAQQBDKuBAoVU2VyaWVzRXZpZGVuY2VTZXJ2aWNlEmMKClJlYWRTZXJpZXMSJi50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTZXJpZXNSZXF1ZXN0GicudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVzcG9uc2UiBNioGQISZgoLUmVhZFN1bW1hcnkSJy50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5UmVxdWVzdBooLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlSZXNwb25zZSIE2KgZAhJ4ChFSZWFkU3VtbWFyeVRvdGFscxItLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlUb3RhbHNSZXF1ZXN0Gi4udHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVRvdGFsc1Jlc3BvbnNlIgTYqBkCEmYKC0xpc3RNZXRyaWNzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RNZXRyaWNzUmVzcG9uc2UiBNioGQISZgoLTGlzdFVwZGF0ZXMSJy50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVxdWVzdBooLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdFVwZGF0ZXNSZXNwb25zZSIE2KgZAjLdAQoUQWxlcnRFdmlkZW5jZVNlcnZpY2USYAoJTGlzdExvb3BzEiUudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXF1ZXN0GiYudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXNwb25zZSIE2KgZAhJjCgpSZWFkQWxlcnRzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZEFsZXJ0c1Jlc3BvbnNlIgTYqBkCMoEBChRUcmFjZUV2aWRlbmNlU2VydmljZRJpCgxTYW1wbGVUcmFjZXMSKC50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1JlcXVlc3QaKS50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1Jlc3BvbnNlIgTYqBkCMpgBChJMb2dFdmlkZW5jZVNlcnZpY2USgQEKFExpc3RLdWJlcm5ldGVzRXZlbnRzEjAudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QaMS50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2UiBNioGQJC2wEKF2NvbS50cmlmbG93LmV2aWRlbmNlLnYxQg1FdmlkZW5jZVByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2V2aWRlbmNlL3YxO2V2aWRlbmNldjGiAgNURViqAhNUcmlmbG93LkV2aWRlbmNlLlYxygITVHJpZmxvd1xFdmlkZW5jZVxWMeICH1RyaWZsb3dcRXZpZGVuY2VcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpFdmlkZW5jZTo6VjFiBnByb3RvMw", [file_triflow_api_v1_stability]);
+  fileDesc("CiJ0cmlmbG93L2V2aWRlbmNlL3YxL2V2aWRlbmNlLnByb3RvEhN0cmlmbG93LmV2aWRlbmNlLnYxIiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAyLTAQoRUmVhZFNlcmllc1JlcXVlc3QSKQoFcmFuZ2UYAiABKAsyGi50cmlmbG93LmV2aWRlbmNlLnYxLlJhbmdlEhAKCHNlcnZpY2VzGAQgAygJEhUKDXN0YXRlX21ldHJpY3MYByADKAkSFgoOaGVhbHRoX21ldHJpY3MYCyADKAkSFwoPcXVhbnRpbGVzX2FmdGVyGA8gASgDEhUKDW9taXRfY29uc3RhbnQYECABKAhKBAgBEAJKBAgDEARKBAgFEAZKBAgGEAdKBAgIEAtKBAgMEA8iWQoSUmVhZFNlcmllc1Jlc3BvbnNlEisKBnNlcmllcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzEhAKCHdhcm5pbmdzGAIgAygJSgQIAxAEIrgBCghSZXNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEhAKCGluc3RhbmNlGAMgASgJEgwKBGhvc3QYBSABKAkSCwoDcG9kGAYgASgJEhQKDGNvbnRhaW5lcl9pZBgIIAEoCRIPCgdwcm9jZXNzGAwgASgJEg4KBnRhcmdldBgOIAEoCRIQCghob3N0bmFtZRgTIAEoCUoECAIQA0oECAQQBUoECAcQCEoECAkQDEoECA0QDkoECA8QEyKeAgoGU2VyaWVzEgoKAmlkGAEgASgGEi8KCHJlc291cmNlGAIgASgLMh0udHJpZmxvdy5ldmlkZW5jZS52MS5SZXNvdXJjZRIMCgRuYW1lGAcgASgJEgwKBHVuaXQYCCABKAkSPwoKYXR0cmlidXRlcxgJIAMoCzIrLnRyaWZsb3cuZXZpZGVuY2UudjEuU2VyaWVzLkF0dHJpYnV0ZXNFbnRyeRIMCgRyYXRlGAogASgIEg0KBXRpbWVzGAsgAygDEg4KBnZhbHVlcxgMIAMoARIOCgZjb3VudHMYDSADKAEaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFKBAgDEAdKBAgOEBIiUQoSUmVhZFN1bW1hcnlSZXF1ZXN0EioKBnJhbmdlcxgBIAMoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USDwoHc2V0dGxlZBgCIAEoAyI3ChNSZWFkU3VtbWFyeVJlc3BvbnNlEgwKBHJvd3MYASABKAwSEgoKaW5jb21wbGV0ZRgCIAEoCCJGChhSZWFkU3VtbWFyeVRvdGFsc1JlcXVlc3QSKgoGcmFuZ2VzGAEgAygLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSJQChlSZWFkU3VtbWFyeVRvdGFsc1Jlc3BvbnNlEjMKB3dpbmRvd3MYASADKAsyIi50cmlmbG93LmV2aWRlbmNlLnYxLlN1bW1hcnlUb3RhbHMiaAoNU3VtbWFyeVRvdGFscxIOCgZ3aW5kb3cYASABKAMSDwoHZW50cmllcxgCIAEoARIVCg1lbnRyeV9zZWNvbmRzGAMgASgBEg4KBmVycm9ycxgEIAEoARIPCgdzdGFsbGVkGAUgASgBIj8KEkxpc3RTZW5kZXJzUmVxdWVzdBIpCgVyYW5nZRgBIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2Ui7wEKE0xpc3RTZW5kZXJzUmVzcG9uc2USQAoHc2VuZGVycxgBIAMoCzIvLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdFNlbmRlcnNSZXNwb25zZS5TZW5kZXIalQEKBlNlbmRlchJLCgZsYWJlbHMYASADKAsyOy50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RTZW5kZXJzUmVzcG9uc2UuU2VuZGVyLkxhYmVsc0VudHJ5Eg8KB3dpbmRvd3MYAiADKBAaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASIUChJMaXN0TWV0cmljc1JlcXVlc3QiQwoTTGlzdE1ldHJpY3NSZXNwb25zZRIsCgdtZXRyaWNzGAEgAygLMhsudHJpZmxvdy5ldmlkZW5jZS52MS5NZXRyaWMiUgoGTWV0cmljEgwKBG5hbWUYASABKAkSDAoEdW5pdBgCIAEoCRIUCgxkaXN0cmlidXRpb24YAyABKAgSFgoOYXR0cmlidXRlX2tleXMYBCADKAkiQQoSTGlzdFVwZGF0ZXNSZXF1ZXN0EhYKDmFmdGVyX3JldmlzaW9uGAEgASgEEhMKC2FsbF90ZW5hbnRzGAIgASgIIlsKE0xpc3RVcGRhdGVzUmVzcG9uc2USLAoHdXBkYXRlcxgBIAMoCzIbLnRyaWZsb3cuZXZpZGVuY2UudjEuVXBkYXRlEhAKCHJldmlzaW9uGAIgASgESgQIAxAEIoIBCgZVcGRhdGUSDgoGdGVuYW50GAEgASgJEisKBnNvdXJjZRgCIAEoDjIbLnRyaWZsb3cuZXZpZGVuY2UudjEuU291cmNlEikKBXJhbmdlGAMgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZRIQCghyZXZpc2lvbhgEIAEoBCKIAQoTU2FtcGxlVHJhY2VzUmVxdWVzdBIpCgVyYW5nZRgBIAEoCzIaLnRyaWZsb3cuZXZpZGVuY2UudjEuUmFuZ2USDQoFbGltaXQYAiABKAUSFwoPd2l0aF9hdHRyaWJ1dGVzGAMgASgIEg0KBXVudGlsGAUgASgDSgQIBBAFUgl0cmFjZV9pZHMiTgoUU2FtcGxlVHJhY2VzUmVzcG9uc2USKgoGdHJhY2VzGAEgAygLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5UcmFjZUoECAIQA0oECAMQBCJtCgVUcmFjZRIKCgJpZBgBIAEoDBINCgVzdGFydBgCIAEoAxIOCgZ3ZWlnaHQYAyABKAESKAoFc3BhbnMYBCADKAsyGS50cmlmbG93LmV2aWRlbmNlLnYxLlNwYW4SDwoHZHJvcHBlZBgFIAEoCCL5AgoEU3BhbhIOCgZwYXJlbnQYAiABKBESDgoGZW50aXR5GAMgASgJEhAKCGluc3RhbmNlGAQgASgJEgwKBG5hbWUYBSABKAkSDAoEa2luZBgGIAEoBRIPCgdhZGRyZXNzGAcgASgJEg4KBmNhbGxlZRgIIAEoCRIOCgZvZmZzZXQYCSABKAMSEAoIZHVyYXRpb24YCiABKAMSEAoIY3JpdGljYWwYCyABKAMSDwoHY29ubmVjdBgMIAEoCBIOCgZmYWlsZWQYDSABKAgSDQoFZXJyb3IYDiABKAkSDQoFcXVlcnkYDyABKAkSDQoFbWFya3MYECABKA0SDgoGb3JwaGFuGBIgASgIEjIKCmF0dHJpYnV0ZXMYEyADKAsyHi50cmlmbG93LmV2aWRlbmNlLnYxLkF0dHJpYnV0ZRIOCgZkZW5pZWQYFCABKAgSDQoFZnJhbWUYFSABKAkSCwoDdXJsGBcgASgJSgQIARACSgQIERASSgQIFhAXIjkKCUF0dHJpYnV0ZRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAkSEAoIcmVzb3VyY2UYAyABKAgiSAobTGlzdEt1YmVybmV0ZXNFdmVudHNSZXF1ZXN0EikKBXJhbmdlGAEgASgLMhoudHJpZmxvdy5ldmlkZW5jZS52MS5SYW5nZSLuAQocTGlzdEt1YmVybmV0ZXNFdmVudHNSZXNwb25zZRI0CgZldmVudHMYASADKAsyJC50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNFdmVudBIRCgl0cnVuY2F0ZWQYAiABKAgSNAoFZWRpdHMYAyADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSNwoIcHJvYmxlbXMYBCADKAsyJS50cmlmbG93LmV2aWRlbmNlLnYxLkt1YmVybmV0ZXNSZXBvcnQSFgoOaW52YWxpZF9yZXBvcnQYBSABKAkiMQoQS3ViZXJuZXRlc1JlcG9ydBIMCgRkYXRhGAEgASgMEg8KB2NsdXN0ZXIYAiABKAkijwEKD0t1YmVybmV0ZXNFdmVudBIMCgR0aW1lGAEgASgDEgwKBGtpbmQYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEgwKBG5hbWUYBCABKAkSDgoGcmVhc29uGAUgASgJEg8KB21lc3NhZ2UYBiABKAkSDwoHd2FybmluZxgHIAEoCBINCgVjb3VudBgIIAEoAyInChBMaXN0TG9vcHNSZXF1ZXN0EhMKC2lucHV0X2VuZGVkGAEgASgIIkUKEUxpc3RMb29wc1Jlc3BvbnNlEjAKBWxvb3BzGAEgAygLMiEudHJpZmxvdy5ldmlkZW5jZS52MS5Mb29wUG9zaXRpb24iWgoMTG9vcFBvc2l0aW9uEg4KBnRlbmFudBgBIAEoCRIOCgZqdWRnZWQYAiABKAMSCwoDZHVlGAMgASgIEg0KBWRlbGF5GAQgASgDEg4KBnN0b3JlZBgFIAEoAyKfAgoRUmVhZEFsZXJ0c1JlcXVlc3QSDQoFYWZ0ZXIYASABKAMSEwoLaW5wdXRfZW5kZWQYAiABKAgSPgoJa25vd2xlZGdlGAMgAygLMisudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdC5GaWxlEjoKBWxpbmtzGAQgAygLMisudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdC5MaW5rEhYKDmFmdGVyX2JhY2tmaWxsGAUgASgEGiIKBEZpbGUSDAoEbmFtZRgBIAEoCRIMCgR0ZXh0GAIgASgJGi4KBExpbmsSDAoEa2luZBgBIAEoBRIMCgRmcm9tGAIgASgJEgoKAnRvGAMgASgJIv8BChJSZWFkQWxlcnRzUmVzcG9uc2USPwoHdXBkYXRlcxgBIAMoCzIuLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZEFsZXJ0c1Jlc3BvbnNlLlVwZGF0ZRIzCghwb3NpdGlvbhgCIAEoCzIhLnRyaWZsb3cuZXZpZGVuY2UudjEuTG9vcFBvc2l0aW9uGnMKBlVwZGF0ZRIMCgR0aW1lGAEgASgDEgwKBGRhdGEYAiABKAwSDAoEbGl2ZRgDIAEoCBINCgVkZWxheRgEIAEoAxIZChFiYWNrZmlsbF9zZXF1ZW5jZRgFIAEoBBIVCg1lbmRzX2JhY2tmaWxsGAYgASgIKl0KBlNvdXJjZRIWChJTT1VSQ0VfVU5TUEVDSUZJRUQQABIQCgxTT1VSQ0VfU1BBTlMQARISCg5TT1VSQ0VfTUVUUklDUxACEg8KC1NPVVJDRV9MT0dTEAMiBAgEEAQylgUKFVNlcmllc0V2aWRlbmNlU2VydmljZRJjCgpSZWFkU2VyaWVzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFNlcmllc1Jlc3BvbnNlIgTYqBkCEmYKC1JlYWRTdW1tYXJ5EicudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkU3VtbWFyeVJlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5UmVzcG9uc2UiBNioGQISeAoRUmVhZFN1bW1hcnlUb3RhbHMSLS50cmlmbG93LmV2aWRlbmNlLnYxLlJlYWRTdW1tYXJ5VG90YWxzUmVxdWVzdBouLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZFN1bW1hcnlUb3RhbHNSZXNwb25zZSIE2KgZAhJmCgtMaXN0U2VuZGVycxInLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdFNlbmRlcnNSZXF1ZXN0GigudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0U2VuZGVyc1Jlc3BvbnNlIgTYqBkCEmYKC0xpc3RNZXRyaWNzEicudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RNZXRyaWNzUmVzcG9uc2UiBNioGQISZgoLTGlzdFVwZGF0ZXMSJy50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RVcGRhdGVzUmVxdWVzdBooLnRyaWZsb3cuZXZpZGVuY2UudjEuTGlzdFVwZGF0ZXNSZXNwb25zZSIE2KgZAjLdAQoUQWxlcnRFdmlkZW5jZVNlcnZpY2USYAoJTGlzdExvb3BzEiUudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXF1ZXN0GiYudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0TG9vcHNSZXNwb25zZSIE2KgZAhJjCgpSZWFkQWxlcnRzEiYudHJpZmxvdy5ldmlkZW5jZS52MS5SZWFkQWxlcnRzUmVxdWVzdBonLnRyaWZsb3cuZXZpZGVuY2UudjEuUmVhZEFsZXJ0c1Jlc3BvbnNlIgTYqBkCMoEBChRUcmFjZUV2aWRlbmNlU2VydmljZRJpCgxTYW1wbGVUcmFjZXMSKC50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1JlcXVlc3QaKS50cmlmbG93LmV2aWRlbmNlLnYxLlNhbXBsZVRyYWNlc1Jlc3BvbnNlIgTYqBkCMpgBChJMb2dFdmlkZW5jZVNlcnZpY2USgQEKFExpc3RLdWJlcm5ldGVzRXZlbnRzEjAudHJpZmxvdy5ldmlkZW5jZS52MS5MaXN0S3ViZXJuZXRlc0V2ZW50c1JlcXVlc3QaMS50cmlmbG93LmV2aWRlbmNlLnYxLkxpc3RLdWJlcm5ldGVzRXZlbnRzUmVzcG9uc2UiBNioGQJC2wEKF2NvbS50cmlmbG93LmV2aWRlbmNlLnYxQg1FdmlkZW5jZVByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2V2aWRlbmNlL3YxO2V2aWRlbmNldjGiAgNURViqAhNUcmlmbG93LkV2aWRlbmNlLlYxygITVHJpZmxvd1xFdmlkZW5jZVxWMeICH1RyaWZsb3dcRXZpZGVuY2VcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpFdmlkZW5jZTo6VjFiBnByb3RvMw", [file_triflow_api_v1_stability]);
 
 /**
  * Range is the event-time range (start, end] in Unix milliseconds.
@@ -379,6 +379,73 @@ export const SummaryTotalsSchema: GenMessage<SummaryTotals> = /*@__PURE__*/
   messageDesc(file_triflow_evidence_v1_evidence, 9);
 
 /**
+ * ListSendersRequest selects windows.
+ *
+ * @generated from message triflow.evidence.v1.ListSendersRequest
+ */
+export type ListSendersRequest = Message<"triflow.evidence.v1.ListSendersRequest"> & {
+  /**
+   * @generated from field: triflow.evidence.v1.Range range = 1;
+   */
+  range?: Range | undefined;
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ListSendersRequest.
+ * Use `create(ListSendersRequestSchema)` to create a new message.
+ */
+export const ListSendersRequestSchema: GenMessage<ListSendersRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 10);
+
+/**
+ * ListSendersResponse lists senders in the order of their labels.
+ *
+ * @generated from message triflow.evidence.v1.ListSendersResponse
+ */
+export type ListSendersResponse = Message<"triflow.evidence.v1.ListSendersResponse"> & {
+  /**
+   * @generated from field: repeated triflow.evidence.v1.ListSendersResponse.Sender senders = 1;
+   */
+  senders: ListSendersResponse_Sender[];
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ListSendersResponse.
+ * Use `create(ListSendersResponseSchema)` to create a new message.
+ */
+export const ListSendersResponseSchema: GenMessage<ListSendersResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 11);
+
+/**
+ * Sender is a resource that has sent one signal.
+ *
+ * @generated from message triflow.evidence.v1.ListSendersResponse.Sender
+ */
+export type ListSendersResponse_Sender = Message<"triflow.evidence.v1.ListSendersResponse.Sender"> & {
+  /**
+   * The input of the Go function entity.FromLabels.
+   *
+   * @generated from field: map<string, string> labels = 1;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * The end of each window with telemetry, in Unix milliseconds and in order. A range of an hour or
+   * more has longer windows.
+   *
+   * @generated from field: repeated sfixed64 windows = 2;
+   */
+  windows: bigint[];
+};
+
+/**
+ * Describes the message triflow.evidence.v1.ListSendersResponse.Sender.
+ * Use `create(ListSendersResponse_SenderSchema)` to create a new message.
+ */
+export const ListSendersResponse_SenderSchema: GenMessage<ListSendersResponse_Sender> = /*@__PURE__*/
+  messageDesc(file_triflow_evidence_v1_evidence, 11, 0);
+
+/**
  * ListMetricsRequest is empty.
  *
  * @generated from message triflow.evidence.v1.ListMetricsRequest
@@ -391,7 +458,7 @@ export type ListMetricsRequest = Message<"triflow.evidence.v1.ListMetricsRequest
  * Use `create(ListMetricsRequestSchema)` to create a new message.
  */
 export const ListMetricsRequestSchema: GenMessage<ListMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 10);
+  messageDesc(file_triflow_evidence_v1_evidence, 12);
 
 /**
  * ListMetricsResponse lists metrics in any order.
@@ -410,7 +477,7 @@ export type ListMetricsResponse = Message<"triflow.evidence.v1.ListMetricsRespon
  * Use `create(ListMetricsResponseSchema)` to create a new message.
  */
 export const ListMetricsResponseSchema: GenMessage<ListMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 11);
+  messageDesc(file_triflow_evidence_v1_evidence, 13);
 
 /**
  * Metric describes an OTLP metric.
@@ -448,7 +515,7 @@ export type Metric = Message<"triflow.evidence.v1.Metric"> & {
  * Use `create(MetricSchema)` to create a new message.
  */
 export const MetricSchema: GenMessage<Metric> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 12);
+  messageDesc(file_triflow_evidence_v1_evidence, 14);
 
 /**
  * ListUpdatesRequest selects updates.
@@ -474,7 +541,7 @@ export type ListUpdatesRequest = Message<"triflow.evidence.v1.ListUpdatesRequest
  * Use `create(ListUpdatesRequestSchema)` to create a new message.
  */
 export const ListUpdatesRequestSchema: GenMessage<ListUpdatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 13);
+  messageDesc(file_triflow_evidence_v1_evidence, 15);
 
 /**
  * ListUpdatesResponse covers every matching write. Ranges may overlap and include unchanged time.
@@ -500,7 +567,7 @@ export type ListUpdatesResponse = Message<"triflow.evidence.v1.ListUpdatesRespon
  * Use `create(ListUpdatesResponseSchema)` to create a new message.
  */
 export const ListUpdatesResponseSchema: GenMessage<ListUpdatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 14);
+  messageDesc(file_triflow_evidence_v1_evidence, 16);
 
 /**
  * Update is a range that received data.
@@ -536,7 +603,7 @@ export type Update = Message<"triflow.evidence.v1.Update"> & {
  * Use `create(UpdateSchema)` to create a new message.
  */
 export const UpdateSchema: GenMessage<Update> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 15);
+  messageDesc(file_triflow_evidence_v1_evidence, 17);
 
 /**
  * SampleTracesRequest selects the traces that start in a range.
@@ -576,7 +643,7 @@ export type SampleTracesRequest = Message<"triflow.evidence.v1.SampleTracesReque
  * Use `create(SampleTracesRequestSchema)` to create a new message.
  */
 export const SampleTracesRequestSchema: GenMessage<SampleTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 16);
+  messageDesc(file_triflow_evidence_v1_evidence, 18);
 
 /**
  * SampleTracesResponse contains the sample.
@@ -595,7 +662,7 @@ export type SampleTracesResponse = Message<"triflow.evidence.v1.SampleTracesResp
  * Use `create(SampleTracesResponseSchema)` to create a new message.
  */
 export const SampleTracesResponseSchema: GenMessage<SampleTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 17);
+  messageDesc(file_triflow_evidence_v1_evidence, 19);
 
 /**
  * Trace is a sampled trace.
@@ -636,7 +703,7 @@ export type Trace = Message<"triflow.evidence.v1.Trace"> & {
  * Use `create(TraceSchema)` to create a new message.
  */
 export const TraceSchema: GenMessage<Trace> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 18);
+  messageDesc(file_triflow_evidence_v1_evidence, 20);
 
 /**
  * Span is a span with times in nanoseconds.
@@ -762,7 +829,7 @@ export type Span = Message<"triflow.evidence.v1.Span"> & {
  * Use `create(SpanSchema)` to create a new message.
  */
 export const SpanSchema: GenMessage<Span> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 19);
+  messageDesc(file_triflow_evidence_v1_evidence, 21);
 
 /**
  * Attribute is an attribute of a span, of its events or of its resource.
@@ -795,7 +862,7 @@ export type Attribute = Message<"triflow.evidence.v1.Attribute"> & {
  * Use `create(AttributeSchema)` to create a new message.
  */
 export const AttributeSchema: GenMessage<Attribute> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 20);
+  messageDesc(file_triflow_evidence_v1_evidence, 22);
 
 /**
  * ListKubernetesEventsRequest selects events by the time of their log record.
@@ -814,7 +881,7 @@ export type ListKubernetesEventsRequest = Message<"triflow.evidence.v1.ListKuber
  * Use `create(ListKubernetesEventsRequestSchema)` to create a new message.
  */
 export const ListKubernetesEventsRequestSchema: GenMessage<ListKubernetesEventsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 21);
+  messageDesc(file_triflow_evidence_v1_evidence, 23);
 
 /**
  * ListKubernetesEventsResponse lists events in any order.
@@ -855,7 +922,7 @@ export type ListKubernetesEventsResponse = Message<"triflow.evidence.v1.ListKube
  * Use `create(ListKubernetesEventsResponseSchema)` to create a new message.
  */
 export const ListKubernetesEventsResponseSchema: GenMessage<ListKubernetesEventsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 22);
+  messageDesc(file_triflow_evidence_v1_evidence, 24);
 
 /**
  * KubernetesReport is a report of the watcher.
@@ -883,7 +950,7 @@ export type KubernetesReport = Message<"triflow.evidence.v1.KubernetesReport"> &
  * Use `create(KubernetesReportSchema)` to create a new message.
  */
 export const KubernetesReportSchema: GenMessage<KubernetesReport> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 23);
+  messageDesc(file_triflow_evidence_v1_evidence, 25);
 
 /**
  * KubernetesEvent is an event about a pod, node or workload.
@@ -943,7 +1010,7 @@ export type KubernetesEvent = Message<"triflow.evidence.v1.KubernetesEvent"> & {
  * Use `create(KubernetesEventSchema)` to create a new message.
  */
 export const KubernetesEventSchema: GenMessage<KubernetesEvent> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 24);
+  messageDesc(file_triflow_evidence_v1_evidence, 26);
 
 /**
  * ListLoopsRequest selects the watermark.
@@ -964,7 +1031,7 @@ export type ListLoopsRequest = Message<"triflow.evidence.v1.ListLoopsRequest"> &
  * Use `create(ListLoopsRequestSchema)` to create a new message.
  */
 export const ListLoopsRequestSchema: GenMessage<ListLoopsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 25);
+  messageDesc(file_triflow_evidence_v1_evidence, 27);
 
 /**
  * ListLoopsResponse lists the tenants that have telemetry.
@@ -983,7 +1050,7 @@ export type ListLoopsResponse = Message<"triflow.evidence.v1.ListLoopsResponse">
  * Use `create(ListLoopsResponseSchema)` to create a new message.
  */
 export const ListLoopsResponseSchema: GenMessage<ListLoopsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 26);
+  messageDesc(file_triflow_evidence_v1_evidence, 28);
 
 /**
  * LoopPosition describes the loop of a tenant. Times are in Unix milliseconds.
@@ -1030,7 +1097,7 @@ export type LoopPosition = Message<"triflow.evidence.v1.LoopPosition"> & {
  * Use `create(LoopPositionSchema)` to create a new message.
  */
 export const LoopPositionSchema: GenMessage<LoopPosition> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 27);
+  messageDesc(file_triflow_evidence_v1_evidence, 29);
 
 /**
  * ReadAlertsRequest acknowledges earlier updates, and passes the settings that the reader stores.
@@ -1075,7 +1142,7 @@ export type ReadAlertsRequest = Message<"triflow.evidence.v1.ReadAlertsRequest">
  * Use `create(ReadAlertsRequestSchema)` to create a new message.
  */
 export const ReadAlertsRequestSchema: GenMessage<ReadAlertsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 28);
+  messageDesc(file_triflow_evidence_v1_evidence, 30);
 
 /**
  * File is a knowledge file.
@@ -1099,7 +1166,7 @@ export type ReadAlertsRequest_File = Message<"triflow.evidence.v1.ReadAlertsRequ
  * Use `create(ReadAlertsRequest_FileSchema)` to create a new message.
  */
 export const ReadAlertsRequest_FileSchema: GenMessage<ReadAlertsRequest_File> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 28, 0);
+  messageDesc(file_triflow_evidence_v1_evidence, 30, 0);
 
 /**
  * Link is an identity.Link.
@@ -1128,7 +1195,7 @@ export type ReadAlertsRequest_Link = Message<"triflow.evidence.v1.ReadAlertsRequ
  * Use `create(ReadAlertsRequest_LinkSchema)` to create a new message.
  */
 export const ReadAlertsRequest_LinkSchema: GenMessage<ReadAlertsRequest_Link> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 28, 1);
+  messageDesc(file_triflow_evidence_v1_evidence, 30, 1);
 
 /**
  * ReadAlertsResponse contains updates in the order of time.
@@ -1154,7 +1221,7 @@ export type ReadAlertsResponse = Message<"triflow.evidence.v1.ReadAlertsResponse
  * Use `create(ReadAlertsResponseSchema)` to create a new message.
  */
 export const ReadAlertsResponseSchema: GenMessage<ReadAlertsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 29);
+  messageDesc(file_triflow_evidence_v1_evidence, 31);
 
 /**
  * Update is the state of the alerts at the end of a window.
@@ -1209,7 +1276,7 @@ export type ReadAlertsResponse_Update = Message<"triflow.evidence.v1.ReadAlertsR
  * Use `create(ReadAlertsResponse_UpdateSchema)` to create a new message.
  */
 export const ReadAlertsResponse_UpdateSchema: GenMessage<ReadAlertsResponse_Update> = /*@__PURE__*/
-  messageDesc(file_triflow_evidence_v1_evidence, 29, 0);
+  messageDesc(file_triflow_evidence_v1_evidence, 31, 0);
 
 /**
  * Source is a type of stored telemetry.
@@ -1281,6 +1348,16 @@ export const SeriesEvidenceService: GenService<{
     methodKind: "unary";
     input: typeof ReadSummaryTotalsRequestSchema;
     output: typeof ReadSummaryTotalsResponseSchema;
+  },
+  /**
+   * ListSenders returns the resources that have sent telemetry, and when. Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.evidence.v1.SeriesEvidenceService.ListSenders
+   */
+  listSenders: {
+    methodKind: "unary";
+    input: typeof ListSendersRequestSchema;
+    output: typeof ListSendersResponseSchema;
   },
   /**
    * ListMetrics returns the OTLP metrics that the tenant has sent.
