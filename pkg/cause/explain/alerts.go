@@ -79,22 +79,34 @@ func (c *Case) addAlerts(i *Incident, compared *Comparison) {
 		c.OnPath = map[string]bool{}
 
 		for _, id := range resolveAll(compared, i.Affected()) {
-			c.addToPath(id)
+			c.addWithDependencies(c.OnPath, id)
 		}
 	}
 
 	c.addOtherStates(i, compared)
 }
 
-func (c *Case) addToPath(id string) {
-	if c.OnPath[id] {
+// addWithDependencies adds an entity and all that it uses, directly or not, to a set.
+func (c *Case) addWithDependencies(set map[string]bool, id string) {
+	if set[id] {
 		return
 	}
 
-	c.OnPath[id] = true
+	set[id] = true
 
 	for _, used := range c.Entities[id].Dependencies {
-		c.addToPath(used)
+		c.addWithDependencies(set, used)
+	}
+}
+
+// connect records that an entry waits for an entity, unless the known calls lead there. A direct link would hide the services
+// in between.
+func (c *Case) connect(entry, id string) {
+	reached := map[string]bool{}
+	c.addWithDependencies(reached, entry)
+
+	if !reached[id] {
+		c.AddDependency(entry, id)
 	}
 }
 
@@ -207,7 +219,7 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 
 	// A metric does not show where its requests wait or fail.
 	if a.Class == detect.Entry && a.Metric == "" && len(a.Parts) > 0 {
-		c.AddDependency(compared.Resolve(a.ServiceID, ""), cmp.Or(f.Caller, f.Entity))
+		c.connect(compared.Resolve(a.ServiceID, ""), cmp.Or(f.Caller, f.Entity))
 		return c.chargesOf(a, f)
 	}
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 
-
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"

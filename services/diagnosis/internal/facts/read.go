@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
