@@ -31,6 +31,7 @@ const cartPod = "cart-7c9d5b6f4-k2x8q"
 // interval. Set TRIFLOW_TEST_SCRAPE_INTERVAL=30s for that of the guide, which takes about 12 minutes.
 func TestIntegrationKubePrometheusStack(t *testing.T) {
 	t.Parallel()
+
 	interval := cmp.Or(os.Getenv("TRIFLOW_TEST_SCRAPE_INTERVAL"), "2s")
 	guide, ports := readStackGuide(t), freePorts(t, 2)
 	prometheus, alertmanager := "127.0.0.1:"+ports[0], "127.0.0.1:"+ports[1]

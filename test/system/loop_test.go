@@ -59,8 +59,8 @@ func liveSecond(start time.Time, offset time.Duration) payload {
 func TestLiveRunWithCrashSendsMessagesOfItsReplay(t *testing.T) {
 	t.Parallel()
 
-	receiver, notifications := startNotificationSink(t)
-	data, args := tempPath(t, "data"), append(receiver)
+	args, notifications := startNotificationSink(t)
+	data := tempPath(t, "data")
 	crashing, steady := startAll(t, data, args...), startAll(t, tempPath(t, "steady"))
 	start := time.Now().Add(-liveHistory).Truncate(windowLength)
 
