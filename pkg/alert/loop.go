@@ -65,6 +65,12 @@ type Update struct {
 // Step judges a window, which must end after the previous one. It returns an update if an alert has fired, escalated or
 // resolved, and at intervals while any fires. Otherwise it returns nil.
 func (l *Loop) Step(w *detect.Window) *Update {
+	if latest := l.Detector.Latest; !w.IsOutage && since(latest, w.End) > maxSteadyPause {
+		for _, t := range l.Tests {
+			t.noteGap(latest, w.End)
+		}
+	}
+
 	l.Time = w.End
 	u := &Update{Time: w.End}
 

@@ -281,6 +281,52 @@ func TestNewErrorLogBesideHealthyRequestsStaysANotice(t *testing.T) {
 	assert.Equal(t, Notice, only(t, s.alerts).Severity)
 }
 
+func TestOneExceptionDoesNotMakeALastingNoticePage(t *testing.T) {
+	s := afterHealthyTime(checkout())
+
+	s.logs = []string{"cache refresh skipped"}
+	s.run(5*time.Minute, checkout())
+
+	s.logs = append(s.logs, "KeyError: price_tier")
+	s.run(30*time.Second, checkout())
+	assert.Empty(t, s.pages())
+
+	s.run(time.Minute, checkout())
+	require.Len(t, s.alerts, 2)
+
+	notice, exception := s.alerts[0], s.alerts[1]
+	assert.Equal(t, Notice, notice.Severity)
+	assert.Equal(t, Warning, exception.Severity)
+	assert.Equal(t, "KeyError: price_tier", exception.Errors()[0].Template)
+
+	s.logs = s.logs[:1]
+	s.run(3*time.Minute, checkout())
+	assert.True(t, notice.IsFiring())
+	assert.False(t, exception.IsFiring())
+}
+
+func TestGapInAllTelemetryIsNoRecovery(t *testing.T) {
+	const exception = "SMTPException: relay access denied"
+
+	s := afterHealthyTime(checkout())
+
+	s.logs = []string{exception}
+	s.run(3*time.Minute, checkout())
+
+	// The spans resume before the logs.
+	s.logs = nil
+	s.run(50 * time.Second)
+	s.run(10*time.Second, checkout())
+
+	s.logs = []string{exception}
+	s.run(time.Minute, checkout())
+	assert.True(t, only(t, s.alerts).IsFiring())
+
+	s.logs = nil
+	s.run(time.Minute, checkout())
+	assert.False(t, only(t, s.alerts).IsFiring())
+}
+
 func TestHealthChecksDoNotHideThatUsersAreGone(t *testing.T) {
 	probe := route{name: "GET /healthz", perWindow: 3, seconds: 0.001, isProbe: true}
 

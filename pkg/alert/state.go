@@ -39,6 +39,9 @@ const (
 	quietShare   = 0.1
 	quietPauses  = 6
 
+	// Harm is steady if its pauses are at most maxSteadyPause. A longer time without any telemetry is a gap.
+	maxSteadyPause = 15 * time.Second
+
 	// recoveredSlowdown is the factor below which a slowdown has ended. It is halfway to noticeSlowdown.
 	recoveredSlowdown = 1.5
 
@@ -66,6 +69,8 @@ type test struct {
 	// Healthy has the windows after Alert.Last, and Seen is the latest window with an observation.
 	Healthy detect.Tally
 	Seen    int64
+	// Resumed is the end of the latest gap in all telemetry that has interrupted steady harm.
+	Resumed int64
 
 	// RecentPause is the longest of the last pauses between harmed windows, up to minQuietTime.
 	RecentPause time.Duration
@@ -106,6 +111,19 @@ func newTest(o *detect.Observation, now int64) *test {
 
 func (t *test) isFiring() bool { return t.Fired != 0 }
 
+// noteGap records that no telemetry has arrived between two windows. The harm may have continued unseen, unless it has
+// pauses of its own.
+func (t *test) noteGap(previous, next int64) {
+	wasSteady := t.RecentPause <= maxSteadyPause && since(t.Last, previous) <= maxSteadyPause
+
+	if t.isFiring() && wasSteady && since(previous, next) <= maxQuietTime {
+		t.Resumed = next - eventtime.Step.Milliseconds()
+	}
+}
+
+// pauseAt returns the time for which the harm has been absent.
+func (t *test) pauseAt(now int64) time.Duration { return since(max(t.Last, t.Resumed), now) }
+
 // observe adds the observation of the window that ends at a time.
 func (t *test) observe(o *detect.Observation, now int64) {
 	if o.IsIndirect && !t.isFiring() {
@@ -143,13 +161,13 @@ func (t *test) observe(o *detect.Observation, now int64) {
 		return
 	}
 
-	if since(t.Last, now) > minQuietTime && windows == 1 {
+	if t.pauseAt(now) > minQuietTime && windows == 1 {
 		t.startBurst(now)
 	}
 
 	t.BadWindows += windows
 	t.BurstWindows += windows
-	t.RecentPause = max(min(since(t.Last, now), minQuietTime), seconds(recentKept*t.RecentPause.Seconds()))
+	t.RecentPause = max(min(t.pauseAt(now), minQuietTime), seconds(recentKept*t.RecentPause.Seconds()))
 	t.IsProven = t.IsProven || t.strength() >= detect.Threshold && t.BadWindows >= minBadWindows
 	t.addHarm(o, now)
 }
@@ -217,7 +235,7 @@ func (t *test) isDue(now int64) bool {
 
 // isOver reports whether a test ends in the window that ends at a time.
 func (t *test) isOver(now int64) bool {
-	quiet := since(t.Last, now)
+	quiet := t.pauseAt(now)
 	isRefuted := t.Seen > t.Last
 
 	switch {

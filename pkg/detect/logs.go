@@ -62,18 +62,20 @@ func (s *service) learnLogs(logs []*summary.Sample) {
 	}
 }
 
-// testLogs tests whether more windows have a rare warning or error. It returns nil for a service that has just appeared,
-// because all of its messages are new.
-func (w *window) testLogs(s *service, c *serviceCounts) *Observation {
+// testLogs tests whether more windows have a rare warning or error of one variant, which is Minor or empty. Each has its own
+// test, so that the first record of a fault does not make hours of minor records page. It returns nil for a service that has
+// just appeared, because all of its messages are new.
+func (w *window) testLogs(s *service, c *serviceCounts, variant string) *Observation {
 	if s.Clock < float64(warmUp.Milliseconds()/stepMillis) && w.profile.Services[0].First+stepMillis >= s.First {
 		return nil
 	}
 
-	o := &Observation{Subject: Subject{Operation{Class: Entity, Service: s.ID}, Harm{Kind: NewErrorLog, Owner: s.ID}}, PageAfter: Never}
+	harm := Harm{Kind: NewErrorLog, Owner: s.ID, Variant: variant}
+	o := &Observation{Subject: Subject{Operation{Class: Entity, Service: s.ID}, harm}, PageAfter: logPageTime}
 	o.Requests = 1
 
 	for _, l := range c.logs {
-		if !s.isRare(messageOf(l)) {
+		if !s.isRare(messageOf(l)) || w.variantOfLog(s, l) != variant {
 			continue
 		}
 
@@ -83,21 +85,25 @@ func (w *window) testLogs(s *service, c *serviceCounts) *Observation {
 		if len(o.Examples) < maxExamples {
 			o.Examples = append(o.Examples, Example{Key: l.Key, Count: l.Count, Trace: l.Trace})
 		}
-
-		// Any other error is small if spans show that the requests to its service succeed.
-		if reportsFailedWork(l) || w.profile.byKey[Operation{Class: Request, Service: s.ID}] == nil {
-			o.PageAfter = logPageTime
-		}
 	}
 
-	// The spans of such failures show how many requests they concern.
-	if w.End-s.LastHiddenFailure < logPageTime.Milliseconds() {
+	// The spans of hidden failures show how many requests they concern.
+	if variant == Minor || w.End-s.LastHiddenFailure < logPageTime.Milliseconds() {
 		o.PageAfter = Never
 	}
 
 	o.bernoulli(normalShare(ratio(s.LogWindows, max(s.Windows, 1/logFloor)), logFloor))
 
 	return o
+}
+
+// variantOfLog returns Minor for a record that reports no failed work, if spans show whether the requests to its service succeed.
+func (w *window) variantOfLog(s *service, l *summary.Sample) string {
+	if reportsFailedWork(l) || w.profile.byKey[Operation{Class: Request, Service: s.ID}] == nil {
+		return ""
+	}
+
+	return Minor
 }
 
 // exceptionClass matches the name of an exception in Java, .NET, Python, JavaScript, Ruby and PHP.

@@ -69,7 +69,7 @@ const (
 	LostTelemetry Kind = "lost_telemetry"
 )
 
-// The variants of Slow and of Failed.
+// The variants of Slow, Failed and NewErrorLog.
 const (
 	// Delayed requests are slower than most, which matters only if nearly all requests are.
 	Delayed = "delayed"
@@ -77,6 +77,8 @@ const (
 	Stalled = "stalled"
 	// Chronic failures have existed since their operation was first seen.
 	Chronic = "chronic"
+	// Minor error logs stand for no failed request or job.
+	Minor = "minor"
 )
 
 // Harm is one way in which an operation is harmed.

@@ -238,7 +238,8 @@ func (w *window) testServices(watched []Subject) {
 	for _, s := range w.profile.Services {
 		c := cmp.Or(w.services[s], &serviceCounts{})
 
-		report(w.testLogs(s, c))
+		report(w.testLogs(s, c, ""))
+		report(w.testLogs(s, c, Minor))
 		report(w.testTraffic(s, c))
 
 		for _, r := range s.Replicas {
