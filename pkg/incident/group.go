@@ -1,7 +1,7 @@
 // Package incident groups alerts into incidents.
 //
 // An incident is a set of alerts. An alert joins one when it fires, for a reason that the user can read, and never moves
-// afterward, except that a notice which begins to page is placed again. The functions of the package are pure.
+// afterward, except for a notice that begins to page and an error log that outlasts its fault. The functions of the package are pure.
 package incident
 
 import (
@@ -54,6 +54,31 @@ func (g Group) Range() (start, last int64) {
 	}
 
 	return start, last
+}
+
+// LeftoverLogs returns the error logs that page and continue after all other deciding alerts have resolved.
+func (g Group) LeftoverLogs() (logs Group) {
+	var others Group
+
+	for _, a := range g {
+		if a.Pages() && a.Kind != detect.NewErrorLog {
+			others = append(others, a)
+		}
+	}
+
+	if len(others) == 0 || others.IsOpen() {
+		return nil
+	}
+
+	_, last := others.Range()
+
+	for _, a := range g {
+		if a.Kind == detect.NewErrorLog && a.Pages() && a.IsFiring() && a.Last > last+alert.Aftermath.Milliseconds() {
+			logs = append(logs, a)
+		}
+	}
+
+	return logs
 }
 
 // Lead returns the alert that says most about the fault: the first of the deciding alerts that has an owner, or else the first.

@@ -44,6 +44,18 @@ func TestMessagesOfFaults(t *testing.T) {
 			harms: []harm{checkout, {service: "web", owner: "web", kind: detect.NewErrorLog, start: 2 * minute, end: 5 * minute}},
 			want:  []string{"1m30s opened warning payment", "6m0s resolved warning payment"},
 		},
+		"an error log that outlasts its fault keeps the incident open": {
+			harms: []harm{checkout, {service: "web", owner: "web", kind: detect.NewErrorLog, start: minute, end: 8 * minute}},
+			want:  []string{"1m30s opened warning payment", "9m0s resolved warning payment"},
+		},
+		"the error log of a later fault does not keep the incident open": {
+			harms: []harm{
+				checkout,
+				{service: "web", owner: "web", kind: detect.NewErrorLog, start: minute, end: 8 * minute},
+				{service: "web", route: "GET /search", owner: "search", start: 4 * minute, end: 8 * minute, message: "index is missing"},
+			},
+			want: []string{"1m30s opened warning payment", "6m0s resolved warning payment", "4m30s opened warning search", "9m0s resolved warning search"},
+		},
 		"another operation spreads": {
 			harms: []harm{checkout, {service: "web", route: "GET /cart", owner: "payment", start: 3 * minute, end: 5 * minute}},
 			want:  []string{"1m30s opened warning payment", "3m30s spread warning payment", "6m0s resolved warning payment"},

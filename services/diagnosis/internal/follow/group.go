@@ -9,10 +9,8 @@ import (
 
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/incident"
-	"github.com/triflow/triflow/pkg/rules"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -46,35 +44,12 @@ func (s *step) group() {
 	}
 
 	for _, c := range s.active {
+		s.moveLeftoverLogs(c)
+	}
+
+	for _, c := range s.active {
 		if len(c.alerts) == 0 {
 			s.endEmpty(c)
-		}
-	}
-}
-
-// applyLogRules raises the severity of a new error log to the severity of the rules that match its messages.
-func (s *step) applyLogRules(a *alert.Alert) {
-	if a.Kind != detect.NewErrorLog {
-		return
-	}
-
-	service := entity.ParseService(a.ServiceID)
-	target := rules.Target{Environment: service.Environment, ServiceNamespace: service.Namespace, Service: service.Name}
-
-	// Only the explanation of an incident knows the Kubernetes namespace.
-	for _, c := range s.active {
-		if r := c.record.GetResources()[a.ServiceID]; r != nil {
-			target.KubernetesNamespace = r.GetNamespace()
-		}
-	}
-
-	for _, e := range a.Errors() {
-		switch max(s.view.Rules.LogSeverity(target, e.Text), s.view.Rules.LogSeverity(target, e.Template)) {
-		case diagnosisv1.Severity_SEVERITY_CRITICAL:
-			a.Severity = alert.Critical
-		case diagnosisv1.Severity_SEVERITY_WARNING:
-			a.Severity = max(a.Severity, alert.Warning)
-		default:
 		}
 	}
 }
@@ -106,6 +81,12 @@ func (c *change) refresh(unplaced map[uint64]*alert.Alert, now int64) (escalated
 
 		// A rule that has raised the severity may have been deleted.
 		next.Severity = max(next.Severity, old.Severity)
+
+		// A log that has moved here keeps its later start.
+		if next.Kind == detect.NewErrorLog {
+			next.Start = max(next.Start, old.Start)
+		}
+
 		kept = append(kept, next)
 
 		delete(unplaced, old.ID)

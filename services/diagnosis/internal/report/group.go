@@ -245,10 +245,13 @@ func alertsOf(record *diagnosisv1.IncidentRecord, harms []*incident.Harm) (alert
 	return alerts
 }
 
-// hasAnnouncedFailure reports whether a message has named failed requests of a service, or failures that it owns.
+// hasAnnouncedFailure reports whether a message has named failures that a service has, owns or passes on.
 func hasAnnouncedFailure(i *diagnosisv1.Incident, id string) bool {
+	isAffected := slices.Contains(i.GetServiceIds(), id)
+
 	return slices.ContainsFunc(i.GetAlerts(), func(a *diagnosisv1.IncidentAlert) bool {
-		return a.GetAnnounced() && detect.Kind(a.GetKind()) == detect.Failed && (a.GetServiceId() == id || a.GetOwnerId() == id)
+		isParty := a.GetServiceId() == id || a.GetOwnerId() == id
+		return a.GetAnnounced() && detect.Kind(a.GetKind()) == detect.Failed && (isParty || isAffected)
 	})
 }
 
