@@ -22,6 +22,7 @@ type Index struct {
 	joined Unique[Service, Resource]
 	// exporters and addresses hold the Exporter and Address of each scrape target.
 	exporters, addresses Unique[target, string]
+	targetLabels         Unique[targetLabel, string]
 	brokers              Unique[string, Service] // by system
 	hosts                Unique[key, string]     // by pod and by address
 	// sameServer maps the further names of a database to the one that identifies it.
@@ -37,6 +38,12 @@ const byName, byPod, byContainer, byProcess, byAddress, bySystem = "name", "pod"
 type target struct {
 	job      Service
 	instance string
+}
+
+// targetLabel identifies one part of the location of a scrape target.
+type targetLabel struct {
+	target
+	name string
 }
 
 // Unique is a map in which a key that was given different values has the zero value.
@@ -59,11 +66,16 @@ func NewIndex(traced, others []Resource) *Index {
 		byKey: map[key][]Resource{}, resolved: map[Resource]Resource{}, traced: map[Service]bool{}, namespaces: map[string]bool{},
 		namespaceOf: Unique[string, string]{}, joined: Unique[Service, Resource]{}, exporters: Unique[target, string]{},
 		addresses: Unique[target, string]{}, brokers: Unique[string, Service]{}, hosts: Unique[key, string]{},
-		sameServer: map[Service]Service{},
+		sameServer: map[Service]Service{}, targetLabels: Unique[targetLabel, string]{},
 	}
+
 	all := slices.Concat(traced, others)
 	for _, r := range all {
-		x.observe(r)
+		x.observeTarget(r)
+	}
+
+	for _, r := range all {
+		x.observe(x.Locate(r))
 	}
 
 	x.joinDatabases(traced)
@@ -88,6 +100,43 @@ func NewIndex(traced, others []Resource) *Index {
 		}
 	}
 	return x
+}
+
+// observeTarget records the location of a scrape target.
+func (x *Index) observeTarget(r Resource) {
+	if r.Target == "" {
+		return
+	}
+
+	at := target{r.Service, r.Instance}
+
+	x.targetLabels.Add(targetLabel{at, "cluster"}, r.Cluster)
+	x.targetLabels.Add(targetLabel{at, "namespace"}, r.Namespace)
+	x.targetLabels.Add(targetLabel{at, "node"}, r.Host)
+	x.targetLabels.Add(targetLabel{at, "pod"}, r.TargetPod)
+	x.targetLabels.Add(targetLabel{at, "workload"}, WorkloadName(r.TargetPod))
+}
+
+// Locate returns a scrape target with the cluster, the namespace, the node and the pod that its target labels name. It
+// changes no other resource.
+func (x *Index) Locate(r Resource) Resource {
+	if r.Target == "" {
+		return r
+	}
+
+	label := func(name string) string { return x.targetLabels[targetLabel{target{r.Service, r.Instance}, name}] }
+
+	r.Cluster = cmp.Or(r.Cluster, label("cluster"))
+	r.Namespace = cmp.Or(r.Namespace, label("namespace"))
+	r.Host = cmp.Or(r.Host, label("node"))
+	r.Pod = cmp.Or(r.Pod, r.TargetPod, label("pod"))
+
+	// Several pods of one workload may have had the same address.
+	if r.Pod == "" {
+		r.Workload.Name = cmp.Or(r.Workload.Name, label("workload"))
+	}
+
+	return r
 }
 
 // observe records the facts that do not depend on other resources.
@@ -167,6 +216,8 @@ func (r *Resource) workloadName() string {
 
 func (x *Index) insert(r Resource) {
 	found := x.Resolve(r)
+	r = x.Locate(r)
+
 	if r.Target != "" && x.Exporter(r) == HostExporter {
 		x.hosts.Add(key{byAddress, r.Target}, found.Host)
 	}
@@ -281,7 +332,7 @@ func (x *Index) Find(s Service) Resource {
 func (x *Index) Resolve(r Resource) Resource {
 	found, ok := x.resolved[r]
 	if !ok {
-		found = x.resolve(r)
+		found = x.resolve(x.Locate(r))
 		x.resolved[r] = found
 	}
 	if found.Host == "" && found.Pod != "" {
@@ -465,9 +516,9 @@ func (r Resource) as(other Resource) Resource {
 // jobOrWorkload returns the service of r, or its workload if the job may scrape any pod.
 func (r Resource) jobOrWorkload() Service {
 	s := r.Service
-	if r.Target != "" && r.Pod != "" {
+	if name := cmp.Or(r.Pod, r.Workload.Name); r.Target != "" && name != "" {
 		s.Namespace = cmp.Or(s.Namespace, r.Namespace)
-		if !strings.Contains(r.Pod, s.Name) {
+		if !strings.Contains(name, s.Name) {
 			s.Name = r.workloadName()
 		}
 	}

@@ -125,6 +125,28 @@ func (r Resource) WithMeaning(m *semantics.Meaning) Resource {
 	return r
 }
 
+// UpMetric is the metric that Prometheus records for each scrape. Its labels are exactly the labels of the target.
+const UpMetric = "up"
+
+// WithTargetLabels returns a scrape target with the location in Kubernetes that its series of UpMetric has. label returns
+// the value of a label of that series, or "". Federation keeps target labels on the series, so the resource lacks them.
+// Index.Locate passes the location on to the other series of the target.
+func (r Resource) WithTargetLabels(label func(name string) string) Resource {
+	if r.Target == "" {
+		return r
+	}
+
+	if r.Pod == "" {
+		r.TargetPod = firstAttribute(label, "k8s.pod.name", "pod", "kubernetes_pod_name", "pod_name")
+	}
+
+	r.Namespace = cmp.Or(r.Namespace, firstAttribute(label, "k8s.namespace.name", "namespace", "kubernetes_namespace"))
+	r.Host = cmp.Or(r.Host, firstAttribute(label, "k8s.node.name", "node", "kubernetes_node"))
+	r.Cluster = cmp.Or(r.Cluster, firstAttribute(label, "k8s.cluster.name", "cluster"))
+
+	return r
+}
+
 // WithTopic returns the resource of one topic of a Queue, or r if topic is empty.
 func (r Resource) WithTopic(topic string) Resource {
 	if topic != "" {

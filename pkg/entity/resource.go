@@ -51,6 +51,8 @@ type Resource struct {
 	Target string
 	// Exporter and Address are set by WithMeaning.
 	Exporter, Address string
+	// TargetPod is set by WithTargetLabels. It is separate from Pod, so that all series of a target have the same Replica.
+	TargetPod string
 }
 
 // IsUnnamed reports whether r identifies no service.

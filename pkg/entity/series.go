@@ -52,6 +52,7 @@ func (r *Resource) labelFields() []labelField {
 		{"service_instance_id", &r.Instance},
 		{"service_version", &r.Version},
 		{"target", &r.Target},
+		{"target_pod", &r.TargetPod},
 		{"workload", &r.Workload.Name},
 		{"workload_kind", &r.Workload.Kind},
 		{"zone", &r.Zone},

@@ -112,11 +112,13 @@ func (t *Table) assign(s Sender, e *Entity, evidence string) {
 	if replica := s.Replica(); replica != "" {
 		e.Replicas[replica] = true
 	}
-	if s.Namespace == "" {
+
+	r := t.index.Locate(s.Resource)
+	if r.Namespace == "" {
 		return
 	}
 
-	for _, w := range []workload{{s.Namespace, s.Workload.Name}, {s.Namespace, s.Pod}, {"", s.Host}} {
+	for _, w := range []workload{{r.Namespace, r.Workload.Name}, {r.Namespace, r.Pod}, {"", r.Host}} {
 		if w.name != "" && !slices.Contains(t.workloads[w], e) {
 			t.workloads[w] = append(t.workloads[w], e)
 		}

@@ -139,3 +139,25 @@ func TestForkedWorkersAreOneReplica(t *testing.T) {
 
 	require.Equal(t, map[string]bool{"web-1": true, "canary": true}, New(senders, nil, nil).Entities()[0].Replicas)
 }
+
+func TestScrapeTargetHasTheNamespaceOfItsLabels(t *testing.T) {
+	for name, pods := range map[string][]string{
+		"one pod":                        {"cart-7c9d5b6f4-k2x8q"},
+		"a new pod has the same address": {"cart-7c9d5b6f4-k2x8q", "cart-5d8f7c6b9-m4wzt"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			target := entity.Resource{Service: entity.Service{Name: "pods"}, Instance: "10.0.0.7:8080", Target: "10.0.0.7"}
+			senders := []Sender{{target, entity.Metrics}}
+
+			for _, pod := range pods {
+				labels := map[string]string{"namespace": "shop", "pod": pod}
+				senders = append(senders, Sender{target.WithTargetLabels(func(name string) string { return labels[name] }), entity.Metrics})
+			}
+
+			table := New(senders, nil, nil)
+
+			require.Len(t, table.Entities(), 1)
+			require.Equal(t, "cart,namespace=shop", table.Sender("pods", "10.0.0.7").ID())
+		})
+	}
+}

@@ -16,7 +16,7 @@ import (
 type resourceWindow struct {
 	resource *translate.Resource
 	topic    string
-	exporter translate.Exporter
+	target   translate.Target
 	end      int64
 }
 
@@ -30,8 +30,8 @@ type resourceCounts struct {
 
 func (c *resourceCounts) add(p *translate.Point, st *stream) {
 	w := resourceWindow{resource: p.Resource, topic: p.Topic(), end: eventtime.WindowEnd(p.Time)}
-	if st.exporter != nil {
-		w.exporter = *st.exporter
+	if st.target != nil {
+		w.target = *st.target
 	}
 	if w != c.window {
 		if c.points[w] == nil {
@@ -51,7 +51,10 @@ func (x *transaction) countResources(counts resourceCounts) {
 	for w, points := range counts.points {
 		windows[w.end] = true
 		r := w.resource.Entities().WithTopic(w.topic)
-		r.Exporter, r.Address = w.exporter.Type, w.exporter.Address
+		if w.target != (translate.Target{}) {
+			w.target.Apply(&r)
+		}
+
 		ls := labels.FromStrings(append(r.Labels(entity.Metrics), model.MetricNameLabel, entity.ItemsSeries)...)
 		if x.activeStream(ls.Hash()) != nil || x.admit(ls.Hash(), classResources, w.resource.Service(), entity.ItemsSeries, 1, 1) != nil {
 			rows.AddIncrement(ls, w.end, pointdb.Value{F: *points})

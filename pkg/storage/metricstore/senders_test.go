@@ -43,3 +43,34 @@ func TestSendersHaveTheWindowsOfTheirIncrements(t *testing.T) {
 		}
 	}
 }
+
+func TestFederatedTargetIsLocatedByItsLabels(t *testing.T) {
+	const pod = "cart-7c9d5b6f4-k2x8q"
+
+	h := newHarness(t, 100)
+	h.write(batchOf(attrs{"service.name": "pods", "service.instance.id": "10.0.0.7:8080", "url.scheme": "http"}).
+		gauge("up", time.Second, 1, attrs{"cluster": "prod", "namespace": "shop", "pod": pod}).
+		gauge("upstream_connections", time.Second, 3, attrs{"cluster": "payments", "namespace": "shop", "pod": pod}))
+
+	stored, err := h.ReadSenders(h.ctx, summary.Range{Start: baseTime.UnixMilli(), End: baseTime.Add(time.Minute).UnixMilli()}, eventtime.Step)
+	require.NoError(t, err)
+	require.Len(t, stored, 2)
+
+	var resources []entity.Resource
+
+	for _, s := range stored {
+		r, _ := entity.FromLabels(s.Labels.Map())
+		resources = append(resources, r)
+	}
+
+	index := entity.NewIndex(nil, resources)
+
+	for _, r := range resources {
+		found := index.Resolve(r)
+
+		assert.Equal(t, "cart,namespace=shop", found.Service.ID())
+		assert.Equal(t, "prod", found.Cluster)
+		assert.Equal(t, pod, found.Instance)
+		assert.Equal(t, "10.0.0.7", r.Replica())
+	}
+}

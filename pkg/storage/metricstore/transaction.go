@@ -20,10 +20,10 @@ import (
 type stream struct {
 	owner      unique.Handle[owner]
 	series     []streamSeries
-	cost       int                 // capacity that the stream uses; see seriesCost
-	lastWrite  int64               // wall time in Unix ms
-	exporter   *translate.Exporter // nil for most streams
-	conversion *conversion         // nil until a point is reported in Written
+	cost       int               // capacity that the stream uses; see seriesCost
+	lastWrite  int64             // wall time in Unix ms
+	target     *translate.Target // nil for most streams
+	conversion *conversion       // nil until a point is reported in Written
 	progress
 }
 

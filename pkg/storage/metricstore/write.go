@@ -133,7 +133,7 @@ func (w *pointWriter) writePoint(p *translate.Point) (*stream, Outcome) {
 
 		w.tenant.setFamily(p.Name(), p.Metadata())
 		w.describe(p)
-		st.exporter = p.Exporter()
+		st.target = p.Target()
 	}
 
 	outcome := w.writeValues(st, p)

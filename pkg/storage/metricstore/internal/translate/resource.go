@@ -77,11 +77,26 @@ func (p *Point) Topic() string {
 	return ""
 }
 
-// Exporter holds the fields Exporter and Address of an entity.Resource.
-type Exporter struct{ Type, Address string }
+// Target holds the fields of an entity.Resource that only the series of a scrape target show.
+type Target struct{ Exporter, Address, Cluster, Namespace, Host, Pod string }
 
-// Exporter returns what the built-in meaning of the point's series shows about its sender, or nil.
-func (p *Point) Exporter() *Exporter {
+func targetOf(r *entity.Resource) Target {
+	return Target{Exporter: r.Exporter, Address: r.Address, Cluster: r.Cluster, Namespace: r.Namespace, Host: r.Host, Pod: r.TargetPod}
+}
+
+// Apply sets those fields of r.
+func (t *Target) Apply(r *entity.Resource) {
+	r.Exporter = t.Exporter
+	r.Address = t.Address
+	r.Cluster = t.Cluster
+	r.Namespace = t.Namespace
+	r.Host = t.Host
+	r.TargetPod = t.Pod
+}
+
+// Target returns what the labels and the built-in meaning of the point's series show about its sender. It returns nil if
+// they add nothing to the resource.
+func (p *Point) Target() *Target {
 	r := p.Resource.Entities()
 	if r.Target == "" {
 		return nil
@@ -91,10 +106,17 @@ func (p *Point) Exporter() *Exporter {
 	for key, value := range p.data.Attributes.All {
 		s.Attributes[string(key)] = text(value)
 	}
-	if found := r.WithMeaning(semantics.Default().Resolve(s)); found.Exporter != "" {
-		return &Exporter{found.Exporter, found.Address}
+
+	described := r.WithMeaning(semantics.Default().Resolve(s))
+	if s.Name == entity.UpMetric {
+		described = described.WithTargetLabels(func(name string) string { return s.Attributes[name] })
 	}
-	return nil
+
+	if described == r.Resource {
+		return nil
+	}
+
+	return new(targetOf(&described))
 }
 
 // InfoLabels returns the labels of the resource's TargetInfo series.
