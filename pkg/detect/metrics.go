@@ -191,8 +191,16 @@ func (m *metrics) test(w *window, states *state.Tracker, watched []Subject) {
 	w.observations = slices.DeleteFunc(w.observations, func(o Observation) bool { return o.Metric != "" && o.IsIndirect })
 
 	for i := range w.observations {
-		if o := &w.observations[i]; o.Metric != "" && m.Meters[o.widest()] != nil {
-			o.Windows = m.Meters[o.widest()].Period.windows()
+		o := &w.observations[i]
+		if o.Metric == "" || m.Meters[o.widest()] == nil {
+			continue
+		}
+
+		o.Windows = m.Meters[o.widest()].Period.windows()
+
+		// The tail of the durations is estimated from their sum. If that tail is always long, the estimate crosses a limit by chance.
+		if hasUsualMean := o.Seconds < delayFactor*o.UsualSeconds; o.Kind == Slow && o.IsBad && hasUsualMean {
+			o.refute()
 		}
 	}
 

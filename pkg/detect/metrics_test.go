@@ -41,6 +41,11 @@ func TestRequestMetrics(t *testing.T) {
 		return m
 	}
 
+	// Most requests take 20 ms. The slowest 5% have the rest of the sum, which is 0.7 s or 0.9 s each.
+	longTail := served(api, "200", steps(100))
+	longTail.value = steps(0.054, 3, 0.064)
+	longTail.quantileSeconds = 0.02
+
 	succeeding, failing := steps(240, 10, 0, 15, 240), steps(0, 10, 240, 15, 0)
 
 	runAll(t, map[string]scenario{
@@ -50,6 +55,7 @@ func TestRequestMetrics(t *testing.T) {
 		},
 		"one bad point is not enough": {minutes: 30, metrics: []metric{served(api, "200", steps(100)), served(api, "500", steps(0, 10, 50, 11, 0))}},
 		"requests slow down":          {minutes: 14, metrics: []metric{slow}, want: []string{"api slow warning 12-"}},
+		"a long tail grows slightly":  {minutes: 14, metrics: []metric{longTail}},
 		"a healthy instance does not hide a faulty one": {
 			minutes: 14,
 			metrics: []metric{served(api, "200", succeeding), served(api, "500", failing), withInterval(served(second, "200", steps(240)), 1, 0.5)},

@@ -2,6 +2,7 @@ package detect_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/gob"
 	"fmt"
 	"math"
@@ -60,6 +61,8 @@ type metric struct {
 
 	// value is set for a gauge, and count for a counter. A histogram has the count and the mean of its observations.
 	value, count func(minute float64) float64
+	// quantileSeconds is the median and the 90th percentile of a histogram. The default is its mean.
+	quantileSeconds float64
 }
 
 // scenario describes the telemetry of a tenant, and its alerts.
@@ -240,8 +243,8 @@ func (m *metric) point(id uint64, at time.Duration) (p series.Point, ok bool) {
 		p.Type = series.Distribution
 		p.Count = m.count(minute)
 		p.Value = m.value(minute)
-		p.P50 = p.Value
-		p.P90 = p.Value
+		p.P50 = cmp.Or(m.quantileSeconds, p.Value)
+		p.P90 = p.P50
 	}
 
 	table := semantics.Default()
