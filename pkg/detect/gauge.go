@@ -58,6 +58,8 @@ type member struct {
 	// Window is the window of Value, which is the mean of a number of Points.
 	Window        int64
 	Value, Points float64
+	// Previous is the value before Value, or 0 if there is none.
+	Previous float64
 	// Requests and Failures cover the current period. They are NaN if they are unknown.
 	Requests, Failures float64
 }
@@ -225,6 +227,7 @@ func (g *gauge) add(p, traffic *series.Point, now int64) bool {
 	g.Period.noteInterval(interval)
 
 	if m.Window != now {
+		m.Previous = m.Value
 		m.Points = 0
 	}
 
@@ -281,6 +284,15 @@ func (g *gauge) close(now int64) (value, requests, failures float64) {
 	g.IsPending = false
 
 	return value, requests, failures
+}
+
+// sustainedLatency returns the level of the latest period without the spikes that last for only one point of one series.
+func (g *gauge) sustainedLatency() (value float64) {
+	for _, m := range g.Members {
+		value += min(m.Value, cmp.Or(m.Previous, m.Value)) / float64(len(g.Members))
+	}
+
+	return value
 }
 
 // testGauges tests each gauge whose period ends with the window.

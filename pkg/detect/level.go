@@ -165,6 +165,11 @@ func (g *gauge) limit(median float64) float64 {
 		return min(max(limit, rangeFactor*high), (1+high)/2)
 	}
 
+	// A few levels are unlikely to include the upper end of their range.
+	if isYoung := g.Usual.Added*(1-highQuantile) < 1; isYoung && g.Subject.Kind == Slow {
+		high = max(high, median*g.Usual.predictedFactor(highQuantile))
+	}
+
 	return max(limit, rangeFactor*high)
 }
 
@@ -254,6 +259,8 @@ func (g *gauge) minDuration(value, median float64) time.Duration {
 	switch {
 	case g.Run.Requests < minRequests, kind == Failed && g.Run.Failures < minGaugeFailures:
 		return Never
+	case kind == Slow && g.sustainedLatency() <= g.limit(median): // the spikes of different instances are not one slowdown
+		return Never
 	case isStalled:
 		return stallTime
 	case g.IsRatio && value >= outageRatio, kind == HighMemory: // senders do not average memory
@@ -341,6 +348,30 @@ func (l *distribution) quantile(q float64) float64 {
 	}
 
 	return math.Exp2((float64(l.Positive.First+i) + 0.5) / bucketsPerDoubling)
+}
+
+// predictedFactor returns the ratio of a quantile of the next level to the median, if the positive levels are a sample of a
+// log-normal distribution. It is the usual prediction interval from Student's t-distribution.
+func (l *distribution) predictedFactor(q float64) float64 {
+	var count, sum, squares float64
+
+	for i, n := range l.Positive.Buckets {
+		count += n
+		sum += n * float64(i)
+		squares += n * float64(i*i)
+	}
+
+	if count < 2 {
+		return 1
+	}
+
+	variance := max(0, squares-sum*sum/count) / (count - 1)
+
+	// These are the first two terms of the expansion of the t quantile (Abramowitz and Stegun, 26.7.5).
+	z := math.Sqrt2 * math.Erfinv(2*q-1)
+	deviations := z + (z*z*z+z)/(4*(count-1))
+
+	return math.Exp2(deviations * math.Sqrt(variance*(1+1/count)) / bucketsPerDoubling)
 }
 
 func (l *distribution) scale(factor float64) {

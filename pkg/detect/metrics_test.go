@@ -96,14 +96,32 @@ func TestGauges(t *testing.T) {
 	successor := latency(steps(absent, 10, 400, 11.5, 20))
 	successor.from.Instance = "api-2"
 
+	// Each of two instances has one spike, in consecutive minutes.
+	firstSpike := withInterval(latency(steps(20, 10, 200, 11, 20)), 1, 0)
+	secondSpike := withInterval(latency(steps(20, 11, 200, 12, 20)), 1, 0)
+	secondSpike.from.Instance = "api-2"
+
+	slowInstance := withInterval(latency(steps(20, 10, 200)), 1, 0)
+	slowInstance.from.Instance = "api-2"
+
+	scattered := func(last float64) metric {
+		return withInterval(latency(steps(20, 1, 80, 2, 30, 3, 100, 4, 40, 6, last)), 1, 0)
+	}
+
 	runAll(t, map[string]scenario{
 		"latency stays high":                {minutes: 25, metrics: []metric{latency(steps(20, 10, 200, 15, 20))}, want: []string{"api slow warning 11-16"}},
 		"a spike is averaged over a minute": {minutes: 25, metrics: []metric{latency(steps(20, 10, 200, 11, 20))}},
 		"a wide range is usual": {
 			minutes: 60, metrics: []metric{latency(func(minute float64) float64 { return 20 + 200*math.Floor(math.Mod(minute, 5)/4) })},
 		},
-		"few requests say nothing":        {minutes: 15, metrics: []metric{latency(steps(20, 10, 200)), gauge("request_rate", "", steps(0.05))}},
-		"a new instance may start slowly": {minutes: 20, metrics: []metric{latency(steps(20, 10, absent)), successor}},
+		"the spikes of two instances are no slowdown": {minutes: 15, metrics: []metric{firstSpike, secondSpike}},
+		"one instance stays slow": {
+			minutes: 15, metrics: []metric{withInterval(latency(steps(20)), 1, 0), slowInstance}, want: []string{"api slow warning 12-"},
+		},
+		"a few scattered levels allow a higher one":            {minutes: 10, metrics: []metric{scattered(160)}},
+		"a few scattered levels do not allow a far higher one": {minutes: 10, metrics: []metric{scattered(800)}, want: []string{"api slow warning 8-"}},
+		"few requests say nothing":                             {minutes: 15, metrics: []metric{latency(steps(20, 10, 200)), gauge("request_rate", "", steps(0.05))}},
+		"a new instance may start slowly":                      {minutes: 20, metrics: []metric{latency(steps(20, 10, absent)), successor}},
 		"availability falls": {
 			minutes: 12, metrics: []metric{gauge("availability", "%", steps(100, 10, 60))}, want: []string{"api failed warning 10-"},
 		},
