@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/eventtime"
 )
 
 // afterHealthyTime returns a simulation that has learned some routes for ten minutes.
@@ -325,6 +326,30 @@ func TestGapInAllTelemetryIsNoRecovery(t *testing.T) {
 	s.logs = nil
 	s.run(time.Minute, checkout())
 	assert.False(t, only(t, s.alerts).IsFiring())
+}
+
+func TestFirstWindowAfterALongGapChangesNoAlert(t *testing.T) {
+	for name, share := range map[string]float64{"healthy": 0, "failing": 0.5} {
+		t.Run(name, func(t *testing.T) {
+			s := afterHealthyTime(checkout())
+			s.run(2*time.Minute, checkout().failingBy(share))
+
+			before := s.pages()
+
+			// One log record arrives before the spans.
+			s.run(30 * time.Minute)
+			s.logs = []string{"connection to the Collector restored"}
+			s.run(eventtime.Step)
+			s.logs = nil
+			s.run(2*time.Minute, checkout().failingBy(share))
+
+			assert.Equal(t, before, s.pages())
+
+			for _, a := range s.alerts {
+				assert.True(t, a.IsFiring())
+			}
+		})
+	}
 }
 
 func TestHealthChecksDoNotHideThatUsersAreGone(t *testing.T) {

@@ -116,7 +116,7 @@ func (t *test) isFiring() bool { return t.Fired != 0 }
 func (t *test) noteGap(previous, next int64) {
 	wasSteady := t.RecentPause <= maxSteadyPause && since(t.Last, previous) <= maxSteadyPause
 
-	if t.isFiring() && wasSteady && since(previous, next) <= maxQuietTime {
+	if t.isFiring() && wasSteady {
 		t.Resumed = next - eventtime.Step.Milliseconds()
 	}
 }

@@ -174,7 +174,12 @@ func (h *Harm) String() string {
 
 // subject names the requests of the harm.
 func (h *Harm) subject() string {
-	switch h.Main.Class {
+	class := h.Main.Class
+	if isClientMetric := h.Main.Metric != "" && h.Main.Peer.ID != ""; isClientMetric {
+		class = detect.Call
+	}
+
+	switch class {
 	case detect.Call:
 		if h.OwnerID == h.ServiceID {
 			return "calls from " + h.Name()
