@@ -85,11 +85,13 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 	present := symptoms{}
 	ownShare := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == c.Entity })
 	callShare := fs.shareOf(func(f *fact.Fact) bool { return f.Caller == c.Entity })
+	timeoutShare := fs.shareOf(func(f *fact.Fact) bool { return f.Entity == c.Entity && f.Symptom == fact.ShortTimeout })
 
 	for _, f := range fs.Facts {
 		kind := f.Symptom
 		isSame := func(other *fact.Fact) bool { return other.Entity == f.Entity && other.Symptom == f.Symptom }
-		isMinor := f.Harm > 0 && fs.shareOf(isSame) < minLabelShare*max(ownShare, callShare)
+		isRetry := kind == fact.MoreCalls && timeoutShare > 0 // the timeouts have the harm of the retries
+		isMinor := f.Harm > 0 && !isRetry && fs.shareOf(isSame) < minLabelShare*max(ownShare, callShare)
 
 		switch {
 		case !f.IsClear(), isMinor, kind == fact.Working:

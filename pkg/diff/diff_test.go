@@ -575,3 +575,46 @@ func TestRequestMetricsConfineFailures(t *testing.T) {
 		})
 	}
 }
+
+func TestCallsFailEarlyUnlessTheirCalleeIsSlower(t *testing.T) {
+	const usual = 10 * time.Millisecond
+
+	rows := func(minutes float64, outside, inside time.Duration, errorText string) []*summary.Row {
+		call := newShop().read
+		call.Peer = summary.Peer{}
+		call.Callee = summary.Callee{Service: "worker", Request: "mail"}
+		call.duration = outside
+
+		if errorText != "" {
+			call.fail("", errorText)
+		}
+
+		served := newShop().job
+		served.Measure = summary.Duration
+		served.duration = inside
+
+		return []*summary.Row{call.row(minutes), served.row(minutes)}
+	}
+
+	for _, test := range []struct {
+		name            string
+		outside, inside time.Duration
+		want            bool
+	}{
+		{name: "nothing is slower", outside: time.Millisecond, inside: usual, want: true},
+		{name: "the callee is slower", outside: time.Millisecond, inside: 2 * usual},
+		{name: "the calls queue", outside: time.Second, inside: usual},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			in := &newShop().Input
+			in.Rows = rows(1, test.outside, test.inside, "timeout")
+			in.BaselineRows = rows(10, time.Millisecond, usual, "")
+
+			facts, err := Compare(in, identity.New(nil, slices.Concat(in.Rows, in.BaselineRows), nil))
+			require.NoError(t, err)
+
+			at := slices.IndexFunc(facts, func(f *Fact) bool { return f.Kind == KindFailure })
+			require.Equal(t, test.want, facts[at].Symptoms[0].IsEarly)
+		})
+	}
+}

@@ -320,6 +320,7 @@ func (c *comparison) failureFact(f *finding) *Fact {
 	symptom.Strength = strengthOf(fact)
 	symptom.Status = top.Status
 	symptom.FailedSeconds = max(c.durationOf(f), f.now.Mean())
+	symptom.IsEarly = c.failsEarly(f, spans)
 	symptom.locate(f.current(), Step{Calls: spans.now.Count, Harmed: f.now.Count}, concentration)
 
 	if f.text != summary.Overflow {
@@ -329,6 +330,37 @@ func (c *comparison) failureFact(f *finding) *Fact {
 	fact.Symptoms = []Symptom{symptom}
 
 	return fact
+}
+
+// failsEarly reports whether some calls reach their callee and fail, although neither the callee nor the way to it is slower
+// than before. calls has all spans of their steps.
+func (c *comparison) failsEarly(f *finding, calls *group) bool {
+	top := f.largest()
+	if top.Role != summary.Call || top.Callee.Service == "" {
+		return false
+	}
+
+	served := &group{}
+	served.add(filter(c.requests, func(r *row) bool { return r.sender == top.callee && r.Request == top.Callee.Request })...)
+
+	if min(served.now.Count, served.before.Count, calls.before.Count) < minBaselineCount {
+		return false
+	}
+
+	// The self time of a call is its time in the network and in the queue of its callee.
+	waitsOutside := f.now.Mean() > calls.before.Mean()+served.before.Mean()
+
+	return !waitsOutside && served.slowerCount() < f.now.Count/2
+}
+
+// slowerCount returns the number of spans of the period that exceed the 90th percentile of the baseline, beyond the usual number.
+func (g *group) slowerCount() float64 {
+	// The margin keeps the bucket of that percentile below the limit.
+	const margin = 1.2
+
+	limit := margin * g.before.Quantile(0.9)
+
+	return countAbove(&g.now, limit) - ratio(countAbove(&g.before, limit), g.before.Count)*g.now.Count
 }
 
 // durationOf returns the mean duration of failed spans in seconds, which shows a timeout. It returns 0 if only their

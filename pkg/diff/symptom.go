@@ -25,6 +25,8 @@ type Symptom struct {
 
 	// FailedSeconds is the mean duration of the spans that fail, or 0 if it is unknown.
 	FailedSeconds float64
+	// IsEarly is true for calls that fail within their usual time, while their callee is not slower than before.
+	IsEarly bool
 	// Text replaces the text of a fact that has several symptoms.
 	Text string
 	// Quote is the error or the log line, and Status its status code.

@@ -453,7 +453,8 @@ func seriesOf(a *alert.Alert) *evidence.Series {
 		}
 	}
 
-	if len(s.Times) == 0 || symptoms[a.Kind] != fact.Latency && symptoms[a.Kind] != fact.Errors {
+	hasChart := slices.Contains([]fact.Symptom{fact.Latency, fact.Errors, fact.CallErrors}, symptoms[a.Kind])
+	if len(s.Times) == 0 || !hasChart {
 		return nil
 	}
 

@@ -48,6 +48,7 @@ func (c *Case) AddCompared(compared []*fact.Fact) {
 		c.Facts = append(c.Facts, &f)
 	}
 
+	c.assignShortTimeouts()
 	c.addSharedNodes()
 
 	for _, f := range c.Facts {

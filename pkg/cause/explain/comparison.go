@@ -185,7 +185,7 @@ func toRanked(f *diff.Fact, s *diff.Symptom, instances map[string]string) *fact.
 		Harm: max(0, s.Harm), Strength: min(max(0, s.Strength), 1), Onset: evidence.Time(f.Onset), FailedSeconds: s.FailedSeconds,
 		Text: redact.Telemetry(cmp.Or(s.Text, f.Text)), Quote: redact.Telemetry(quoteOf(s)),
 		Confined: idOf(s.Confined), Version: s.Version, Versions: s.Versions, IsSequential: s.IsSequential,
-		Size: diff.Size(f.Kind, f.Figure, f.Baseline), IsMinor: !f.Notable,
+		Size: diff.Size(f.Kind, f.Figure, f.Baseline), IsMinor: !f.Notable, IsEarly: s.IsEarly,
 	}
 
 	if s.Step != nil {

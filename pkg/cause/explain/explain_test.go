@@ -291,3 +291,55 @@ func TestEarlierLogDoesNotEndThePeriodBeforeTheFailures(t *testing.T) {
 
 	assert.Equal(t, i.Time, i.Query().Period.End)
 }
+
+func TestTimeoutsWithinTheUsualTimeBelongToTheCaller(t *testing.T) {
+	const timeout = "context deadline exceeded"
+
+	failing := failedCalls("web", "search", summary.Call, timeout, 0)
+	failing.Class = detect.Call
+	failing.Kind = detect.FailingWork
+	failing.Points = []alert.Point{{Time: failing.Last, Tally: failing.Total}}
+
+	slow := failures("GET /search", "search", 100)
+	slow.Kind = detect.Slow
+
+	for _, test := range []struct {
+		name     string
+		alert    *alert.Alert
+		quote    string
+		isEarly  bool
+		wantID   string
+		wantKind knowledge.Kind
+	}{
+		{name: "calls fail", alert: failing, quote: timeout, isEarly: true, wantID: "web", wantKind: knowledge.RetryStorm},
+		{name: "retries delay the requests", alert: slow, quote: timeout, isEarly: true, wantID: "web", wantKind: knowledge.RetryStorm},
+		{name: "the callee is slower", alert: failing, quote: timeout, wantID: "search"},
+		{name: "the error is no timeout", alert: failing, quote: "unexpected EOF", isEarly: true, wantID: "search"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newShop(test.alert)
+			s.Facts = []*fact.Fact{
+				{Source: fact.Spans, Symptom: fact.CallErrors, Entity: "search", Caller: "web", Harm: 700, Strength: 1, Quote: test.quote, IsEarly: test.isEarly},
+				{Source: fact.Spans, Symptom: fact.MoreCalls, Entity: "web", Harm: 2, Strength: 0.6, Text: "Each request makes 8 calls."},
+			}
+
+			first := s.explain().Causes[0]
+			require.Equal(t, test.wantID, first.Entity)
+
+			if test.wantKind != "" {
+				assert.Equal(t, test.wantKind, first.Kind)
+				assert.Equal(t, "Calls from web to search time out", first.Title)
+				assert.Contains(t, first.Explanation, "web overloads search with retries")
+			}
+		})
+	}
+}
+
+func TestFailingCallsHaveAChart(t *testing.T) {
+	a := failedCalls("orders", "db", summary.Call, "connection refused", 0)
+	a.Class = detect.Call
+	a.Kind = detect.FailingWork
+	a.Points = []alert.Point{{Time: a.Last, Tally: a.Total}}
+
+	assert.NotNil(t, newShop(a).explain().Causes[0].Evidence[0].Series)
+}

@@ -360,6 +360,15 @@ func mechanismOf(c *cause.Candidate) string {
 	return c.Mechanism.Title
 }
 
+// whyOf returns the way in which the harm of a candidate arises, with placeholders.
+func whyOf(c *cause.Candidate) string {
+	if c.Symptom != nil && c.Symptom.Why != "" {
+		return c.Symptom.Why
+	}
+
+	return c.Mechanism.Why
+}
+
 // stepsOf returns the advice for a candidate, with placeholders.
 func stepsOf(c *cause.Candidate) (steps []knowledge.Step) {
 	if c.Trigger != nil {
@@ -369,11 +378,12 @@ func stepsOf(c *cause.Candidate) (steps []knowledge.Step) {
 		steps = append(steps, c.Symptom.NextSteps...)
 	}
 
-	// The advice for an outage does not apply to a dependency that answers.
+	// The advice for an outage does not apply to a dependency that answers, nor the advice for errors to a short timeout.
 	isAnswered := c.Symptom != nil && c.Symptom.Name == fact.FailedCalls
+	isShortTimeout := c.Symptom != nil && c.Symptom.Name == fact.ShortTimeout
 	isCovered := c.Trigger != nil && c.Mechanism.Kind == knowledge.Unknown
 
-	if !isAnswered && !isCovered {
+	if !isAnswered && !isShortTimeout && !isCovered {
 		steps = append(steps, c.Mechanism.NextSteps...)
 	}
 
@@ -387,6 +397,12 @@ func (t *teller) placeholders(out *result.Cause, c *cause.Candidate) *strings.Re
 	stores := slices.DeleteFunc(slices.Clone(t.Entities[c.Entity].Dependencies), func(id string) bool { return t.Entities[id].Kind != evidence.Database })
 	if len(stores) == 1 {
 		peer = entity.ServiceName(stores[0])
+	}
+
+	for _, f := range c.Defining {
+		if f.Callee != "" {
+			peer = entity.ServiceName(f.Callee)
+		}
 	}
 
 	version := []string{"Version {version}", "The new version", "version {version}", "the new version"}
@@ -422,7 +438,7 @@ func (t *teller) whyChain(c *cause.Candidate, harm *fact.Fact, facts []*fact.Fac
 	}
 
 	others := slices.DeleteFunc(slices.Concat(c.Defining, facts), func(f *fact.Fact) bool { return f == c.TriggerFact })
-	add("How does it arise?", expand(c.Mechanism.Why), others...)
+	add("How does it arise?", expand(whyOf(c)), others...)
 
 	if c.Trigger != nil {
 		add("What changed?", expand(c.Trigger.Why), c.TriggerFact)

@@ -13,23 +13,24 @@ import (
 
 // headlines states each symptom that can be a harm. It stays true if the cause is wrong.
 var headlines = map[fact.Symptom]string{
-	fact.OwnErrors:   "Requests fail in {entity}",
-	fact.Errors:      "Requests to {entity} fail",
-	fact.CallErrors:  "Calls from {caller} to {entity} fail",
-	fact.FailedCalls: "Calls from {caller} to {entity} fail",
-	fact.Unanswered:  "Calls from {caller} to {entity} fail",
-	fact.SelfTime:    "Requests spend more time in {entity}",
-	fact.Latency:     "Requests to {entity} are slow",
-	fact.CallLatency: "Calls from {caller} to {entity} are slow",
-	fact.Transit:     "Calls from {caller} to {entity} wait outside its spans",
-	fact.PoolWait:    "Requests wait for a connection in {entity}",
-	fact.Lag:         "Messages for {entity} wait",
-	fact.Unfinished:  "Requests to {entity} do not end",
-	fact.MoreCalls:   "{entity} makes more calls for each request",
-	fact.TrafficDown: "{entity} handles fewer requests than usual",
-	fact.Silence:     "{entity} has stopped sending telemetry",
-	fact.ErrorLogs:   "{entity} logs new errors",
-	fact.Memory:      "The memory usage of {entity} has grown",
+	fact.OwnErrors:    "Requests fail in {entity}",
+	fact.Errors:       "Requests to {entity} fail",
+	fact.CallErrors:   "Calls from {caller} to {entity} fail",
+	fact.FailedCalls:  "Calls from {caller} to {entity} fail",
+	fact.Unanswered:   "Calls from {caller} to {entity} fail",
+	fact.SelfTime:     "Requests spend more time in {entity}",
+	fact.Latency:      "Requests to {entity} are slow",
+	fact.CallLatency:  "Calls from {caller} to {entity} are slow",
+	fact.Transit:      "Calls from {caller} to {entity} wait outside its spans",
+	fact.PoolWait:     "Requests wait for a connection in {entity}",
+	fact.Lag:          "Messages for {entity} wait",
+	fact.Unfinished:   "Requests to {entity} do not end",
+	fact.MoreCalls:    "{entity} makes more calls for each request",
+	fact.ShortTimeout: "Calls from {entity} to {callee} time out",
+	fact.TrafficDown:  "{entity} handles fewer requests than usual",
+	fact.Silence:      "{entity} has stopped sending telemetry",
+	fact.ErrorLogs:    "{entity} logs new errors",
+	fact.Memory:       "The memory usage of {entity} has grown",
 }
 
 // failureKinds has the symptoms whose title quotes an error.
@@ -73,7 +74,9 @@ func headlineOf(harm *fact.Fact, headline string) string {
 		headline = strings.Replace(headline, " from {caller}", "", 1)
 	}
 
-	names := strings.NewReplacer("{entity}", entity.ServiceName(harm.Entity), "{caller}", entity.ServiceName(harm.Caller))
+	names := strings.NewReplacer(
+		"{entity}", entity.ServiceName(harm.Entity), "{caller}", entity.ServiceName(harm.Caller), "{callee}", entity.ServiceName(harm.Callee),
+	)
 
 	return names.Replace(headline)
 }

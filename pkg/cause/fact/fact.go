@@ -45,12 +45,16 @@ type Fact struct {
 	Entity  string  `json:"entity"`
 	// Caller is set if the symptom is in the calls from Caller to Entity.
 	Caller string `json:"caller,omitempty"`
+	// Callee is set for the symptom ShortTimeout.
+	Callee string `json:"callee,omitempty"`
 	// Harm is the amount of harm that the fact accounts for, or 0. Only the amounts of one source are comparable.
 	Harm float64 `json:"harm,omitempty"`
 	// Strength is the clarity of the symptom, from 0 to 1.
 	Strength float64 `json:"strength"`
 	// FailedSeconds is the mean duration of the work that fails, or 0 if it is unknown.
 	FailedSeconds float64 `json:"failedSeconds,omitempty"`
+	// IsEarly is true for calls that fail within their usual time, while their target is not slower than before.
+	IsEarly bool `json:"isEarly,omitempty"`
 	// Text states the fact with its figures.
 	Text string `json:"text"`
 	// Key is the same for this fact in other incidents. It may be empty.
@@ -100,7 +104,7 @@ func (f *Fact) IsWait() bool {
 		return f.FailedSeconds >= minWaitSeconds
 	}
 
-	return f.Symptom != SelfTime && f.Symptom != MoreCalls
+	return f.Symptom != SelfTime && f.Symptom != MoreCalls && f.Symptom != ShortTimeout
 }
 
 // Hangs reports whether f is about requests that do not end, or that end only when somebody stops waiting.

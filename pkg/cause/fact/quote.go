@@ -13,6 +13,7 @@ var (
 	refusedText      = wordmatch.MustCompile(`(?i)connection (to \S+ )?refused|ECONNREFUSED|no route to host|(could not|cannot|failed to|unable to) connect`)
 	unreachableText  = wordmatch.MustCompile(`(?i)refused|(conn(ection)?|(up)?stream|remote).?(was )?reset|reset ((the )?connection|by peer|before|reason)|unreach|no route|no such host|\bENOTFOUND\b|EAI_AGAIN|shut(ting )?down|starting up`)
 	timeoutText      = wordmatch.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
+	deadlineText     = wordmatch.MustCompile(`(?i)time(d )?out|deadline|gRPC status 4$`)
 	disconnectedText = wordmatch.MustCompile(`(?i)(dis|re)?connect|closed|\bEOF\b|\bEPIPE\b|broken pipe|unavailable|terminat|no (servers|responders)|bad gateway|gateway time-out`)
 	undeliveredText  = wordmatch.MustCompile(`(?i)refused|unreach|no such host|\bENOTFOUND\b|EAI_AGAIN|UnknownHost|Connect(Error|Exception)`)
 	serverErrorText  = wordmatch.MustCompile(`(?i)^500\b|(HTTP|status(code)?|code):? 500\b|internal server error|^gRPC status (2|13|unknown|internal)$|^(2 UNKNOWN|13 INTERNAL):|code = (Unknown|Internal)\b`)
@@ -66,6 +67,9 @@ func IsUnreachable(text string) bool {
 
 // IsTimeout reports whether an error shows that a caller stopped waiting.
 func IsTimeout(text string) bool { return timeoutText.MatchString(text) }
+
+// IsDeadlineExceeded is like IsTimeout, but excludes cancellations, which may have other reasons.
+func IsDeadlineExceeded(text string) bool { return deadlineText.MatchString(text) }
 
 // IsUnprocessed reports whether an error may be that of a call that its server did not process.
 func IsUnprocessed(text string) bool {

@@ -53,6 +53,7 @@ const (
 	FailedCalls   Symptom = "failed_calls"
 	Unfinished    Symptom = "unfinished"
 	MoreCalls     Symptom = "more_calls"
+	ShortTimeout  Symptom = "short_timeout" // the calls of the entity time out within their usual time
 	NewAddress    Symptom = "new_address"
 	Restart       Symptom = "restart"
 	Working       Symptom = "working"

@@ -38,6 +38,11 @@ symptoms:
   - {name: unfinished, description: requests that do not end}
   - {name: in_progress, description: many requests or statements in progress}
   - {name: more_calls, description: more calls for each request}
+  - name: short_timeout
+    description: calls that time out within their usual time
+    title: The timeout of {entity} is too short for {peer}
+    why: '{entity} stops waiting for {peer}, although {peer} is not slower than before.'
+    next_steps: [traces: 'Check that the timeout in {entity} exceeds the normal latency of {peer}.']
   - {name: new_address, description: calls to a new address}
   - {name: some_instances, description: symptoms confined to some instances}
   - {name: one_node, description: symptoms of several services on one node}
@@ -177,7 +182,7 @@ faults:
   - kind: errors
     title: '{entity} returns errors'
     entities: [service]
-    required: [[own_errors, errors, error_logs]]
+    required: [[short_timeout, own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: '{entity} fails requests, and no fault of a dependency explains this.'
     next_steps:
@@ -297,7 +302,7 @@ faults:
   - kind: retry_storm
     title: '{entity} overloads {peer} with retries'
     entities: [service]
-    required: [[more_calls, retries], [errors, own_errors]]
+    required: [[more_calls, retries], [short_timeout, errors, own_errors]]
     expected: {<<: *slow, more_calls: 0.95, errors: 0.8, self_time: 0.4, critical_path: 0.4, cpu: 0.4, memory: 0.2}
     why: The retries of {entity} multiply the load on {peer}, so that more calls time out.
     next_steps:
