@@ -94,7 +94,7 @@ type Fact struct {
 	Onset            int64
 	Figure, Baseline Figure
 	Source           Source
-	// Symptoms is empty for a fact that only repeats others, or that the caller has reported.
+	// Symptoms is empty for a fact that only repeats others, that the caller has reported, or that lost telemetry explains.
 	Symptoms []Symptom
 
 	// harm is the approximate number of requests that the fact accounts for. If it is 0, weight alone ranks
@@ -142,6 +142,9 @@ type comparison struct {
 	steps groups[step]
 	// durations groups the requests with an error by withoutMeasure.
 	durations groups[summary.Key]
+
+	// compareReplicas sets losses.
+	losses losses
 
 	facts []*Fact
 }

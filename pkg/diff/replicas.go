@@ -68,7 +68,7 @@ func (c *comparison) compareReplicas() {
 		s := &c.Senders[i]
 
 		e := c.table.Sender(s.Service.ID(), s.Replica())
-		if !c.includes(e) || len(s.Windows) == 0 {
+		if len(s.Windows) == 0 {
 			continue
 		}
 		if byEntity[e] == nil {
@@ -78,7 +78,13 @@ func (c *comparison) compareReplicas() {
 		byEntity[e].add(s)
 	}
 
-	for _, a := range byEntity {
+	c.losses = c.findLosses(slices.Collect(maps.Values(byEntity)))
+
+	for e, a := range byEntity {
+		if !c.includes(e) {
+			continue
+		}
+
 		isDeployed := c.compareVersions(a)
 
 		for name := range a.replicas {
@@ -187,50 +193,99 @@ func (c *comparison) compareProcesses(a *activity, name string) {
 
 // compareSilence reports a replica whose spans or metrics pause for much longer than in the baseline.
 func (c *comparison) compareSilence(a *activity, name string) {
-	var (
-		signals   []string
-		mayBeLost bool
-	)
+	var silent, lost []pause
 
-	fact := &Fact{Kind: KindReplica, Notable: true, Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}}
-	r := a.replicas[name]
+	// The last of these signals that pauses describes the silence.
+	for _, signal := range []entity.Signal{entity.Traces, entity.Logs, entity.Metrics} {
+		var longest, longestLost pause
 
-	if gap, usual := c.longestGaps(r.windows[entity.Traces]); usual > 0 && gap.End-gap.Start > usualVariation*usual+2*eventtime.Step.Milliseconds() {
-		signals = append(signals, "spans"+formatGap(gap, usual))
-		fact.setSilence(gap, usual, weightCount)
-	}
+		for _, p := range c.pausesOf(a, a.replicas[name], signal) {
+			switch {
+			case !a.replicas[name].isUnusual(p):
+			case c.mayBeLost(p):
+				longestLost = longer(longestLost, p)
+			default:
+				longest = longer(longest, p)
+			}
+		}
 
-	// Most logs are irregular, so they count only if there is no other signal.
-	if gap, usual := c.longestGaps(r.windows[entity.Logs]); len(r.windows) == 1 && usual > 0 && gap.End-gap.Start > countFactor*usual+sliceTime.Milliseconds() {
-		signals = append(signals, "logs"+formatGap(gap, usual))
-		fact.setSilence(gap, usual, weightCount)
-	}
-
-	// Metrics are sent at a fixed interval, with or without requests.
-	if gap, usual := c.longestGaps(r.windows[entity.Metrics]); usual > 0 && gap.End-gap.Start > usual+eventtime.Step.Milliseconds() {
-		signals = append(signals, "metrics"+formatGap(gap, usual))
-
-		if mayBeLost = c.mayBeLost(a, gap, usual); !mayBeLost {
-			fact.setSilence(gap, usual, weightSilence)
-		} else if len(signals) == 1 {
-			fact.setSilence(gap, usual, weightRepeated)
-			fact.Notable = false
+		if longest.millis() > 0 {
+			silent = append(silent, longest)
+		}
+		if longestLost.millis() > 0 {
+			lost = append(lost, longestLost)
 		}
 	}
 
-	if len(signals) == 0 {
-		return
+	switch {
+	case len(silent) > 0:
+		c.reportSilence(a, name, silent)
+	case len(lost) > 0:
+		fact := pauseFact(a, name, lost)
+		fact.Text += " Another service lacks the telemetry of that time too, so it may have been lost."
+		fact.weight = weightRepeated
+
+		c.add(fact)
+	}
+}
+
+func longer(a, b pause) pause {
+	if b.millis() > a.millis() {
+		return b
 	}
 
-	fact.Text = fmt.Sprintf("%s sends no %s.", replicaLabel(a.entity, name), strings.Join(signals, " and no "))
+	return a
+}
 
-	middle := summary.Range{Start: fact.Onset + int64(fact.Figure.Value*500), End: fact.Onset + int64(fact.Figure.Value*1000)}
+// isUnusual reports whether a pause of r is much longer than its usual pauses.
+func (r *replica) isUnusual(p pause) bool {
+	switch p.signal {
+	case entity.Traces:
+		return p.millis() > usualVariation*p.usualMillis+2*eventtime.Step.Milliseconds()
+	case entity.Metrics: // these are sent at a fixed interval, with or without requests
+		return p.millis() > p.usualMillis+eventtime.Step.Milliseconds()
+	default: // most logs are irregular, so they count only if there is no other signal
+		return len(r.windows) == 1 && p.millis() > countFactor*p.usualMillis+sliceTime.Milliseconds()
+	}
+}
+
+// pauseFact states the pauses of a replica, with the figures of the last one.
+func pauseFact(a *activity, name string, pauses []pause) *Fact {
+	nouns := map[entity.Signal]string{entity.Traces: "spans", entity.Logs: "logs", entity.Metrics: "metrics"}
+
+	var phrases []string
+	for _, p := range pauses {
+		phrases = append(phrases, fmt.Sprintf("%s for %v (longest pause before: %s)", nouns[p.signal], p.Duration(), formatMillis(p.usualMillis)))
+	}
+
+	last := pauses[len(pauses)-1]
+
+	return &Fact{
+		Kind: KindReplica, Text: fmt.Sprintf("%s sends no %s.", replicaLabel(a.entity, name), strings.Join(phrases, " and no ")),
+		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, Onset: last.Start,
+		Figure: Figure{Value: last.Duration().Seconds()}, Baseline: Figure{Value: float64(last.usualMillis) / 1000},
+	}
+}
+
+// reportSilence adds the fact for the pauses of a replica that no loss explains.
+func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
+	r, last := a.replicas[name], pauses[len(pauses)-1]
+
+	fact := pauseFact(a, name, pauses)
+	fact.Notable = true
+	fact.weight = weightCount
+
+	if last.signal == entity.Metrics {
+		fact.weight = weightSilence
+	}
+
+	secondHalf := summary.Range{Start: last.Start + last.millis()/2, End: last.End}
 
 	var isReplaced, hasActivePeer bool
 
 	for _, peer := range a.replicas {
 		isReplaced = isReplaced || peer != r && peer.lifetime.Start > fact.Onset-restartLookback.Milliseconds()
-		hasActivePeer = hasActivePeer || peer != r && slices.ContainsFunc(peer.windows[entity.Traces], middle.Contains)
+		hasActivePeer = hasActivePeer || peer != r && slices.ContainsFunc(peer.windows[entity.Traces], secondHalf.Contains)
 	}
 
 	switch {
@@ -238,19 +293,14 @@ func (c *comparison) compareSilence(a *activity, name string) {
 		fact.Text += " A new replica has started."
 		fact.Notable = false
 		fact.weight = weightRepeated
-	case mayBeLost && !fact.Notable:
 	case hasActivePeer:
 		fact.Text += " Another replica still sends spans."
 		fact.weight = weightSilence
 	}
 
-	afterGap := summary.Range{Start: middle.End, End: min(c.Period.End, c.Settled)}
+	afterGap := summary.Range{Start: last.End, End: c.dataEnd()}
 	if slices.ContainsFunc(r.windows[entity.Traces], afterGap.Contains) {
 		fact.Text += " The pause has ended."
-	}
-
-	if mayBeLost {
-		fact.Text += " Another service lacks the metrics of that time too, so they may have been lost."
 	}
 
 	// A replica sends no spans if nothing calls it, but its metrics would continue.
@@ -265,79 +315,6 @@ func (c *comparison) compareSilence(a *activity, name string) {
 
 	fact.Symptoms = []Symptom{symptom}
 	c.add(fact)
-}
-
-// mayBeLost reports whether a gap in the metrics of an entity lies within the period, and another service has it too. That
-// happens when a Collector or Triflow restarts.
-func (c *comparison) mayBeLost(a *activity, gap summary.Range, usualMillis int64) bool {
-	if gap.Start <= c.Period.Start+sliceTime.Milliseconds() || gap.End >= min(c.Period.End, c.Settled) {
-		return false
-	}
-
-	for _, s := range c.Senders {
-		if s.Signal != entity.Metrics || s.Service.ID() == a.service {
-			continue
-		}
-
-		for i := 2; i < len(s.Windows); i++ {
-			interval, other := s.Windows[i-1]-s.Windows[i-2], summary.Range{Start: s.Windows[i-1], End: s.Windows[i]}
-
-			// Two senders export at different times within their intervals.
-			tolerance := max(interval, usualMillis)
-			isSame := max(other.Start-gap.Start, gap.Start-other.Start, other.End-gap.End, gap.End-other.End) <= tolerance
-
-			if isSame && other.End-other.Start > interval+eventtime.Step.Milliseconds() {
-				return true
-			}
-		}
-	}
-
-	return false
-}
-
-func formatGap(gap summary.Range, usualMillis int64) string {
-	return fmt.Sprintf(" for %v (longest pause before: %s)", gap.Duration(), formatMillis(usualMillis))
-}
-
-func (f *Fact) setSilence(gap summary.Range, usualMillis int64, weight float64) {
-	f.Onset = gap.Start
-	f.Figure.Value = gap.Duration().Seconds()
-	f.Baseline.Value = float64(usualMillis) / 1000
-	f.weight = weight
-}
-
-// longestGaps returns the longest gap between windows that reaches into the period, and the length of the longest
-// gap in the baseline. That length is 0 if the baseline has too few gaps. It sorts windows.
-func (c *comparison) longestGaps(windows []int64) (longest summary.Range, usualMillis int64) {
-	slices.Sort(windows)
-
-	end := min(c.Period.End, c.Settled)
-	usualGaps := 0
-
-	for i, start := range windows {
-		gap := summary.Range{Start: start, End: end}
-		if i+1 < len(windows) {
-			gap.End = min(end, windows[i+1])
-		}
-
-		isUsual := slices.ContainsFunc(c.Baseline, func(r summary.Range) bool { return r.Start <= gap.Start && gap.End <= r.End })
-		isCurrent := gap.End > c.Period.Start+sliceTime.Milliseconds() && gap.Start > c.Period.Start-ChangeLookback.Milliseconds()
-
-		switch {
-		case gap.End <= gap.Start:
-		case isUsual:
-			usualMillis = max(usualMillis, gap.End-gap.Start)
-			usualGaps++
-		case isCurrent && gap.Duration() > longest.Duration():
-			longest = gap
-		}
-	}
-
-	if usualGaps < 2 {
-		return longest, 0
-	}
-
-	return longest, usualMillis
 }
 
 // reportChanges lists the changes in and shortly before the period.
