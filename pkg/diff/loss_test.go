@@ -126,3 +126,30 @@ func TestSharedGapIsNoSilence(t *testing.T) {
 		})
 	}
 }
+
+func TestSilenceIsConfinedIfAnotherReplicaSendsMetrics(t *testing.T) {
+	a := exporter{service: "web", replica: "a", signal: entity.Metrics, every: time.Minute}
+	b := exporter{service: "web", replica: "b", signal: entity.Metrics, every: time.Minute, offset: 40 * time.Second}
+
+	for _, test := range []struct {
+		name         string
+		peer         exporter
+		end          time.Duration
+		wantConfined bool
+	}{
+		{name: "the other replica reports", peer: b, end: 2 * time.Minute, wantConfined: true},
+		{name: "both have stopped", peer: b.lacks(45*time.Second, time.Hour), end: 2 * time.Minute},
+		{name: "the other replica is not due yet", peer: b.lacks(45*time.Second, time.Hour), end: 70 * time.Second},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			in := &newShop().Input
+			in.Period.End = periodStart + test.end.Milliseconds()
+			in.Settled = in.Period.End
+			in.Senders = []Sender{a.lacks(45*time.Second, time.Hour).sender(in.Period.End), test.peer.sender(in.Period.End)}
+
+			facts, err := Compare(in, identity.New(nil, nil, nil))
+			require.NoError(t, err)
+			require.Equal(t, test.wantConfined, facts[0].Symptoms[0].Replica == "a")
+		})
+	}
+}

@@ -281,11 +281,12 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 
 	secondHalf := summary.Range{Start: last.Start + last.millis()/2, End: last.End}
 
-	var isReplaced, hasActivePeer bool
+	var isReplaced, hasActivePeer, hasReportingPeer bool
 
 	for _, peer := range a.replicas {
 		isReplaced = isReplaced || peer != r && peer.lifetime.Start > fact.Onset-restartLookback.Milliseconds()
 		hasActivePeer = hasActivePeer || peer != r && slices.ContainsFunc(peer.windows[entity.Traces], secondHalf.Contains)
+		hasReportingPeer = hasReportingPeer || peer != r && last.signal == entity.Metrics && c.reportsDuring(a, peer, last)
 	}
 
 	switch {
@@ -296,6 +297,8 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 	case hasActivePeer:
 		fact.Text += " Another replica still sends spans."
 		fact.weight = weightSilence
+	case hasReportingPeer:
+		fact.Text += " Another replica still sends metrics."
 	}
 
 	afterGap := summary.Range{Start: last.End, End: c.dataEnd()}
@@ -308,13 +311,26 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 	if fact.weight == weightSilence {
 		symptom.Strength = 1
 	}
-	if hasActivePeer && fact.Notable {
+	if (hasActivePeer || hasReportingPeer) && fact.Notable {
 		symptom.Confined = a.entity
 		symptom.Replica = name
 	}
 
 	fact.Symptoms = []Symptom{symptom}
 	c.add(fact)
+}
+
+// reportsDuring reports whether a replica sends its metrics as usual while another replica is overdue.
+func (c *comparison) reportsDuring(a *activity, peer *replica, p pause) bool {
+	for _, own := range c.pausesOf(a, peer, entity.Metrics) {
+		if peer.isUnusual(own) && own.Start < p.End && p.Start < own.End {
+			return false
+		}
+	}
+
+	overdue := summary.Range{Start: p.due() - 2*eventtime.Step.Milliseconds(), End: p.End}
+
+	return slices.ContainsFunc(peer.windows[entity.Metrics], overdue.Contains)
 }
 
 // reportChanges lists the changes in and shortly before the period.

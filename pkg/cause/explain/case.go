@@ -49,11 +49,38 @@ func (c *Case) AddCompared(compared []*fact.Fact) {
 	}
 
 	c.assignShortTimeouts()
-	c.addSharedNodes()
 
 	for _, f := range c.Facts {
 		c.addNamedDependencies(f)
 	}
+
+	c.weakenHarmlessSilences()
+	c.addSharedNodes()
+}
+
+// harmlessSilenceStrength makes the silence of a replica a hint instead of a symptom. It is a guess.
+const harmlessSilenceStrength = 0.2
+
+// weakenHarmlessSilences lowers the strength of a silent replica if its service continues without harm, as after a scale-down.
+// The replicas of a store are not interchangeable.
+func (c *Case) weakenHarmlessSilences() {
+	for _, f := range c.Facts {
+		isOfReplica := f.Source == fact.Metrics && f.Symptom == fact.Silence && f.Replica != ""
+
+		if isOfReplica && c.Entities[f.Entity].Kind == evidence.Service && !c.showsHarm(f.Entity) {
+			f.Strength = min(f.Strength, harmlessSilenceStrength)
+		}
+	}
+}
+
+// showsHarm reports whether the work of a service or the calls to it are harmed, it is in a bad state, or an error names it.
+func (c *Case) showsHarm(id string) bool {
+	return slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool {
+		isAlert := f.Source == fact.Detector || f.Source == fact.State
+		isHarm := (f.Harm > 0 || isAlert || f.Symptom == fact.Errors) && f.Symptom != fact.ErrorLogs
+
+		return f.IsClear() && (f.Entity == id && isHarm || slices.Contains(f.Mentions, id))
+	})
 }
 
 // AddEntity adds an entity, or completes its description.

@@ -343,3 +343,30 @@ func TestFailingCallsHaveAChart(t *testing.T) {
 
 	assert.NotNil(t, newShop(a).explain().Causes[0].Evidence[0].Series)
 }
+
+func TestSilentReplicaNeedsHarmOfItsService(t *testing.T) {
+	failedCalls := measuredFailures("front")
+	failedCalls.Class = detect.Call
+	failedCalls.OwnerID = "back"
+
+	for _, test := range []struct {
+		name, replica string
+		alerts        []*alert.Alert
+		want          string
+	}{
+		{name: "the other replicas work", replica: "a", want: "front"},
+		{name: "calls to the service fail", replica: "a", alerts: []*alert.Alert{failedCalls}, want: "back"},
+		{name: "the whole service is silent", want: "back"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newShop(append(test.alerts, measuredFailures("front"))...)
+			s.Entities["back"] = cause.Entity{Kind: evidence.Service}
+			s.Graph = alert.Graph{"front": {Uses: []string{"back"}}}
+			s.Facts = []*fact.Fact{{Source: fact.Metrics, Symptom: fact.Silence, Entity: "back", Strength: 1, Replica: test.replica}}
+
+			d := s.explain()
+			assert.Equal(t, test.want, d.Causes[0].Entity)
+			assert.Equal(t, result.Likely, d.Verdict)
+		})
+	}
+}
