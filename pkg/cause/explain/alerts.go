@@ -206,6 +206,8 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 		Source: fact.Detector, Entity: compared.Resolve(a.OwnerID, a.ClientID), Caller: compared.Resolve(a.ClientID, ""),
 		Harm: harmOf(a), Strength: 1, Text: a.Statement, Onset: evidence.Time(a.Start).Add(-a.Lag), Series: seriesOf(a),
 	}
+	f.IsJob = isOfJobs(a) && a.OwnerID == a.ServiceID
+
 	if a.Metric != "" {
 		f.Caller = compared.Resolve(a.ServiceID, "")
 	}
@@ -230,6 +232,26 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 	}
 
 	return []*fact.Fact{f}
+}
+
+// isOfJobs reports whether an alert counts work of its service for which no caller waits.
+func isOfJobs(a *alert.Alert) bool {
+	if a.Class == detect.Job || a.Kind == detect.StoppedWork {
+		return true
+	}
+
+	isBackground := func(p alert.Part) bool { return p.Service == a.Service && p.Flags&summary.Background != 0 }
+
+	return a.Class != detect.Message && len(a.Parts) > 0 && isBackground(a.Parts[0])
+}
+
+// workOf returns the words that precede the name of the service of an alert, for one and for several of its requests or jobs.
+func workOf(a *alert.Alert) (one, several string) {
+	if isOfJobs(a) {
+		return "job of", "jobs of"
+	}
+
+	return "request to", "requests to"
 }
 
 // quote sets the most frequent error of an alert and an example trace.
@@ -404,16 +426,17 @@ func entryOf(a *alert.Alert) cohort.Entry {
 // chargeText states a share of the harm of an entry alert.
 func chargeText(a *alert.Alert, f *fact.Fact, share float64) string {
 	count, name := max(1, math.Round(share*a.Total.Harmed)), redact.Telemetry(entryOf(a).Name())
+	one, several := workOf(a)
 
 	switch {
 	case a.Kind == detect.Slow:
 		added := time.Duration(a.Total.AddedSeconds / max(1, a.Total.Harmed) * float64(time.Second)).Round(time.Millisecond)
-		return fmt.Sprintf("In %.0f of the requests to %s, %v is added, mostly in %s.", count, name, added, placeOf(f))
+		return fmt.Sprintf("In %.0f of the %s %s, %v is added, mostly in %s.", count, several, name, added, placeOf(f))
 	case count == 1:
-		return fmt.Sprintf("1 harmed request to %s leads to %s.", name, placeOf(f))
+		return fmt.Sprintf("1 harmed %s %s leads to %s.", one, name, placeOf(f))
 	}
 
-	return fmt.Sprintf("%.0f harmed requests to %s lead to %s.", count, name, placeOf(f))
+	return fmt.Sprintf("%.0f harmed %s %s lead to %s.", count, several, name, placeOf(f))
 }
 
 // placeOf returns a noun phrase for the charged work.

@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
 )
 
@@ -153,6 +154,7 @@ func Explain(i *Incident, compared *Comparison, scene *evidence.Snapshot, m caus
 
 	lead, worst := i.Group.Lead(), i.WorstEntry()
 	story.Harmed = compared.Resolve(cmp.Or(worst, lead).ServiceID, "")
+	story.Party = partyOf(cmp.Or(worst, lead), entity.ServiceName(story.Harmed))
 
 	c := newCaseOf(compared, scene)
 	c.addMeasuredCalls(i.Graph)
@@ -191,6 +193,20 @@ func Explain(i *Incident, compared *Comparison, scene *evidence.Snapshot, m caus
 	}
 
 	return d
+}
+
+// partyOf states who has the harm of an alert of a service. It returns "" for the callers of that service.
+func partyOf(a *alert.Alert, service string) string {
+	switch {
+	case a.Class == detect.Call && a.Metric == "":
+		return "The calls that " + service + " makes."
+	case isOfJobs(a):
+		return "The jobs of " + service + "."
+	case a.Kind == detect.NewErrorLog, isState(a), slices.Contains(gaugeKinds, a.Kind):
+		return service + " itself. No request is known to be harmed."
+	}
+
+	return ""
 }
 
 // Range finds the cause of the differences in the period of a comparison, for which no alert has fired.

@@ -370,3 +370,56 @@ func TestSilentReplicaNeedsHarmOfItsService(t *testing.T) {
 		})
 	}
 }
+
+func TestStatementsNameOnlyTheHarmedWork(t *testing.T) {
+	ofWeb := func(class detect.Class, kind detect.Kind, flags summary.Flags) *alert.Alert {
+		a := failures("reconcile", "web", 18)
+		a.Class = class
+		a.Kind = kind
+		a.Parts[0].Service = "web"
+		a.Parts[0].Flags = flags
+
+		return a
+	}
+
+	for _, test := range []struct {
+		name                                  string
+		alert                                 *alert.Alert
+		wantTitle, wantExplanation, wantParty string
+	}{
+		{
+			name: "requests fail", alert: ofWeb(detect.Entry, detect.Failed, 0),
+			wantTitle:       `Requests fail in web: "out of stock"`,
+			wantExplanation: "web returns errors. 18 harmed requests to web (reconcile) lead to the work of web.",
+			wantParty:       "The callers of web.",
+		},
+		{
+			name: "jobs fail", alert: ofWeb(detect.Entry, detect.Failed, summary.Background),
+			wantTitle:       `Jobs fail in web: "out of stock"`,
+			wantExplanation: "web returns errors. 18 harmed jobs of web (reconcile) lead to the work of web.",
+			wantParty:       "The jobs of web.",
+		},
+		{
+			name: "jobs have stopped", alert: ofWeb(detect.Job, detect.StoppedWork, 0),
+			wantTitle:       "web runs fewer jobs than usual",
+			wantExplanation: "web has a fault of unknown type. web runs fewer jobs than usual.",
+			wantParty:       "The jobs of web.",
+		},
+		{
+			name: "only a log has errors", alert: ofWeb(detect.Entity, detect.NewErrorLog, 0),
+			wantTitle:       "web logs new errors",
+			wantExplanation: "web logs new errors.",
+			wantParty:       "web itself. No request is known to be harmed.",
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newShop(test.alert)
+			s.Impact = "Something is harmed."
+
+			first := s.explain().Causes[0]
+			assert.Equal(t, test.wantTitle, first.Title)
+			assert.Equal(t, test.wantExplanation, first.Explanation)
+			assert.Equal(t, test.wantParty, first.Why[0].Answer)
+		})
+	}
+}

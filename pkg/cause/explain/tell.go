@@ -40,6 +40,8 @@ type Story struct {
 	Window evidence.Window
 	// Harmed is the worst harmed entity, and Impact states its harm. Both may be empty.
 	Harmed, Impact string
+	// Party answers who is harmed. It defaults to the callers of Harmed.
+	Party string
 }
 
 // Diagnose ranks the facts of c. The result has no causes if no fact speaks for any entity.
@@ -151,7 +153,9 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 
 	// A message has the facts of package diff in a section of their own.
 	for _, f := range facts {
-		if isListed := f.Source == fact.Spans || f.Source == fact.Logs || f.Key != ""; !isListed {
+		isListed := f.Source == fact.Spans || f.Source == fact.Logs || f.Key != ""
+
+		if !isListed && !strings.HasPrefix(out.Explanation, f.Text) {
 			out.Explanation += " " + f.Text
 		}
 	}
@@ -431,7 +435,8 @@ func (t *teller) whyChain(c *cause.Candidate, harm *fact.Fact, facts []*fact.Fac
 		}
 	}
 
-	add("Who is harmed?", "The callers of "+entity.ServiceName(t.Harmed)+".", &fact.Fact{Symptom: harm.Symptom, Entity: t.Harmed, Text: t.Impact})
+	party := cmp.Or(t.Party, "The callers of "+entity.ServiceName(t.Harmed)+".")
+	add("Who is harmed?", party, &fact.Fact{Symptom: harm.Symptom, Entity: t.Harmed, Text: t.Impact})
 
 	if harm.Harm > 0 {
 		add("Where does the harm arise?", "In "+entity.ServiceName(harm.Entity)+".", harm)

@@ -74,6 +74,10 @@ func headlineOf(harm *fact.Fact, headline string) string {
 		headline = strings.Replace(headline, " from {caller}", "", 1)
 	}
 
+	if harm.IsJob {
+		headline = strings.NewReplacer("Requests to", "Jobs of", "Requests", "Jobs", "handles fewer requests", "runs fewer jobs").Replace(headline)
+	}
+
 	names := strings.NewReplacer(
 		"{entity}", entity.ServiceName(harm.Entity), "{caller}", entity.ServiceName(harm.Caller), "{callee}", entity.ServiceName(harm.Callee),
 	)

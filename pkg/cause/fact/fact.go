@@ -53,6 +53,8 @@ type Fact struct {
 	Strength float64 `json:"strength"`
 	// FailedSeconds is the mean duration of the work that fails, or 0 if it is unknown.
 	FailedSeconds float64 `json:"failedSeconds,omitempty"`
+	// IsJob is true if no caller waits for the harmed work.
+	IsJob bool `json:"isJob,omitempty"`
 	// IsEarly is true for calls that fail within their usual time, while their target is not slower than before.
 	IsEarly bool `json:"isEarly,omitempty"`
 	// Text states the fact with its figures.

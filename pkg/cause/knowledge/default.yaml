@@ -6,7 +6,10 @@ symptoms:
   - {name: call_latency, description: slow incoming calls}
   - {name: errors, description: failed requests}
   - {name: call_errors, description: failed incoming calls}
-  - {name: error_logs, description: new error logs}
+  - name: error_logs
+    description: new error logs
+    title: '{entity} logs new errors'
+    why: '{entity} logs errors, and no fault of a dependency explains them.'
   - {name: pool_wait, description: waits for connections}
   - {name: lag, description: delayed messages}
   - {name: retries, description: repeated calls}
@@ -184,7 +187,7 @@ faults:
     entities: [service]
     required: [[short_timeout, own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
-    why: '{entity} fails requests, and no fault of a dependency explains this.'
+    why: 'The errors begin in {entity}, and no fault of a dependency explains them.'
     next_steps:
       - traces: Find the code of {entity} that raises the error, and the inputs that reach it.
 
