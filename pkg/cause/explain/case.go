@@ -58,8 +58,13 @@ func (c *Case) AddCompared(compared []*fact.Fact) {
 	c.addSharedNodes()
 }
 
-// harmlessSilenceStrength makes the silence of a replica a hint instead of a symptom. It is a guess.
-const harmlessSilenceStrength = 0.2
+// The strengths of a silent replica of a service without harm. They are guesses.
+const (
+	// harmlessSilenceStrength makes the silence a hint instead of a symptom.
+	harmlessSilenceStrength = 0.2
+	// coincidentSilenceStrength applies if the harm of a caller began at the same time. The two services are then about tied.
+	coincidentSilenceStrength = 0.5
+)
 
 // weakenHarmlessSilences lowers the strength of a silent replica if its service continues without harm, as after a scale-down.
 // The replicas of a store are not interchangeable.
@@ -67,10 +72,23 @@ func (c *Case) weakenHarmlessSilences() {
 	for _, f := range c.Facts {
 		isOfReplica := f.Source == fact.Metrics && f.Symptom == fact.Silence && f.Replica != ""
 
-		if isOfReplica && c.Entities[f.Entity].Kind == evidence.Service && !c.showsHarm(f.Entity) {
+		switch {
+		case !isOfReplica, c.Entities[f.Entity].Kind != evidence.Service, c.showsHarm(f.Entity):
+		case c.coincidesWithHarmOfCaller(f):
+			f.Strength = min(f.Strength, coincidentSilenceStrength)
+		default:
 			f.Strength = min(f.Strength, harmlessSilenceStrength)
 		}
 	}
+}
+
+// coincidesWithHarmOfCaller reports whether an alert of a caller began with a silence. Only spans would show whether its calls to
+// the silent replica are harmed.
+func (c *Case) coincidesWithHarmOfCaller(silence *fact.Fact) bool {
+	return !c.Entities[silence.Entity].IsTraced && slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool {
+		isOfCaller := slices.Contains(c.Entities[f.Entity].Dependencies, silence.Entity)
+		return f.IsAlert() && isOfCaller && f.Onset.Sub(silence.Onset).Abs() <= evidence.MaxSpread
+	})
 }
 
 // showsHarm reports whether the work of a service or the calls to it are harmed, it is in a bad state, or an error names it.

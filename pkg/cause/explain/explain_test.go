@@ -423,3 +423,15 @@ func TestStatementsNameOnlyTheHarmedWork(t *testing.T) {
 		})
 	}
 }
+
+func TestReplicaThatFallsSilentWithTheHarmOfACallerIsASuspect(t *testing.T) {
+	s := newShop(measuredFailures("front"))
+	s.Entities["back"] = cause.Entity{Kind: evidence.Service}
+	s.Graph = alert.Graph{"front": {Uses: []string{"back"}}}
+	s.Facts = []*fact.Fact{{Source: fact.Metrics, Symptom: fact.Silence, Entity: "back", Strength: 1, Replica: "a", Onset: onset.Add(-time.Minute)}}
+
+	d := s.explain()
+	assert.Equal(t, result.Inconclusive, d.Verdict)
+	require.Len(t, d.Causes, 2)
+	assert.ElementsMatch(t, []string{"back", "front"}, []string{d.Causes[0].Entity, d.Causes[1].Entity})
+}
