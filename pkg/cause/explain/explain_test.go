@@ -291,3 +291,147 @@ func TestEarlierLogDoesNotEndThePeriodBeforeTheFailures(t *testing.T) {
 
 	assert.Equal(t, i.Time, i.Query().Period.End)
 }
+
+func TestTimeoutsWithinTheUsualTimeBelongToTheCaller(t *testing.T) {
+	const timeout = "context deadline exceeded"
+
+	failing := failedCalls("web", "search", summary.Call, timeout, 0)
+	failing.Class = detect.Call
+	failing.Kind = detect.FailingWork
+	failing.Points = []alert.Point{{Time: failing.Last, Tally: failing.Total}}
+
+	slow := failures("GET /search", "search", 100)
+	slow.Kind = detect.Slow
+
+	for _, test := range []struct {
+		name     string
+		alert    *alert.Alert
+		quote    string
+		isEarly  bool
+		wantID   string
+		wantKind knowledge.Kind
+	}{
+		{name: "calls fail", alert: failing, quote: timeout, isEarly: true, wantID: "web", wantKind: knowledge.RetryStorm},
+		{name: "retries delay the requests", alert: slow, quote: timeout, isEarly: true, wantID: "web", wantKind: knowledge.RetryStorm},
+		{name: "the callee is slower", alert: failing, quote: timeout, wantID: "search"},
+		{name: "the error is no timeout", alert: failing, quote: "unexpected EOF", isEarly: true, wantID: "search"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newShop(test.alert)
+			s.Facts = []*fact.Fact{
+				{Source: fact.Spans, Symptom: fact.CallErrors, Entity: "search", Caller: "web", Harm: 700, Strength: 1, Quote: test.quote, IsEarly: test.isEarly},
+				{Source: fact.Spans, Symptom: fact.MoreCalls, Entity: "web", Harm: 2, Strength: 0.6, Text: "Each request makes 8 calls."},
+			}
+
+			first := s.explain().Causes[0]
+			require.Equal(t, test.wantID, first.Entity)
+
+			if test.wantKind != "" {
+				assert.Equal(t, test.wantKind, first.Kind)
+				assert.Equal(t, "Calls from web to search time out", first.Title)
+				assert.Contains(t, first.Explanation, "web overloads search with retries")
+			}
+		})
+	}
+}
+
+func TestFailingCallsHaveAChart(t *testing.T) {
+	a := failedCalls("orders", "db", summary.Call, "connection refused", 0)
+	a.Class = detect.Call
+	a.Kind = detect.FailingWork
+	a.Points = []alert.Point{{Time: a.Last, Tally: a.Total}}
+
+	assert.NotNil(t, newShop(a).explain().Causes[0].Evidence[0].Series)
+}
+
+func TestSilentReplicaNeedsHarmOfItsService(t *testing.T) {
+	failedCalls := measuredFailures("front")
+	failedCalls.Class = detect.Call
+	failedCalls.OwnerID = "back"
+
+	for _, test := range []struct {
+		name, replica string
+		alerts        []*alert.Alert
+		want          string
+	}{
+		{name: "the other replicas work", replica: "a", want: "front"},
+		{name: "calls to the service fail", replica: "a", alerts: []*alert.Alert{failedCalls}, want: "back"},
+		{name: "the whole service is silent", want: "back"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newShop(append(test.alerts, measuredFailures("front"))...)
+			s.Entities["back"] = cause.Entity{Kind: evidence.Service}
+			s.Graph = alert.Graph{"front": {Uses: []string{"back"}}}
+			s.Facts = []*fact.Fact{{Source: fact.Metrics, Symptom: fact.Silence, Entity: "back", Strength: 1, Replica: test.replica}}
+
+			d := s.explain()
+			assert.Equal(t, test.want, d.Causes[0].Entity)
+			assert.Equal(t, result.Likely, d.Verdict)
+		})
+	}
+}
+
+func TestStatementsNameOnlyTheHarmedWork(t *testing.T) {
+	ofWeb := func(class detect.Class, kind detect.Kind, flags summary.Flags) *alert.Alert {
+		a := failures("reconcile", "web", 18)
+		a.Class = class
+		a.Kind = kind
+		a.Parts[0].Service = "web"
+		a.Parts[0].Flags = flags
+
+		return a
+	}
+
+	for _, test := range []struct {
+		name                                  string
+		alert                                 *alert.Alert
+		wantTitle, wantExplanation, wantParty string
+	}{
+		{
+			name: "requests fail", alert: ofWeb(detect.Entry, detect.Failed, 0),
+			wantTitle:       `Requests fail in web: "out of stock"`,
+			wantExplanation: "web returns errors. 18 harmed requests to web (reconcile) lead to the work of web.",
+			wantParty:       "The callers of web.",
+		},
+		{
+			name: "jobs fail", alert: ofWeb(detect.Entry, detect.Failed, summary.Background),
+			wantTitle:       `Jobs fail in web: "out of stock"`,
+			wantExplanation: "web returns errors. 18 harmed jobs of web (reconcile) lead to the work of web.",
+			wantParty:       "The jobs of web.",
+		},
+		{
+			name: "jobs have stopped", alert: ofWeb(detect.Job, detect.StoppedWork, 0),
+			wantTitle:       "web runs fewer jobs than usual",
+			wantExplanation: "web has a fault of unknown type. web runs fewer jobs than usual.",
+			wantParty:       "The jobs of web.",
+		},
+		{
+			name: "only a log has errors", alert: ofWeb(detect.Entity, detect.NewErrorLog, 0),
+			wantTitle:       "web logs new errors",
+			wantExplanation: "web logs new errors.",
+			wantParty:       "web itself. No request is known to be harmed.",
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := newShop(test.alert)
+			s.Impact = "Something is harmed."
+
+			first := s.explain().Causes[0]
+			assert.Equal(t, test.wantTitle, first.Title)
+			assert.Equal(t, test.wantExplanation, first.Explanation)
+			assert.Equal(t, test.wantParty, first.Why[0].Answer)
+		})
+	}
+}
+
+func TestReplicaThatFallsSilentWithTheHarmOfACallerIsASuspect(t *testing.T) {
+	s := newShop(measuredFailures("front"))
+	s.Entities["back"] = cause.Entity{Kind: evidence.Service}
+	s.Graph = alert.Graph{"front": {Uses: []string{"back"}}}
+	s.Facts = []*fact.Fact{{Source: fact.Metrics, Symptom: fact.Silence, Entity: "back", Strength: 1, Replica: "a", Onset: onset.Add(-time.Minute)}}
+
+	d := s.explain()
+	assert.Equal(t, result.Inconclusive, d.Verdict)
+	require.Len(t, d.Causes, 2)
+	assert.ElementsMatch(t, []string{"back", "front"}, []string{d.Causes[0].Entity, d.Causes[1].Entity})
+}
