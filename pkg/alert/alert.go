@@ -116,6 +116,17 @@ func (a *Alert) IsSymptom() bool {
 	}
 }
 
+// IsOfJobs reports whether the alert counts work of its service for which no caller waits.
+func (a *Alert) IsOfJobs() bool {
+	if a.Class == detect.Job || a.Kind == detect.StoppedWork {
+		return true
+	}
+
+	isBackground := func(p Part) bool { return p.Service == a.Service && p.Flags&summary.Background != 0 }
+
+	return a.Class != detect.Message && len(a.Parts) > 0 && isBackground(a.Parts[0])
+}
+
 // Error is an error message or a log line of an alert, with its counts as in Part.
 type Error struct {
 	summary.Message

@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/triflow/triflow/pkg/detect"
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/identity"
 )
 
@@ -65,10 +66,8 @@ type Update struct {
 // Step judges a window, which must end after the previous one. It returns an update if an alert has fired, escalated or
 // resolved, and at intervals while any fires. Otherwise it returns nil.
 func (l *Loop) Step(w *detect.Window) *Update {
-	if latest := l.Detector.Latest; !w.IsOutage && since(latest, w.End) > maxSteadyPause {
-		for _, t := range l.Tests {
-			t.noteGap(latest, w.End)
-		}
+	if !w.IsOutage {
+		l.noteGap(w.End)
 	}
 
 	l.Time = w.End
@@ -92,6 +91,23 @@ func (l *Loop) Step(w *detect.Window) *Update {
 	l.Detector.Learn(l.isSuspect)
 
 	return l.report(u)
+}
+
+// noteGap keeps the time without any telemetry before a window from counting as a recovery. In a system that seldom sends, such
+// a time is ordinary, so a short gap applies only to harm that had no pauses of its own.
+func (l *Loop) noteGap(end int64) {
+	previous := l.Detector.Latest
+	if since(previous, end) <= maxSteadyPause {
+		return
+	}
+
+	for _, t := range l.Tests {
+		wasSteady := t.RecentPause <= maxSteadyPause && since(t.Last, previous) <= maxSteadyPause
+
+		if t.isFiring() && (wasSteady || l.Detector.EndsOutage(end)) {
+			t.Resumed = end - eventtime.Step.Milliseconds()
+		}
+	}
 }
 
 func (l *Loop) subjects() []detect.Subject {

@@ -336,7 +336,14 @@ func TestFirstWindowAfterALongGapChangesNoAlert(t *testing.T) {
 
 			before := s.pages()
 
-			// One log record arrives before the spans.
+			// The logs end after the spans, and resume before them.
+			s.logs = []string{"the Collector is unreachable"}
+			s.run(eventtime.Step)
+			s.logs = nil
+			s.run(15 * time.Second)
+			s.logs = []string{"the Collector is unreachable"}
+			s.run(eventtime.Step)
+			s.logs = nil
 			s.run(30 * time.Minute)
 			s.logs = []string{"connection to the Collector restored"}
 			s.run(eventtime.Step)

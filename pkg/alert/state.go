@@ -69,7 +69,7 @@ type test struct {
 	// Healthy has the windows after Alert.Last, and Seen is the latest window with an observation.
 	Healthy detect.Tally
 	Seen    int64
-	// Resumed is the end of the latest gap in all telemetry that has interrupted steady harm.
+	// Resumed is the end of the latest gap in all telemetry in which the harm may have continued.
 	Resumed int64
 
 	// RecentPause is the longest of the last pauses between harmed windows, up to minQuietTime.
@@ -110,16 +110,6 @@ func newTest(o *detect.Observation, now int64) *test {
 }
 
 func (t *test) isFiring() bool { return t.Fired != 0 }
-
-// noteGap records that no telemetry has arrived between two windows. The harm may have continued unseen, unless it has
-// pauses of its own.
-func (t *test) noteGap(previous, next int64) {
-	wasSteady := t.RecentPause <= maxSteadyPause && since(t.Last, previous) <= maxSteadyPause
-
-	if t.isFiring() && wasSteady {
-		t.Resumed = next - eventtime.Step.Milliseconds()
-	}
-}
 
 // pauseAt returns the time for which the harm has been absent.
 func (t *test) pauseAt(now int64) time.Duration { return since(max(t.Last, t.Resumed), now) }

@@ -132,6 +132,8 @@ func (d *Detector) advance(end int64) (gap float64) {
 		d.Aged = end
 	}
 
+	endsOutage := d.EndsOutage(end)
+
 	if d.Steady == 0 || end-d.Latest > OutageTime.Milliseconds() {
 		d.Interrupted = d.Latest
 		d.Steady = end
@@ -140,12 +142,23 @@ func (d *Detector) advance(end int64) (gap float64) {
 	gap = float64((end - d.Latest) / stepMillis)
 	d.Latest = end
 
-	if gap >= minResumedGap {
+	// The first window after a gap counts, because each window of a system that seldom sends is such a window.
+	switch {
+	case endsOutage:
+		d.Resumed = end - stepMillis
+	case gap >= minResumedGap:
 		d.Resumed = end
 	}
 
 	return gap
 }
+
+// EndsOutage reports whether a window that ends at a time would be the first after a long gap in steady telemetry.
+func (d *Detector) EndsOutage(end int64) bool {
+	return d.isSteady() && end-d.Latest > OutageTime.Milliseconds()
+}
+
+func (d *Detector) isSteady() bool { return d.Latest-d.Steady >= steadyTime.Milliseconds() }
 
 func (d *Detector) isWarmingUp() bool { return d.Latest-d.First < warmUp.Milliseconds() }
 
@@ -202,7 +215,7 @@ func (d *Detector) Learn(isSuspect func(service string, at int64) bool) {
 
 // testOutage reports the loss of all telemetry, if that has arrived steadily.
 func (d *Detector) testOutage() []Observation {
-	if d.Latest-d.Steady < steadyTime.Milliseconds() {
+	if !d.isSteady() {
 		return nil
 	}
 

@@ -174,23 +174,21 @@ func (h *Harm) String() string {
 
 // subject names the requests of the harm.
 func (h *Harm) subject() string {
-	class := h.Main.Class
-	if isClientMetric := h.Main.Metric != "" && h.Main.Peer.ID != ""; isClientMetric {
-		class = detect.Call
-	}
+	isClientMetric := h.Main.Metric != "" && h.Main.Peer.ID != ""
+	isOfCalls := h.Main.Class == detect.Call || isClientMetric
 
-	switch class {
-	case detect.Call:
-		if h.OwnerID == h.ServiceID {
-			return "calls from " + h.Name()
-		}
-
+	switch {
+	case isOfCalls && h.OwnerID == h.ServiceID:
+		return "calls from " + h.Name()
+	case isOfCalls:
 		return "calls from " + h.Name() + " to " + nameOf(h.OwnerID)
-	case detect.Message:
+	case h.Main.Class == detect.Message:
 		return "messages for " + h.Name()
-	default:
-		return "requests to " + h.Name()
+	case h.Main.IsOfJobs():
+		return "jobs of " + h.Name()
 	}
+
+	return "requests to " + h.Name()
 }
 
 // outcome completes a sentence whose subject is the harmed requests.

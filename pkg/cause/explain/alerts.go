@@ -206,7 +206,7 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 		Source: fact.Detector, Entity: compared.Resolve(a.OwnerID, a.ClientID), Caller: compared.Resolve(a.ClientID, ""),
 		Harm: harmOf(a), Strength: 1, Text: a.Statement, Onset: evidence.Time(a.Start).Add(-a.Lag), Series: seriesOf(a),
 	}
-	f.IsJob = isOfJobs(a) && a.OwnerID == a.ServiceID
+	f.IsJob = a.IsOfJobs() && a.OwnerID == a.ServiceID
 
 	if a.Metric != "" {
 		f.Caller = compared.Resolve(a.ServiceID, "")
@@ -234,20 +234,9 @@ func (c *Case) factsOf(a *alert.Alert, compared *Comparison) []*fact.Fact {
 	return []*fact.Fact{f}
 }
 
-// isOfJobs reports whether an alert counts work of its service for which no caller waits.
-func isOfJobs(a *alert.Alert) bool {
-	if a.Class == detect.Job || a.Kind == detect.StoppedWork {
-		return true
-	}
-
-	isBackground := func(p alert.Part) bool { return p.Service == a.Service && p.Flags&summary.Background != 0 }
-
-	return a.Class != detect.Message && len(a.Parts) > 0 && isBackground(a.Parts[0])
-}
-
 // workOf returns the words that precede the name of the service of an alert, for one and for several of its requests or jobs.
 func workOf(a *alert.Alert) (one, several string) {
-	if isOfJobs(a) {
+	if a.IsOfJobs() {
 		return "job of", "jobs of"
 	}
 

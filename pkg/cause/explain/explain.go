@@ -200,7 +200,7 @@ func partyOf(a *alert.Alert, service string) string {
 	switch {
 	case a.Class == detect.Call && a.Metric == "":
 		return "The calls that " + service + " makes."
-	case isOfJobs(a):
+	case a.IsOfJobs():
 		return "The jobs of " + service + "."
 	case a.Kind == detect.NewErrorLog, isState(a), slices.Contains(gaugeKinds, a.Kind):
 		return service + " itself. No request is known to be harmed."
