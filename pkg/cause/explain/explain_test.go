@@ -308,12 +308,14 @@ func TestTimeoutsWithinTheUsualTimeBelongToTheCaller(t *testing.T) {
 		alert    *alert.Alert
 		quote    string
 		isEarly  bool
+		hangs    bool
 		wantID   string
 		wantKind knowledge.Kind
 	}{
 		{name: "calls fail", alert: failing, quote: timeout, isEarly: true, wantID: "web", wantKind: knowledge.RetryStorm},
 		{name: "retries delay the requests", alert: slow, quote: timeout, isEarly: true, wantID: "web", wantKind: knowledge.RetryStorm},
 		{name: "the callee is slower", alert: failing, quote: timeout, wantID: "search"},
+		{name: "requests hang in the callee", alert: failing, quote: timeout, isEarly: true, hangs: true, wantID: "search"},
 		{name: "the error is no timeout", alert: failing, quote: "unexpected EOF", isEarly: true, wantID: "search"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -321,6 +323,10 @@ func TestTimeoutsWithinTheUsualTimeBelongToTheCaller(t *testing.T) {
 			s.Facts = []*fact.Fact{
 				{Source: fact.Spans, Symptom: fact.CallErrors, Entity: "search", Caller: "web", Harm: 700, Strength: 1, Quote: test.quote, IsEarly: test.isEarly},
 				{Source: fact.Spans, Symptom: fact.MoreCalls, Entity: "web", Harm: 2, Strength: 0.6, Text: "Each request makes 8 calls."},
+			}
+
+			if test.hangs {
+				s.Facts = append(s.Facts, &fact.Fact{Source: fact.Spans, Symptom: fact.Unfinished, Entity: "search", Harm: 700, Strength: 1})
 			}
 
 			first := s.explain().Causes[0]

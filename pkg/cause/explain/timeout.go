@@ -12,11 +12,18 @@ import (
 // assignShortTimeouts gives a caller the harm of its calls that time out within their usual time. Their target has not changed.
 func (c *Case) assignShortTimeouts() {
 	for _, f := range c.Facts {
-		if f.IsEarly && f.Caller != "" && f.IsClear() && fact.IsDeadlineExceeded(f.Quote) {
+		if f.IsEarly && f.Caller != "" && f.IsClear() && fact.IsDeadlineExceeded(f.Quote) && !c.hasUnfinishedRequests(f.Entity) {
 			f.Text += fmt.Sprintf(" %s is not slower than before.", entity.ServiceName(f.Entity))
 			c.assignToCaller(f.Caller, f.Entity)
 		}
 	}
+}
+
+// hasUnfinishedRequests reports whether requests hang in a service. They have no spans yet, so the service looks as fast as before.
+func (c *Case) hasUnfinishedRequests(id string) bool {
+	return slices.ContainsFunc(c.Facts, func(f *fact.Fact) bool {
+		return f.Symptom == fact.Unfinished && (f.Entity == id || f.Caller == id)
+	})
 }
 
 // assignToCaller turns the timeouts of the calls between two services into symptoms of the caller.
