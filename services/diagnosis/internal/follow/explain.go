@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
@@ -181,6 +184,11 @@ func (s *step) noteFailure(ctx context.Context, c *change, err error) {
 	i.Warnings = []string{failedWarning}
 	if ctx.Err() != nil {
 		i.Warnings = []string{slowWarning}
+	}
+
+	// No further update may follow, so a failover of the anomaly service would leave the incident without a cause.
+	if status.Code(err) == codes.Unavailable && c.record.GetGroup().GetExplanations() <= scheduledExplanations {
+		s.Invalidate(s.tenant, report.Fault(i).Start)
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/alert"
@@ -164,6 +166,19 @@ func TestPageDoesNotDependOnExplanation(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestExplanationIsRepeatedAfterAFailover(t *testing.T) {
+	f := newFixture(t)
+	f.stores.before = func(context.Context) error { return status.Error(codes.Unavailable, "no active instance") }
+
+	f.loop.judge(t, 0, checkout.start+fireDelay, checkout)
+	f.Step(t.Context())
+	require.Empty(t, f.incidents()[0].GetCauses())
+
+	f.stores.before = nil
+	f.drain()
+	require.Equal(t, "payment", f.incidents()[0].GetCauses()[0].GetService())
 }
 
 func TestExplanationsAreLimited(t *testing.T) {
