@@ -139,7 +139,8 @@ func (t *test) gradeFailures(share float64) Severity {
 }
 
 func (t *test) gradeSlowdown(share float64) Severity {
-	if t.Duration().Seconds()*t.Total.Timed < burstDurations*t.Total.UsualSeconds {
+	mayBeBurst := t.Duration().Seconds()*t.Total.Timed < burstDurations*t.Total.UsualSeconds
+	if mayBeBurst || t.Duration() < t.PageAfter {
 		return Notice
 	}
 

@@ -37,6 +37,8 @@ type gauge struct {
 	Quantity
 	First  int64
 	Period period
+	// IsOutgoing is true if it measures the calls of its entity to peers that it does not name.
+	IsOutgoing bool
 	// Members has the series with a point in the last two periods. IsPending is true if one is in the current period.
 	Members   []member
 	IsPending bool
@@ -166,7 +168,7 @@ func (m *metrics) gaugeOf(p *series.Point, kind Kind, now int64) *gauge {
 	}
 
 	if m.Gauges[subject] == nil && len(m.Gauges) < maxMetrics {
-		m.Gauges[subject] = &gauge{Subject: subject, First: now}
+		m.Gauges[subject] = &gauge{Subject: subject, First: now, IsOutgoing: p.Meaning.Client && p.Peer == ""}
 	}
 
 	return m.Gauges[subject]

@@ -211,7 +211,10 @@ func (g *gauge) test(now int64, e *measured) *Observation {
 	o.For = g.minDuration(value, median)
 	o.Statement = g.statement(value, median)
 
-	if g.Subject.Kind == HighCPU || g.Subject.Kind == HighMemory {
+	// The latency of all calls of a service includes polls and idle connections, for which no request waits.
+	mayBeIdle := g.Subject.Kind == Slow && g.IsOutgoing
+
+	if g.Subject.Kind == HighCPU || g.Subject.Kind == HighMemory || mayBeIdle {
 		o.PageAfter = Never
 	}
 
@@ -274,6 +277,8 @@ func (g *gauge) statement(value, median float64) string {
 	subject := nameOf(g.Subject.Service)
 	if peer := g.Subject.Peer.ID; peer != "" {
 		subject = fmt.Sprintf("the calls from %s to %s", subject, nameOf(peer))
+	} else if g.IsOutgoing {
+		subject = "the calls from " + subject
 	}
 
 	switch {
