@@ -53,6 +53,8 @@ type simulation struct {
 	updates []*Update
 	// logs has the error messages that web logs in each window.
 	logs []string
+	// hasInfoLog adds an informational record to each window.
+	hasInfoLog bool
 }
 
 func newSimulation(seed uint64) *simulation {
@@ -146,6 +148,10 @@ func (s *simulation) window(routes []route) *detect.Window {
 				add(key, seconds, max(1, r.weight))
 			}
 		}
+	}
+
+	if s.hasInfoLog {
+		add(summary.Key{Step: summary.Step{Service: "web", Message: summary.Message{Template: "order placed"}}, Role: summary.Log}, 0, 1)
 	}
 
 	for _, message := range s.logs {

@@ -282,6 +282,19 @@ func TestNewErrorLogBesideHealthyRequestsStaysANotice(t *testing.T) {
 	assert.Equal(t, Notice, only(t, s.alerts).Severity)
 }
 
+func TestUsualErrorsAreNotNewWhenTheExportOfLogsBegins(t *testing.T) {
+	s := afterHealthyTime(checkout())
+
+	s.hasInfoLog = true
+	s.logs = []string{"NotFoundException: no such order"}
+	s.run(10*time.Minute, checkout())
+	assert.Empty(t, s.alerts)
+
+	s.logs = append(s.logs, "SMTPException: relay access denied")
+	s.run(time.Minute, checkout())
+	assert.Equal(t, Warning, only(t, s.alerts).Severity)
+}
+
 func TestOneExceptionDoesNotMakeALastingNoticePage(t *testing.T) {
 	s := afterHealthyTime(checkout())
 

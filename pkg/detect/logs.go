@@ -11,6 +11,10 @@ import (
 // countLog keeps the warnings and errors of a window, and the lines of an access log that report an error.
 func (w *window) countLog(s *summary.Sample) {
 	isTrouble := s.Outcome >= summary.Warning || s.Status != "" && s.Status != "404"
+	if !isTrouble && w.profile.FirstOrdinaryLog == 0 {
+		w.profile.startLogs(w.End)
+	}
+
 	if !isTrouble || s.Count <= 0 {
 		return
 	}
@@ -22,6 +26,24 @@ func (w *window) countLog(s *summary.Sample) {
 			c.logs = append(c.logs, s)
 		}
 	}
+}
+
+// startLogs records the first log record that is no warning or error. The export of logs may only just have begun, so the earlier
+// windows do not show which errors are usual.
+func (p *Profile) startLogs(now int64) {
+	p.FirstOrdinaryLog = now
+
+	for _, s := range p.Services {
+		if len(s.Logs) == 0 {
+			s.Windows = 0
+		}
+	}
+}
+
+// isLearningLogs reports whether the logs have begun after the other telemetry, and have no baseline yet.
+func (w *window) isLearningLogs() bool {
+	first := w.profile.FirstOrdinaryLog
+	return elapsed(w.profile.Services[0].First, first) > warmUp && elapsed(first, w.End) < warmUp+LearningDelay
 }
 
 // messageOf returns a hash of what tells a log record from the others. The lines of an access log differ only in their status.
@@ -67,6 +89,10 @@ func (s *service) learnLogs(logs []*summary.Sample) {
 // just appeared, because all of its messages are new.
 func (w *window) testLogs(s *service, c *serviceCounts, variant string) *Observation {
 	if s.Clock < float64(warmUp.Milliseconds()/stepMillis) && w.profile.Services[0].First+stepMillis >= s.First {
+		return nil
+	}
+
+	if w.isLearningLogs() {
 		return nil
 	}
 

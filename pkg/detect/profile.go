@@ -13,6 +13,9 @@ import (
 // Profile is the only definition of normal: the sum of all healthy windows, halved every two days. Its fields are exported
 // only for encoding/gob. Each of its tables has a bound.
 type Profile struct {
+	// FirstOrdinaryLog is the first window with a log record that is no warning or error, or 0.
+	FirstOrdinaryLog int64
+
 	// Operations has each wider level before its narrower ones.
 	Operations []*operation
 	Services   []*service
