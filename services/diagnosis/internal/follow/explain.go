@@ -29,6 +29,8 @@ const (
 	scheduledExplanations = 5
 	// retryInterval is the time after which an incident that still lacks a cause is explained again.
 	retryInterval = 10 * time.Minute
+	// maxQuickRetries limits the explanations that follow a transient failure without waiting for an update.
+	maxQuickRetries = 2
 )
 
 // The warnings of an incident whose explanation has failed.
@@ -186,8 +188,10 @@ func (s *step) noteFailure(ctx context.Context, c *change, err error) {
 		i.Warnings = []string{slowWarning}
 	}
 
-	// No further update may follow, so a failover of the anomaly service would leave the incident without a cause.
-	if status.Code(err) == codes.Unavailable && c.record.GetGroup().GetExplanations() <= scheduledExplanations {
+	// No further update may follow, so a failover or an overload would leave the incident without a cause.
+	isTransient := ctx.Err() != nil || status.Code(err) == codes.Unavailable
+
+	if isTransient && c.record.GetGroup().GetExplanations() <= maxQuickRetries {
 		s.Invalidate(s.tenant, report.Fault(i).Start)
 	}
 }

@@ -139,10 +139,12 @@ func TestPageDoesNotDependOnExplanation(t *testing.T) {
 	for name, tc := range map[string]struct {
 		explain func(context.Context) error
 		warning string
+		// causeTime is later after a timeout, whose quick retry also counts as an explanation.
+		causeTime string
 	}{
-		"error": {explain: func(context.Context) error { return errors.New("no summaries") }, warning: failedWarning},
-		"panic": {explain: func(context.Context) error { panic("index out of range") }, warning: failedWarning},
-		"slow": {warning: slowWarning, explain: func(context.Context) error {
+		"error": {explain: func(context.Context) error { return errors.New("no summaries") }, warning: failedWarning, causeTime: "2m0s"},
+		"panic": {explain: func(context.Context) error { panic("index out of range") }, warning: failedWarning, causeTime: "2m0s"},
+		"slow": {warning: slowWarning, causeTime: "2m30s", explain: func(context.Context) error {
 			time.Sleep(2 * explainTimeout)
 			return nil
 		}},
@@ -159,9 +161,13 @@ func TestPageDoesNotDependOnExplanation(t *testing.T) {
 
 				time.Sleep(2 * explainTimeout)
 
+				// An abandoned explanation has read the field.
+				f.stores.mu.Lock()
 				f.stores.before = nil
+				f.stores.mu.Unlock()
+
 				f.run(90*time.Second, 3*minute, checkout)
-				require.Equal(t, []string{"1m30s opened warning", "2m0s cause_changed warning payment"}, f.messages())
+				require.Equal(t, []string{"1m30s opened warning", tc.causeTime + " cause_changed warning payment"}, f.messages())
 				require.Empty(t, f.incidents()[0].GetWarnings())
 			})
 		})
