@@ -56,6 +56,8 @@ type Alert struct {
 	Interval time.Duration
 	// Adopted is true if the alert has resolved because its harm has lasted for a day.
 	Adopted bool
+	// IsHeld is true if the harm has ended, and the alert still fires only because a short burst tends to return.
+	IsHeld bool
 
 	// Total covers the time from Start to Last, and Recent its last half minute.
 	Total, Recent detect.Tally

@@ -174,6 +174,7 @@ func (l *Loop) advance(t *test, u *Update) {
 	case t.isOver(l.Time):
 		l.end(t, u)
 	case t.isFiring():
+		t.IsHeld = t.hasEnded(l.Time)
 		l.escalate(t, u)
 	case t.isDue(l.Time):
 		if t.IsDaily = l.History.isDaily(t); !t.IsDaily {

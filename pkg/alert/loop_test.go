@@ -445,6 +445,23 @@ func TestOneBurstOfLongRequestsDoesNotPage(t *testing.T) {
 	assert.NotEmpty(t, s.pages())
 }
 
+func TestBurstEndsBeforeItsAlertResolves(t *testing.T) {
+	s := afterHealthyTime(checkout())
+	s.run(40*time.Second, checkout().failingBy(0.5))
+	s.run(30*time.Second, checkout())
+
+	a := s.named("POST /checkout", detect.Failed)[0]
+	assert.False(t, a.IsHeld)
+
+	s.run(30*time.Second, checkout())
+	assert.True(t, a.IsHeld)
+	assert.True(t, a.IsFiring())
+
+	s.run(15*time.Second, checkout().failingBy(0.5))
+	assert.False(t, a.IsHeld)
+	assert.Len(t, s.named("POST /checkout", detect.Failed), 1)
+}
+
 func TestSlowdownResolvesOnlyWhenTheLatencyHasReturned(t *testing.T) {
 	s := afterHealthyTime(checkout())
 	s.run(2*time.Minute, checkout().slowerBy(10))

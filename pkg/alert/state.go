@@ -226,19 +226,23 @@ func (t *test) isDue(now int64) bool {
 // isOver reports whether a test ends in the window that ends at a time.
 func (t *test) isOver(now int64) bool {
 	quiet := t.pauseAt(now)
-	isRefuted := t.Seen > t.Last
 
 	switch {
 	case t.StateSeverity != 0:
 		return quiet > 0
 	case t.isFiring():
-		// Without requests, nothing shows that the harm has ended.
-		return quiet > t.quietTime() && isRefuted && !t.mayBeSpared() && !t.isStillSlow() || quiet > max(maxQuietTime, 2*t.quietTime())
-	case isRefuted:
+		wait := max(t.quietTime(), t.holdTime())
+		return t.hasEnded(now) && quiet > wait || quiet > max(maxQuietTime, 2*wait)
+	case t.Seen > t.Last:
 		return t.strength() == 0 || quiet > maxPendingTime
 	}
 
 	return quiet > maxIdleTime
+}
+
+// hasEnded reports whether the requests since the last harm show that it has ended. Without requests, nothing does.
+func (t *test) hasEnded(now int64) bool {
+	return t.pauseAt(now) > t.quietTime() && t.Seen > t.Last && !t.mayBeSpared() && !t.isStillSlow()
 }
 
 // mayBeSpared reports whether the requests since the last harm are so few that a fault of the same share could have spared them.
@@ -253,7 +257,7 @@ func (t *test) isStillSlow() bool {
 	return t.Kind == detect.Slow && t.Pages() && t.Healthy.Slowdown() >= recoveredSlowdown
 }
 
-// quietTime returns the time without harm after which a firing alert resolves.
+// quietTime returns the time without harm after which the harm of a firing alert has ended.
 func (t *test) quietTime() time.Duration {
 	burst := since(t.Burst, t.Last)
 
@@ -274,14 +278,20 @@ func (t *test) quietTime() time.Duration {
 		quiet = max(quiet, lastingTime)
 	}
 
-	if !t.IsLong {
-		quiet = max(quiet, burstQuietTime)
-	}
 	if !t.IsLong && t.Returns > 0 || t.Returns > 1 {
 		quiet = max(quiet, holdPauses*t.Pause)
 	}
 
 	return quiet
+}
+
+// holdTime returns the time without harm for which an alert keeps firing, so that a second burst does not page again.
+func (t *test) holdTime() time.Duration {
+	if t.IsLong || !t.Pages() || t.IsSymptom() {
+		return 0
+	}
+
+	return burstQuietTime
 }
 
 // isReplacedBy reports whether a firing alert only waits for its harm to return, and an observation has another error.

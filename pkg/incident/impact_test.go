@@ -71,13 +71,14 @@ func TestRecovery(t *testing.T) {
 	// Half of 100 requests in each window fail from 60 s until the fix at 120 s. The check is at 240 s.
 	for name, tc := range map[string]struct {
 		after               detect.Tally
-		hasResolved         bool
+		hasResolved, isHeld bool
 		newOwner, logger    string
 		want                RecoveryState
 		isImproved, isWorse bool
 	}{
 		"the alert has resolved":      {after: detect.Tally{Requests: 100}, hasResolved: true, want: Recovered},
 		"the alert has not resolved":  {after: detect.Tally{Requests: 100}, want: Unstable},
+		"the alert is only held":      {after: detect.Tally{Requests: 100}, isHeld: true, want: Recovered},
 		"the traffic has stopped":     {after: detect.Tally{Requests: 1}, hasResolved: true, want: NoTraffic},
 		"the harm continues":          {after: detect.Tally{Requests: 100, Harmed: 50}, want: NotRecovered},
 		"the harm has fallen":         {after: detect.Tally{Requests: 100, Harmed: 10}, want: NotRecovered, isImproved: true},
@@ -102,6 +103,8 @@ func TestRecovery(t *testing.T) {
 
 				a.Points = append(a.Points, p)
 			}
+
+			a.IsHeld = tc.isHeld
 
 			if tc.hasResolved {
 				a.Resolved = check.Now

@@ -36,7 +36,7 @@ const (
 	NotRecovered
 )
 
-// RecoveryCheck asks whether a fix has worked. It has if the alerts have resolved, traffic continues, and no new alert fires.
+// RecoveryCheck asks whether a fix has worked. It has if the harm of the alerts has ended, traffic continues, and no new alert fires.
 // Times are event times in Unix milliseconds.
 type RecoveryCheck struct {
 	// Group is not empty. Others has the alerts of the other incidents.
@@ -194,16 +194,24 @@ func (c RecoveryCheck) stateOf(h *Harm) RecoveryState {
 	isAdopted := slices.ContainsFunc(h.Alerts, func(a *alert.Alert) bool { return a.Adopted })
 	isCurrent := h.Last > c.Since && c.Updated-h.Last < h.longestPause().Milliseconds()
 
+	// A fix explains why a burst has ended, so it does not wait for an alert that is only held.
+	hasEnded := h.Resolved != 0 || c.Since != 0 && h.isHeld()
+
 	switch {
 	case isAdopted, h.Resolved == 0 && isCurrent:
 		return NotRecovered
 	case !h.hasTraffic(c.Updated):
 		return NoTraffic
-	case h.Resolved == 0, c.Now-max(h.Last, c.Since) < c.StableFor.Milliseconds():
+	case !hasEnded, c.Now-max(h.Last, c.Since) < c.StableFor.Milliseconds():
 		return Unstable
 	}
 
 	return Recovered
+}
+
+// isHeld reports whether all deciding alerts that still fire are only held.
+func (h *Harm) isHeld() bool {
+	return !slices.ContainsFunc(h.Alerts.Deciding(), func(a *alert.Alert) bool { return a.IsFiring() && !a.IsHeld })
 }
 
 // longestPause returns the time without harm that is ordinary while the harm continues.
