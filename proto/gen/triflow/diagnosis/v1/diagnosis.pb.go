@@ -910,7 +910,7 @@ type Incident struct {
 	TeamReason       string `protobuf:"bytes,40,opt,name=team_reason,json=teamReason,proto3" json:"team_reason,omitempty"`
 	// At most 100, by descending severity and importance. Empty in the incidents of earlier versions.
 	HarmedOperations []*HarmedOperation `protobuf:"bytes,41,rep,name=harmed_operations,json=harmedOperations,proto3" json:"harmed_operations,omitempty"`
-	// The facts of up to the first 5 minutes of the incident. Lists have only the first three. It is unset
+	// The facts of up to the first 30 minutes of the incident. Lists have only the first three. It is unset
 	// for the incidents of older versions and of the bundle of a time range.
 	Difference *Difference `protobuf:"bytes,42,opt,name=difference,proto3" json:"difference,omitempty"`
 	// The alerts of which the incident consists, in the order in which they joined. Lists have only the firing
@@ -918,6 +918,8 @@ type Incident struct {
 	Alerts []*IncidentAlert `protobuf:"bytes,43,rep,name=alerts,proto3" json:"alerts,omitempty"`
 	// Set if a language model is enabled for the tenant, or has been asked about the incident.
 	SecondOpinion *SecondOpinion `protobuf:"bytes,44,opt,name=second_opinion,json=secondOpinion,proto3" json:"second_opinion,omitempty"`
+	// The other fields, as people read them.
+	View          *IncidentView `protobuf:"bytes,45,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1256,6 +1258,13 @@ func (x *Incident) GetAlerts() []*IncidentAlert {
 func (x *Incident) GetSecondOpinion() *SecondOpinion {
 	if x != nil {
 		return x.SecondOpinion
+	}
+	return nil
+}
+
+func (x *Incident) GetView() *IncidentView {
+	if x != nil {
+		return x.View
 	}
 	return nil
 }
@@ -3783,7 +3792,7 @@ type Cause struct {
 	Node      string   `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"`
 	// True for the leading causes if the evidence does not distinguish them.
 	Tied bool `protobuf:"varint,12,opt,name=tied,proto3" json:"tied,omitempty"`
-	// Headline, such as "payment is down".
+	// The harm that the cause explains, such as "Calls from web to payment fail".
 	Title string `protobuf:"bytes,13,opt,name=title,proto3" json:"title,omitempty"`
 	// A typical error message, if there is one.
 	ErrorText string `protobuf:"bytes,14,opt,name=error_text,json=errorText,proto3" json:"error_text,omitempty"`
@@ -3822,7 +3831,9 @@ type Cause struct {
 	// Set if the fault is confined to this Kubernetes cluster.
 	Cluster string `protobuf:"bytes,31,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The fields that the evidence does not distinguish, if there are several. The field of the cause is then empty.
-	Candidates    []*KubernetesField `protobuf:"bytes,32,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	Candidates []*KubernetesField `protobuf:"bytes,32,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	// The fault in a few words, such as "payment is down". Empty in the incidents of older versions.
+	Label         string `protobuf:"bytes,33,opt,name=label,proto3" json:"label,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4079,6 +4090,13 @@ func (x *Cause) GetCandidates() []*KubernetesField {
 		return x.Candidates
 	}
 	return nil
+}
+
+func (x *Cause) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
 }
 
 // KubernetesField is a field of a Kubernetes object. The path is empty for the whole object.
@@ -7722,7 +7740,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xf8\x10\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\x1a\x1ftriflow/diagnosis/v1/view.proto\"\xb0\x11\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -7776,7 +7794,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"difference\x18* \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
 	"difference\x12;\n" +
 	"\x06alerts\x18+ \x03(\v2#.triflow.diagnosis.v1.IncidentAlertR\x06alerts\x12J\n" +
-	"\x0esecond_opinion\x18, \x01(\v2#.triflow.diagnosis.v1.SecondOpinionR\rsecondOpinion\"\x90\x05\n" +
+	"\x0esecond_opinion\x18, \x01(\v2#.triflow.diagnosis.v1.SecondOpinionR\rsecondOpinion\x126\n" +
+	"\x04view\x18- \x01(\v2\".triflow.diagnosis.v1.IncidentViewR\x04view\"\x90\x05\n" +
 	"\rIncidentAlert\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1c\n" +
@@ -7981,7 +8000,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"dependency\"2\n" +
 	"\bNextStep\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
-	"\x04view\x18\x02 \x01(\tR\x04view\"\x83\n" +
+	"\x04view\x18\x02 \x01(\tR\x04view\"\x99\n" +
 	"\n" +
 	"\x05Cause\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x123\n" +
@@ -8025,7 +8044,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\acluster\x18\x1f \x01(\tR\acluster\x12E\n" +
 	"\n" +
 	"candidates\x18  \x03(\v2%.triflow.diagnosis.v1.KubernetesFieldR\n" +
-	"candidates\"e\n" +
+	"candidates\x12\x14\n" +
+	"\x05label\x18! \x01(\tR\x05label\"e\n" +
 	"\x0fKubernetesField\x12>\n" +
 	"\x06object\x18\x01 \x01(\v2&.triflow.diagnosis.v1.KubernetesObjectR\x06object\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\"\x94\x02\n" +
@@ -8588,22 +8608,23 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(*v1.Anomaly)(nil),                   // 101: triflow.anomaly.v1.Anomaly
 	(*Difference)(nil),                   // 102: triflow.diagnosis.v1.Difference
 	(*SecondOpinion)(nil),                // 103: triflow.diagnosis.v1.SecondOpinion
-	(*ModelAnswer)(nil),                  // 104: triflow.diagnosis.v1.ModelAnswer
-	(*durationpb.Duration)(nil),          // 105: google.protobuf.Duration
-	(*Fact)(nil),                         // 106: triflow.diagnosis.v1.Fact
-	(*IdentityLink)(nil),                 // 107: triflow.diagnosis.v1.IdentityLink
-	(*DiffRequest)(nil),                  // 108: triflow.diagnosis.v1.DiffRequest
-	(*GetPromptRequest)(nil),             // 109: triflow.diagnosis.v1.GetPromptRequest
-	(*RequestSecondOpinionRequest)(nil),  // 110: triflow.diagnosis.v1.RequestSecondOpinionRequest
-	(*ListIdentitiesRequest)(nil),        // 111: triflow.diagnosis.v1.ListIdentitiesRequest
-	(*CreateIdentityLinkRequest)(nil),    // 112: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*DeleteIdentityLinkRequest)(nil),    // 113: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DiffResponse)(nil),                 // 114: triflow.diagnosis.v1.DiffResponse
-	(*GetPromptResponse)(nil),            // 115: triflow.diagnosis.v1.GetPromptResponse
-	(*RequestSecondOpinionResponse)(nil), // 116: triflow.diagnosis.v1.RequestSecondOpinionResponse
-	(*ListIdentitiesResponse)(nil),       // 117: triflow.diagnosis.v1.ListIdentitiesResponse
-	(*CreateIdentityLinkResponse)(nil),   // 118: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkResponse)(nil),   // 119: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(*IncidentView)(nil),                 // 104: triflow.diagnosis.v1.IncidentView
+	(*ModelAnswer)(nil),                  // 105: triflow.diagnosis.v1.ModelAnswer
+	(*durationpb.Duration)(nil),          // 106: google.protobuf.Duration
+	(*Fact)(nil),                         // 107: triflow.diagnosis.v1.Fact
+	(*IdentityLink)(nil),                 // 108: triflow.diagnosis.v1.IdentityLink
+	(*DiffRequest)(nil),                  // 109: triflow.diagnosis.v1.DiffRequest
+	(*GetPromptRequest)(nil),             // 110: triflow.diagnosis.v1.GetPromptRequest
+	(*RequestSecondOpinionRequest)(nil),  // 111: triflow.diagnosis.v1.RequestSecondOpinionRequest
+	(*ListIdentitiesRequest)(nil),        // 112: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*CreateIdentityLinkRequest)(nil),    // 113: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*DeleteIdentityLinkRequest)(nil),    // 114: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DiffResponse)(nil),                 // 115: triflow.diagnosis.v1.DiffResponse
+	(*GetPromptResponse)(nil),            // 116: triflow.diagnosis.v1.GetPromptResponse
+	(*RequestSecondOpinionResponse)(nil), // 117: triflow.diagnosis.v1.RequestSecondOpinionResponse
+	(*ListIdentitiesResponse)(nil),       // 118: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*CreateIdentityLinkResponse)(nil),   // 119: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkResponse)(nil),   // 120: triflow.diagnosis.v1.DeleteIdentityLinkResponse
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
@@ -8632,192 +8653,193 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	102, // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
 	12,  // 24: triflow.diagnosis.v1.Incident.alerts:type_name -> triflow.diagnosis.v1.IncidentAlert
 	103, // 25: triflow.diagnosis.v1.Incident.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
-	3,   // 26: triflow.diagnosis.v1.IncidentAlert.severity:type_name -> triflow.diagnosis.v1.Severity
-	100, // 27: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
-	100, // 28: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
-	100, // 29: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
-	100, // 30: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
-	3,   // 31: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
-	14,  // 32: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
-	14,  // 33: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	14,  // 34: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	21,  // 35: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
-	100, // 36: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
-	3,   // 37: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
-	3,   // 38: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
-	100, // 39: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
-	4,   // 40: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
-	3,   // 41: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
-	2,   // 42: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
-	100, // 43: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
-	104, // 44: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
-	102, // 45: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
-	105, // 46: triflow.diagnosis.v1.IncidentMessage.delay:type_name -> google.protobuf.Duration
-	5,   // 47: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	40,  // 48: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
-	40,  // 49: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
-	3,   // 50: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
-	26,  // 51: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	100, // 52: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	100, // 53: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	44,  // 54: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	23,  // 55: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	40,  // 56: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	11,  // 57: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	5,   // 58: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	11,  // 59: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	100, // 60: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	100, // 61: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	100, // 62: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
-	31,  // 63: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 64: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 65: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	100, // 66: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	54,  // 67: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	105, // 68: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	42,  // 69: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	100, // 70: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	6,   // 71: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,   // 72: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	100, // 73: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	45,  // 74: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	106, // 75: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
-	107, // 76: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
-	1,   // 77: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	53,  // 78: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 79: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	51,  // 80: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	83,  // 81: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	50,  // 82: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	45,  // 83: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	48,  // 84: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
-	49,  // 85: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
-	47,  // 86: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	83,  // 87: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	105, // 88: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	105, // 89: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
-	7,   // 90: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
-	53,  // 91: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 92: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	101, // 93: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	57,  // 94: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	58,  // 95: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	59,  // 96: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	54,  // 97: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	56,  // 98: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	55,  // 99: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	100, // 100: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	98,  // 101: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	0,   // 102: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	100, // 103: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 104: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 105: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	100, // 106: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	100, // 107: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
-	11,  // 108: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	100, // 109: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 110: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 111: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 112: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 113: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	11,  // 114: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 115: triflow.diagnosis.v1.DeleteFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 116: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 117: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,   // 118: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	100, // 119: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	105, // 120: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	100, // 121: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	100, // 122: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
-	8,   // 123: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	74,  // 124: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	100, // 125: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	100, // 126: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	9,   // 127: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	83,  // 128: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	84,  // 129: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	82,  // 130: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
-	81,  // 131: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	83,  // 132: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	100, // 133: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 134: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	100, // 135: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	81,  // 136: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	100, // 137: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 138: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	81,  // 139: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	10,  // 140: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	90,  // 141: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	89,  // 142: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	105, // 143: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	105, // 144: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	99,  // 145: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
-	97,  // 146: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	60,  // 147: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	62,  // 148: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	38,  // 149: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	64,  // 150: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	108, // 151: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
-	109, // 152: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
-	110, // 153: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
-	111, // 154: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
-	112, // 155: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
-	113, // 156: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	66,  // 157: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	68,  // 158: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
-	70,  // 159: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	72,  // 160: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	27,  // 161: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	29,  // 162: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	75,  // 163: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	77,  // 164: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	79,  // 165: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	85,  // 166: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	87,  // 167: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	32,  // 168: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	34,  // 169: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	36,  // 170: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	15,  // 171: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
-	17,  // 172: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
-	19,  // 173: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
-	91,  // 174: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	95,  // 175: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	93,  // 176: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	61,  // 177: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	63,  // 178: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	39,  // 179: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	65,  // 180: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	114, // 181: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
-	115, // 182: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
-	116, // 183: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
-	117, // 184: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
-	118, // 185: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
-	119, // 186: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	67,  // 187: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	69,  // 188: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
-	71,  // 189: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	73,  // 190: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	28,  // 191: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	30,  // 192: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	76,  // 193: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	78,  // 194: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	80,  // 195: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	86,  // 196: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	88,  // 197: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	33,  // 198: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	35,  // 199: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	37,  // 200: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	16,  // 201: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
-	18,  // 202: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
-	20,  // 203: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
-	92,  // 204: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	96,  // 205: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	94,  // 206: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	177, // [177:207] is the sub-list for method output_type
-	147, // [147:177] is the sub-list for method input_type
-	147, // [147:147] is the sub-list for extension type_name
-	147, // [147:147] is the sub-list for extension extendee
-	0,   // [0:147] is the sub-list for field type_name
+	104, // 26: triflow.diagnosis.v1.Incident.view:type_name -> triflow.diagnosis.v1.IncidentView
+	3,   // 27: triflow.diagnosis.v1.IncidentAlert.severity:type_name -> triflow.diagnosis.v1.Severity
+	100, // 28: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
+	100, // 29: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
+	100, // 30: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
+	100, // 31: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
+	3,   // 32: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
+	14,  // 33: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
+	14,  // 34: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	14,  // 35: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	21,  // 36: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
+	100, // 37: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
+	3,   // 38: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
+	3,   // 39: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
+	100, // 40: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
+	4,   // 41: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
+	3,   // 42: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
+	2,   // 43: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
+	100, // 44: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
+	105, // 45: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
+	102, // 46: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
+	106, // 47: triflow.diagnosis.v1.IncidentMessage.delay:type_name -> google.protobuf.Duration
+	5,   // 48: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	40,  // 49: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
+	40,  // 50: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
+	3,   // 51: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
+	26,  // 52: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
+	100, // 53: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	100, // 54: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	44,  // 55: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	23,  // 56: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	40,  // 57: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	11,  // 58: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	5,   // 59: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	11,  // 60: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	100, // 61: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	100, // 62: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	100, // 63: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	31,  // 64: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 65: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 66: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	100, // 67: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	54,  // 68: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	106, // 69: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	42,  // 70: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	100, // 71: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	6,   // 72: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,   // 73: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	100, // 74: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	45,  // 75: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	107, // 76: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
+	108, // 77: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
+	1,   // 78: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	53,  // 79: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 80: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	51,  // 81: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	83,  // 82: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	50,  // 83: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	45,  // 84: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	48,  // 85: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
+	49,  // 86: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
+	47,  // 87: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
+	83,  // 88: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	106, // 89: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	106, // 90: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	7,   // 91: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
+	53,  // 92: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 93: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	101, // 94: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	57,  // 95: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	58,  // 96: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	59,  // 97: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	54,  // 98: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	56,  // 99: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	55,  // 100: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
+	100, // 101: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	98,  // 102: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	0,   // 103: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	100, // 104: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	100, // 105: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 106: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	100, // 107: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	100, // 108: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	11,  // 109: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	100, // 110: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	100, // 111: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 112: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 113: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 114: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	11,  // 115: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 116: triflow.diagnosis.v1.DeleteFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 117: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 118: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,   // 119: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	100, // 120: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	106, // 121: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	100, // 122: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	100, // 123: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	8,   // 124: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	74,  // 125: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	100, // 126: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	100, // 127: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	9,   // 128: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	83,  // 129: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	84,  // 130: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	82,  // 131: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	81,  // 132: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
+	83,  // 133: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	100, // 134: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	9,   // 135: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	100, // 136: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	81,  // 137: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	100, // 138: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	100, // 139: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	81,  // 140: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	10,  // 141: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	90,  // 142: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	89,  // 143: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	106, // 144: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	106, // 145: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	99,  // 146: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
+	97,  // 147: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	60,  // 148: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	62,  // 149: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	38,  // 150: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	64,  // 151: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	109, // 152: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
+	110, // 153: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
+	111, // 154: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
+	112, // 155: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
+	113, // 156: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
+	114, // 157: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	66,  // 158: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	68,  // 159: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
+	70,  // 160: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	72,  // 161: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	27,  // 162: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	29,  // 163: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	75,  // 164: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	77,  // 165: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	79,  // 166: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	85,  // 167: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	87,  // 168: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	32,  // 169: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	34,  // 170: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	36,  // 171: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	15,  // 172: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	17,  // 173: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	19,  // 174: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	91,  // 175: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	95,  // 176: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	93,  // 177: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	61,  // 178: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	63,  // 179: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	39,  // 180: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	65,  // 181: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	115, // 182: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
+	116, // 183: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
+	117, // 184: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
+	118, // 185: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
+	119, // 186: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
+	120, // 187: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	67,  // 188: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	69,  // 189: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
+	71,  // 190: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	73,  // 191: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	28,  // 192: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	30,  // 193: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	76,  // 194: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	78,  // 195: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	80,  // 196: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	86,  // 197: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	88,  // 198: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	33,  // 199: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	35,  // 200: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	37,  // 201: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	16,  // 202: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	18,  // 203: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	20,  // 204: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	92,  // 205: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	96,  // 206: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	94,  // 207: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	178, // [178:208] is the sub-list for method output_type
+	148, // [148:178] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -8826,6 +8848,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 		return
 	}
 	file_triflow_diagnosis_v1_diff_proto_init()
+	file_triflow_diagnosis_v1_view_proto_init()
 	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43].OneofWrappers = []any{}
 	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[63].OneofWrappers = []any{}
 	type x struct{}

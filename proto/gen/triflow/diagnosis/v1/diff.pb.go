@@ -22,6 +22,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Tone is the meaning of a value, which determines its color.
+type Tone int32
+
+const (
+	// Usual or neutral.
+	Tone_TONE_UNSPECIFIED Tone = 0
+	Tone_TONE_FAILED      Tone = 1
+	// Slow or waiting.
+	Tone_TONE_SLOW   Tone = 2
+	Tone_TONE_CHANGE Tone = 3
+)
+
+// Enum value maps for Tone.
+var (
+	Tone_name = map[int32]string{
+		0: "TONE_UNSPECIFIED",
+		1: "TONE_FAILED",
+		2: "TONE_SLOW",
+		3: "TONE_CHANGE",
+	}
+	Tone_value = map[string]int32{
+		"TONE_UNSPECIFIED": 0,
+		"TONE_FAILED":      1,
+		"TONE_SLOW":        2,
+		"TONE_CHANGE":      3,
+	}
+)
+
+func (x Tone) Enum() *Tone {
+	p := new(Tone)
+	*p = x
+	return p
+}
+
+func (x Tone) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Tone) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_diff_proto_enumTypes[0].Descriptor()
+}
+
+func (Tone) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[0]
+}
+
+func (x Tone) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Tone.Descriptor instead.
+func (Tone) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{0}
+}
+
 // FactKind is the type of a fact. It determines the meaning of its figures.
 type FactKind int32
 
@@ -90,11 +145,11 @@ func (x FactKind) String() string {
 }
 
 func (FactKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diff_proto_enumTypes[0].Descriptor()
+	return file_triflow_diagnosis_v1_diff_proto_enumTypes[1].Descriptor()
 }
 
 func (FactKind) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[0]
+	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[1]
 }
 
 func (x FactKind) Number() protoreflect.EnumNumber {
@@ -103,7 +158,7 @@ func (x FactKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FactKind.Descriptor instead.
 func (FactKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{0}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{1}
 }
 
 // Agreement compares the entity of an answer with the entity of the first cause, even if a user has corrected that.
@@ -141,11 +196,11 @@ func (x Agreement) String() string {
 }
 
 func (Agreement) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diff_proto_enumTypes[1].Descriptor()
+	return file_triflow_diagnosis_v1_diff_proto_enumTypes[2].Descriptor()
 }
 
 func (Agreement) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[1]
+	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[2]
 }
 
 func (x Agreement) Number() protoreflect.EnumNumber {
@@ -154,7 +209,7 @@ func (x Agreement) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Agreement.Descriptor instead.
 func (Agreement) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{1}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{2}
 }
 
 // IdentityLinkKind is the meaning of a link.
@@ -193,11 +248,11 @@ func (x IdentityLinkKind) String() string {
 }
 
 func (IdentityLinkKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diff_proto_enumTypes[2].Descriptor()
+	return file_triflow_diagnosis_v1_diff_proto_enumTypes[3].Descriptor()
 }
 
 func (IdentityLinkKind) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[2]
+	return &file_triflow_diagnosis_v1_diff_proto_enumTypes[3]
 }
 
 func (x IdentityLinkKind) Number() protoreflect.EnumNumber {
@@ -206,7 +261,7 @@ func (x IdentityLinkKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use IdentityLinkKind.Descriptor instead.
 func (IdentityLinkKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{2}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{3}
 }
 
 // DiffRequest selects a period and a part of the system.
@@ -377,7 +432,11 @@ type Difference struct {
 	Routes      []string `protobuf:"bytes,8,rep,name=routes,proto3" json:"routes,omitempty"`
 	Environment string   `protobuf:"bytes,9,opt,name=environment,proto3" json:"environment,omitempty"`
 	// The entities of the facts, in their order, followed by their direct dependencies. At most 50. Lists omit them.
-	Entities      []*ComparedEntity `protobuf:"bytes,10,rep,name=entities,proto3" json:"entities,omitempty"`
+	Entities []*ComparedEntity `protobuf:"bytes,10,rep,name=entities,proto3" json:"entities,omitempty"`
+	// The time axis of the series of the facts and the flows.
+	Axis *Axis `protobuf:"bytes,11,opt,name=axis,proto3" json:"axis,omitempty"`
+	// For an incident, the requests to its services and the calls that they make. At most 100. Lists omit them.
+	Flows         []*Flow `protobuf:"bytes,12,rep,name=flows,proto3" json:"flows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +541,294 @@ func (x *Difference) GetEntities() []*ComparedEntity {
 	return nil
 }
 
+func (x *Difference) GetAxis() *Axis {
+	if x != nil {
+		return x.Axis
+	}
+	return nil
+}
+
+func (x *Difference) GetFlows() []*Flow {
+	if x != nil {
+		return x.Flows
+	}
+	return nil
+}
+
+// Axis divides the period and some time before it into steps of equal length.
+type Axis struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	StartTime   *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	StepSeconds int32                  `protobuf:"varint,2,opt,name=step_seconds,json=stepSeconds,proto3" json:"step_seconds,omitempty"`
+	// At most 64.
+	Steps         int32 `protobuf:"varint,3,opt,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Axis) Reset() {
+	*x = Axis{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Axis) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Axis) ProtoMessage() {}
+
+func (x *Axis) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Axis.ProtoReflect.Descriptor instead.
+func (*Axis) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Axis) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *Axis) GetStepSeconds() int32 {
+	if x != nil {
+		return x.StepSeconds
+	}
+	return 0
+}
+
+func (x *Axis) GetSteps() int32 {
+	if x != nil {
+		return x.Steps
+	}
+	return 0
+}
+
+// Flow counts the requests to an entity or to one of its routes, or the calls from one entity to another.
+type Flow struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	EntityId string                 `protobuf:"bytes,1,opt,name=entity_id,json=entityId,proto3" json:"entity_id,omitempty"`
+	// Set for calls.
+	CallerId string `protobuf:"bytes,2,opt,name=caller_id,json=callerId,proto3" json:"caller_id,omitempty"`
+	// Set for one route.
+	Route string `protobuf:"bytes,3,opt,name=route,proto3" json:"route,omitempty"`
+	// What is counted: "requests", "jobs", "calls", "messages" or "connections".
+	Noun           string      `protobuf:"bytes,4,opt,name=noun,proto3" json:"noun,omitempty"`
+	Counts         *FlowCounts `protobuf:"bytes,5,opt,name=counts,proto3" json:"counts,omitempty"`
+	BaselineCounts *FlowCounts `protobuf:"bytes,6,opt,name=baseline_counts,json=baselineCounts,proto3" json:"baseline_counts,omitempty"`
+	// The most frequent status codes of the failures. At most two.
+	Statuses []string `protobuf:"bytes,7,rep,name=statuses,proto3" json:"statuses,omitempty"`
+	// Whether the rate, the failures and the times are as usual.
+	Steady bool `protobuf:"varint,8,opt,name=steady,proto3" json:"steady,omitempty"`
+	// One value for each step of the axis: all spans, the slow and the failed spans among them, and their mean time.
+	// They are empty if they could not be read.
+	Totals        []float32 `protobuf:"fixed32,9,rep,packed,name=totals,proto3" json:"totals,omitempty"`
+	Slow          []float32 `protobuf:"fixed32,10,rep,packed,name=slow,proto3" json:"slow,omitempty"`
+	Failed        []float32 `protobuf:"fixed32,11,rep,packed,name=failed,proto3" json:"failed,omitempty"`
+	MeanSeconds   []float32 `protobuf:"fixed32,12,rep,packed,name=mean_seconds,json=meanSeconds,proto3" json:"mean_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Flow) Reset() {
+	*x = Flow{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Flow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Flow) ProtoMessage() {}
+
+func (x *Flow) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Flow.ProtoReflect.Descriptor instead.
+func (*Flow) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Flow) GetEntityId() string {
+	if x != nil {
+		return x.EntityId
+	}
+	return ""
+}
+
+func (x *Flow) GetCallerId() string {
+	if x != nil {
+		return x.CallerId
+	}
+	return ""
+}
+
+func (x *Flow) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *Flow) GetNoun() string {
+	if x != nil {
+		return x.Noun
+	}
+	return ""
+}
+
+func (x *Flow) GetCounts() *FlowCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *Flow) GetBaselineCounts() *FlowCounts {
+	if x != nil {
+		return x.BaselineCounts
+	}
+	return nil
+}
+
+func (x *Flow) GetStatuses() []string {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
+}
+
+func (x *Flow) GetSteady() bool {
+	if x != nil {
+		return x.Steady
+	}
+	return false
+}
+
+func (x *Flow) GetTotals() []float32 {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+func (x *Flow) GetSlow() []float32 {
+	if x != nil {
+		return x.Slow
+	}
+	return nil
+}
+
+func (x *Flow) GetFailed() []float32 {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
+func (x *Flow) GetMeanSeconds() []float32 {
+	if x != nil {
+		return x.MeanSeconds
+	}
+	return nil
+}
+
+// FlowCounts holds the figures of a flow in one period. Counts are weighted by upstream sampling.
+type FlowCounts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Total float64                `protobuf:"fixed64,1,opt,name=total,proto3" json:"total,omitempty"`
+	// The spans with an error that is new or much more frequent in the period.
+	Failed float64 `protobuf:"fixed64,2,opt,name=failed,proto3" json:"failed,omitempty"`
+	// The other spans that are far slower than the spans of their operation in the baseline.
+	Slow float64 `protobuf:"fixed64,3,opt,name=slow,proto3" json:"slow,omitempty"`
+	// The mean duration. For calls to a service with spans, it excludes the time in that service.
+	MeanSeconds   float64 `protobuf:"fixed64,4,opt,name=mean_seconds,json=meanSeconds,proto3" json:"mean_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FlowCounts) Reset() {
+	*x = FlowCounts{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FlowCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FlowCounts) ProtoMessage() {}
+
+func (x *FlowCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FlowCounts.ProtoReflect.Descriptor instead.
+func (*FlowCounts) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FlowCounts) GetTotal() float64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *FlowCounts) GetFailed() float64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *FlowCounts) GetSlow() float64 {
+	if x != nil {
+		return x.Slow
+	}
+	return 0
+}
+
+func (x *FlowCounts) GetMeanSeconds() float64 {
+	if x != nil {
+		return x.MeanSeconds
+	}
+	return 0
+}
+
 // ComparedEntity is a part of the identity table at the time of a comparison.
 type ComparedEntity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -491,14 +838,16 @@ type ComparedEntity struct {
 	// Up to 20 other names and IDs.
 	Aliases []string `protobuf:"bytes,3,rep,name=aliases,proto3" json:"aliases,omitempty"`
 	// The names of up to 20 entities that it depends on.
-	Dependencies  []string `protobuf:"bytes,4,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
+	Dependencies []string `protobuf:"bytes,4,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
+	// "database", "queue" or "external". It is empty for a service or a host.
+	Kind          string `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ComparedEntity) Reset() {
 	*x = ComparedEntity{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +859,7 @@ func (x *ComparedEntity) String() string {
 func (*ComparedEntity) ProtoMessage() {}
 
 func (x *ComparedEntity) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +872,7 @@ func (x *ComparedEntity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedEntity.ProtoReflect.Descriptor instead.
 func (*ComparedEntity) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{3}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ComparedEntity) GetId() string {
@@ -554,6 +903,13 @@ func (x *ComparedEntity) GetDependencies() []string {
 	return nil
 }
 
+func (x *ComparedEntity) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
 // Period is a range of event time. It excludes its start and includes its end.
 type Period struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -565,7 +921,7 @@ type Period struct {
 
 func (x *Period) Reset() {
 	*x = Period{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +933,7 @@ func (x *Period) String() string {
 func (*Period) ProtoMessage() {}
 
 func (x *Period) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +946,7 @@ func (x *Period) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Period.ProtoReflect.Descriptor instead.
 func (*Period) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{4}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Period) GetStartTime() *timestamppb.Timestamp {
@@ -624,14 +980,16 @@ type Fact struct {
 	Source         *FactSource            `protobuf:"bytes,8,opt,name=source,proto3" json:"source,omitempty"`
 	// The same for this fact in other periods. A correction refers to a fact by it. It is empty for a fact that
 	// only repeats others, and for a reported change.
-	Key           string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`
+	Key string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`
+	// Unset in the facts of older versions.
+	Row           *FactRow `protobuf:"bytes,10,opt,name=row,proto3" json:"row,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fact) Reset() {
 	*x = Fact{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +1001,7 @@ func (x *Fact) String() string {
 func (*Fact) ProtoMessage() {}
 
 func (x *Fact) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +1014,7 @@ func (x *Fact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fact.ProtoReflect.Descriptor instead.
 func (*Fact) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{5}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Fact) GetKind() FactKind {
@@ -722,6 +1080,183 @@ func (x *Fact) GetKey() string {
 	return ""
 }
 
+func (x *Fact) GetRow() *FactRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+// FactRow is a fact as a row of a table. Its strings are plain text for people, and their wording may change.
+type FactRow struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the entity or of its replica.
+	Entity string `protobuf:"bytes,1,opt,name=entity,proto3" json:"entity,omitempty"`
+	// What was measured, such as "Failed calls from engine".
+	Signal string `protobuf:"bytes,2,opt,name=signal,proto3" json:"signal,omitempty"`
+	// A qualification, such as a route, a status code or "same error". It may be empty.
+	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	// The message of the innermost exception, a log line, a statement or the name of a metric. It may be empty.
+	Quote string `protobuf:"bytes,4,opt,name=quote,proto3" json:"quote,omitempty"`
+	// The values in the baseline and in the period, such as "0 of 1,103" and "92 of 92". Both may be empty.
+	Before string `protobuf:"bytes,5,opt,name=before,proto3" json:"before,omitempty"`
+	Now    string `protobuf:"bytes,6,opt,name=now,proto3" json:"now,omitempty"`
+	Tone   Tone   `protobuf:"varint,7,opt,name=tone,proto3,enum=triflow.diagnosis.v1.Tone" json:"tone,omitempty"`
+	// Unset if the signal has no series.
+	Series        *Sparkline `protobuf:"bytes,8,opt,name=series,proto3" json:"series,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FactRow) Reset() {
+	*x = FactRow{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FactRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FactRow) ProtoMessage() {}
+
+func (x *FactRow) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FactRow.ProtoReflect.Descriptor instead.
+func (*FactRow) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *FactRow) GetEntity() string {
+	if x != nil {
+		return x.Entity
+	}
+	return ""
+}
+
+func (x *FactRow) GetSignal() string {
+	if x != nil {
+		return x.Signal
+	}
+	return ""
+}
+
+func (x *FactRow) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *FactRow) GetQuote() string {
+	if x != nil {
+		return x.Quote
+	}
+	return ""
+}
+
+func (x *FactRow) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *FactRow) GetNow() string {
+	if x != nil {
+		return x.Now
+	}
+	return ""
+}
+
+func (x *FactRow) GetTone() Tone {
+	if x != nil {
+		return x.Tone
+	}
+	return Tone_TONE_UNSPECIFIED
+}
+
+func (x *FactRow) GetSeries() *Sparkline {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+// Sparkline has one value for each step of an axis.
+type Sparkline struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Values []float32              `protobuf:"fixed32,1,rep,packed,name=values,proto3" json:"values,omitempty"`
+	// If set, values counts a part of these.
+	Totals []float32 `protobuf:"fixed32,2,rep,packed,name=totals,proto3" json:"totals,omitempty"`
+	// True for a level, which is drawn as a line. Other values are drawn as bars.
+	Level         bool `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sparkline) Reset() {
+	*x = Sparkline{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sparkline) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sparkline) ProtoMessage() {}
+
+func (x *Sparkline) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sparkline.ProtoReflect.Descriptor instead.
+func (*Sparkline) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Sparkline) GetValues() []float32 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *Sparkline) GetTotals() []float32 {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+func (x *Sparkline) GetLevel() bool {
+	if x != nil {
+		return x.Level
+	}
+	return false
+}
+
 // Figure is a measurement of one period. Counts of spans are weighted by upstream sampling.
 type Figure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -734,7 +1269,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +1281,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +1294,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{6}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Figure) GetValue() float64 {
@@ -793,7 +1328,7 @@ type FactSource struct {
 
 func (x *FactSource) Reset() {
 	*x = FactSource{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +1340,7 @@ func (x *FactSource) String() string {
 func (*FactSource) ProtoMessage() {}
 
 func (x *FactSource) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +1353,7 @@ func (x *FactSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactSource.ProtoReflect.Descriptor instead.
 func (*FactSource) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{7}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FactSource) GetServiceId() string {
@@ -880,7 +1415,7 @@ type SecondOpinion struct {
 
 func (x *SecondOpinion) Reset() {
 	*x = SecondOpinion{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +1427,7 @@ func (x *SecondOpinion) String() string {
 func (*SecondOpinion) ProtoMessage() {}
 
 func (x *SecondOpinion) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +1440,7 @@ func (x *SecondOpinion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondOpinion.ProtoReflect.Descriptor instead.
 func (*SecondOpinion) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{8}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SecondOpinion) GetModel() string {
@@ -979,7 +1514,7 @@ type ModelAnswer struct {
 
 func (x *ModelAnswer) Reset() {
 	*x = ModelAnswer{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1526,7 @@ func (x *ModelAnswer) String() string {
 func (*ModelAnswer) ProtoMessage() {}
 
 func (x *ModelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1539,7 @@ func (x *ModelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelAnswer.ProtoReflect.Descriptor instead.
 func (*ModelAnswer) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{9}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ModelAnswer) GetModel() string {
@@ -1074,7 +1609,7 @@ type GetPromptRequest struct {
 
 func (x *GetPromptRequest) Reset() {
 	*x = GetPromptRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1621,7 @@ func (x *GetPromptRequest) String() string {
 func (*GetPromptRequest) ProtoMessage() {}
 
 func (x *GetPromptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1634,7 @@ func (x *GetPromptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPromptRequest.ProtoReflect.Descriptor instead.
 func (*GetPromptRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{10}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetPromptRequest) GetIncidentId() string {
@@ -1127,7 +1662,7 @@ type GetPromptResponse struct {
 
 func (x *GetPromptResponse) Reset() {
 	*x = GetPromptResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1674,7 @@ func (x *GetPromptResponse) String() string {
 func (*GetPromptResponse) ProtoMessage() {}
 
 func (x *GetPromptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1687,7 @@ func (x *GetPromptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPromptResponse.ProtoReflect.Descriptor instead.
 func (*GetPromptResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{11}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetPromptResponse) GetPrompt() string {
@@ -1172,7 +1707,7 @@ type RequestSecondOpinionRequest struct {
 
 func (x *RequestSecondOpinionRequest) Reset() {
 	*x = RequestSecondOpinionRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1719,7 @@ func (x *RequestSecondOpinionRequest) String() string {
 func (*RequestSecondOpinionRequest) ProtoMessage() {}
 
 func (x *RequestSecondOpinionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1732,7 @@ func (x *RequestSecondOpinionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestSecondOpinionRequest.ProtoReflect.Descriptor instead.
 func (*RequestSecondOpinionRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{12}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RequestSecondOpinionRequest) GetId() string {
@@ -1216,7 +1751,7 @@ type RequestSecondOpinionResponse struct {
 
 func (x *RequestSecondOpinionResponse) Reset() {
 	*x = RequestSecondOpinionResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1763,7 @@ func (x *RequestSecondOpinionResponse) String() string {
 func (*RequestSecondOpinionResponse) ProtoMessage() {}
 
 func (x *RequestSecondOpinionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1776,7 @@ func (x *RequestSecondOpinionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestSecondOpinionResponse.ProtoReflect.Descriptor instead.
 func (*RequestSecondOpinionResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{13}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{18}
 }
 
 // ListIdentitiesRequest selects the telemetry from which the table is built.
@@ -1255,7 +1790,7 @@ type ListIdentitiesRequest struct {
 
 func (x *ListIdentitiesRequest) Reset() {
 	*x = ListIdentitiesRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1802,7 @@ func (x *ListIdentitiesRequest) String() string {
 func (*ListIdentitiesRequest) ProtoMessage() {}
 
 func (x *ListIdentitiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1815,7 @@ func (x *ListIdentitiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIdentitiesRequest.ProtoReflect.Descriptor instead.
 func (*ListIdentitiesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{14}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListIdentitiesRequest) GetEndTime() *timestamppb.Timestamp {
@@ -1303,7 +1838,7 @@ type ListIdentitiesResponse struct {
 
 func (x *ListIdentitiesResponse) Reset() {
 	*x = ListIdentitiesResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1850,7 @@ func (x *ListIdentitiesResponse) String() string {
 func (*ListIdentitiesResponse) ProtoMessage() {}
 
 func (x *ListIdentitiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[15]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1863,7 @@ func (x *ListIdentitiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIdentitiesResponse.ProtoReflect.Descriptor instead.
 func (*ListIdentitiesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{15}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListIdentitiesResponse) GetIdentities() []*Identity {
@@ -1361,7 +1896,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1373,7 +1908,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[16]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1386,7 +1921,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{16}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Identity) GetId() string {
@@ -1436,7 +1971,7 @@ type Relation struct {
 
 func (x *Relation) Reset() {
 	*x = Relation{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1983,7 @@ func (x *Relation) String() string {
 func (*Relation) ProtoMessage() {}
 
 func (x *Relation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[17]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1996,7 @@ func (x *Relation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relation.ProtoReflect.Descriptor instead.
 func (*Relation) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{17}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Relation) GetName() string {
@@ -1495,7 +2030,7 @@ type IdentityLink struct {
 
 func (x *IdentityLink) Reset() {
 	*x = IdentityLink{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +2042,7 @@ func (x *IdentityLink) String() string {
 func (*IdentityLink) ProtoMessage() {}
 
 func (x *IdentityLink) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[18]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +2055,7 @@ func (x *IdentityLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentityLink.ProtoReflect.Descriptor instead.
 func (*IdentityLink) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{18}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *IdentityLink) GetId() string {
@@ -1568,7 +2103,7 @@ type CreateIdentityLinkRequest struct {
 
 func (x *CreateIdentityLinkRequest) Reset() {
 	*x = CreateIdentityLinkRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +2115,7 @@ func (x *CreateIdentityLinkRequest) String() string {
 func (*CreateIdentityLinkRequest) ProtoMessage() {}
 
 func (x *CreateIdentityLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[19]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +2128,7 @@ func (x *CreateIdentityLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateIdentityLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateIdentityLinkRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{19}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateIdentityLinkRequest) GetLink() *IdentityLink {
@@ -1613,7 +2148,7 @@ type CreateIdentityLinkResponse struct {
 
 func (x *CreateIdentityLinkResponse) Reset() {
 	*x = CreateIdentityLinkResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +2160,7 @@ func (x *CreateIdentityLinkResponse) String() string {
 func (*CreateIdentityLinkResponse) ProtoMessage() {}
 
 func (x *CreateIdentityLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[20]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +2173,7 @@ func (x *CreateIdentityLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateIdentityLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateIdentityLinkResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{20}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateIdentityLinkResponse) GetLink() *IdentityLink {
@@ -1658,7 +2193,7 @@ type DeleteIdentityLinkRequest struct {
 
 func (x *DeleteIdentityLinkRequest) Reset() {
 	*x = DeleteIdentityLinkRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +2205,7 @@ func (x *DeleteIdentityLinkRequest) String() string {
 func (*DeleteIdentityLinkRequest) ProtoMessage() {}
 
 func (x *DeleteIdentityLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[21]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +2218,7 @@ func (x *DeleteIdentityLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteIdentityLinkRequest.ProtoReflect.Descriptor instead.
 func (*DeleteIdentityLinkRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{21}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteIdentityLinkRequest) GetId() string {
@@ -1702,7 +2237,7 @@ type DeleteIdentityLinkResponse struct {
 
 func (x *DeleteIdentityLinkResponse) Reset() {
 	*x = DeleteIdentityLinkResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1714,7 +2249,7 @@ func (x *DeleteIdentityLinkResponse) String() string {
 func (*DeleteIdentityLinkResponse) ProtoMessage() {}
 
 func (x *DeleteIdentityLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1727,7 +2262,7 @@ func (x *DeleteIdentityLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteIdentityLinkResponse.ProtoReflect.Descriptor instead.
 func (*DeleteIdentityLinkResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{22}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{27}
 }
 
 var File_triflow_diagnosis_v1_diff_proto protoreflect.FileDescriptor
@@ -1747,7 +2282,7 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\n" +
 	"difference\x18\x01 \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
 	"difference\x12J\n" +
-	"\x0esecond_opinion\x18\x02 \x01(\v2#.triflow.diagnosis.v1.SecondOpinionR\rsecondOpinion\"\xa1\x03\n" +
+	"\x0esecond_opinion\x18\x02 \x01(\v2#.triflow.diagnosis.v1.SecondOpinionR\rsecondOpinion\"\x83\x04\n" +
 	"\n" +
 	"Difference\x124\n" +
 	"\x06period\x18\x01 \x01(\v2\x1c.triflow.diagnosis.v1.PeriodR\x06period\x128\n" +
@@ -1760,16 +2295,44 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x06routes\x18\b \x03(\tR\x06routes\x12 \n" +
 	"\venvironment\x18\t \x01(\tR\venvironment\x12@\n" +
 	"\bentities\x18\n" +
-	" \x03(\v2$.triflow.diagnosis.v1.ComparedEntityR\bentities\"r\n" +
+	" \x03(\v2$.triflow.diagnosis.v1.ComparedEntityR\bentities\x12.\n" +
+	"\x04axis\x18\v \x01(\v2\x1a.triflow.diagnosis.v1.AxisR\x04axis\x120\n" +
+	"\x05flows\x18\f \x03(\v2\x1a.triflow.diagnosis.v1.FlowR\x05flows\"z\n" +
+	"\x04Axis\x129\n" +
+	"\n" +
+	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12!\n" +
+	"\fstep_seconds\x18\x02 \x01(\x05R\vstepSeconds\x12\x14\n" +
+	"\x05steps\x18\x03 \x01(\x05R\x05steps\"\x8a\x03\n" +
+	"\x04Flow\x12\x1b\n" +
+	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x1b\n" +
+	"\tcaller_id\x18\x02 \x01(\tR\bcallerId\x12\x14\n" +
+	"\x05route\x18\x03 \x01(\tR\x05route\x12\x12\n" +
+	"\x04noun\x18\x04 \x01(\tR\x04noun\x128\n" +
+	"\x06counts\x18\x05 \x01(\v2 .triflow.diagnosis.v1.FlowCountsR\x06counts\x12I\n" +
+	"\x0fbaseline_counts\x18\x06 \x01(\v2 .triflow.diagnosis.v1.FlowCountsR\x0ebaselineCounts\x12\x1a\n" +
+	"\bstatuses\x18\a \x03(\tR\bstatuses\x12\x16\n" +
+	"\x06steady\x18\b \x01(\bR\x06steady\x12\x16\n" +
+	"\x06totals\x18\t \x03(\x02R\x06totals\x12\x12\n" +
+	"\x04slow\x18\n" +
+	" \x03(\x02R\x04slow\x12\x16\n" +
+	"\x06failed\x18\v \x03(\x02R\x06failed\x12!\n" +
+	"\fmean_seconds\x18\f \x03(\x02R\vmeanSeconds\"q\n" +
+	"\n" +
+	"FlowCounts\x12\x14\n" +
+	"\x05total\x18\x01 \x01(\x01R\x05total\x12\x16\n" +
+	"\x06failed\x18\x02 \x01(\x01R\x06failed\x12\x12\n" +
+	"\x04slow\x18\x03 \x01(\x01R\x04slow\x12!\n" +
+	"\fmean_seconds\x18\x04 \x01(\x01R\vmeanSeconds\"\x86\x01\n" +
 	"\x0eComparedEntity\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aaliases\x18\x03 \x03(\tR\aaliases\x12\"\n" +
-	"\fdependencies\x18\x04 \x03(\tR\fdependencies\"z\n" +
+	"\fdependencies\x18\x04 \x03(\tR\fdependencies\x12\x12\n" +
+	"\x04kind\x18\x05 \x01(\tR\x04kind\"z\n" +
 	"\x06Period\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\x8b\x03\n" +
+	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\xbc\x03\n" +
 	"\x04Fact\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.triflow.diagnosis.v1.FactKindR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -1781,7 +2344,22 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x06figure\x18\x06 \x01(\v2\x1c.triflow.diagnosis.v1.FigureR\x06figure\x12E\n" +
 	"\x0fbaseline_figure\x18\a \x01(\v2\x1c.triflow.diagnosis.v1.FigureR\x0ebaselineFigure\x128\n" +
 	"\x06source\x18\b \x01(\v2 .triflow.diagnosis.v1.FactSourceR\x06source\x12\x10\n" +
-	"\x03key\x18\t \x01(\tR\x03key\"4\n" +
+	"\x03key\x18\t \x01(\tR\x03key\x12/\n" +
+	"\x03row\x18\n" +
+	" \x01(\v2\x1d.triflow.diagnosis.v1.FactRowR\x03row\"\xfa\x01\n" +
+	"\aFactRow\x12\x16\n" +
+	"\x06entity\x18\x01 \x01(\tR\x06entity\x12\x16\n" +
+	"\x06signal\x18\x02 \x01(\tR\x06signal\x12\x16\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x14\n" +
+	"\x05quote\x18\x04 \x01(\tR\x05quote\x12\x16\n" +
+	"\x06before\x18\x05 \x01(\tR\x06before\x12\x10\n" +
+	"\x03now\x18\x06 \x01(\tR\x03now\x12.\n" +
+	"\x04tone\x18\a \x01(\x0e2\x1a.triflow.diagnosis.v1.ToneR\x04tone\x127\n" +
+	"\x06series\x18\b \x01(\v2\x1f.triflow.diagnosis.v1.SparklineR\x06series\"Q\n" +
+	"\tSparkline\x12\x16\n" +
+	"\x06values\x18\x01 \x03(\x02R\x06values\x12\x16\n" +
+	"\x06totals\x18\x02 \x03(\x02R\x06totals\x12\x14\n" +
+	"\x05level\x18\x03 \x01(\bR\x05level\"4\n" +
 	"\x06Figure\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x01R\x05value\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x01R\x05total\"\x9e\x01\n" +
@@ -1849,7 +2427,12 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x04link\x18\x01 \x01(\v2\".triflow.diagnosis.v1.IdentityLinkR\x04link\"+\n" +
 	"\x19DeleteIdentityLinkRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1c\n" +
-	"\x1aDeleteIdentityLinkResponse*\x83\x02\n" +
+	"\x1aDeleteIdentityLinkResponse*M\n" +
+	"\x04Tone\x12\x14\n" +
+	"\x10TONE_UNSPECIFIED\x10\x00\x12\x0f\n" +
+	"\vTONE_FAILED\x10\x01\x12\r\n" +
+	"\tTONE_SLOW\x10\x02\x12\x0f\n" +
+	"\vTONE_CHANGE\x10\x03*\x83\x02\n" +
 	"\bFactKind\x12\x19\n" +
 	"\x15FACT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fFACT_KIND_ENTRY\x10\x01\x12\x15\n" +
@@ -1885,73 +2468,87 @@ func file_triflow_diagnosis_v1_diff_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_diff_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_diff_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_triflow_diagnosis_v1_diff_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_triflow_diagnosis_v1_diff_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_triflow_diagnosis_v1_diff_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_triflow_diagnosis_v1_diff_proto_goTypes = []any{
-	(FactKind)(0),                        // 0: triflow.diagnosis.v1.FactKind
-	(Agreement)(0),                       // 1: triflow.diagnosis.v1.Agreement
-	(IdentityLinkKind)(0),                // 2: triflow.diagnosis.v1.IdentityLinkKind
-	(*DiffRequest)(nil),                  // 3: triflow.diagnosis.v1.DiffRequest
-	(*DiffResponse)(nil),                 // 4: triflow.diagnosis.v1.DiffResponse
-	(*Difference)(nil),                   // 5: triflow.diagnosis.v1.Difference
-	(*ComparedEntity)(nil),               // 6: triflow.diagnosis.v1.ComparedEntity
-	(*Period)(nil),                       // 7: triflow.diagnosis.v1.Period
-	(*Fact)(nil),                         // 8: triflow.diagnosis.v1.Fact
-	(*Figure)(nil),                       // 9: triflow.diagnosis.v1.Figure
-	(*FactSource)(nil),                   // 10: triflow.diagnosis.v1.FactSource
-	(*SecondOpinion)(nil),                // 11: triflow.diagnosis.v1.SecondOpinion
-	(*ModelAnswer)(nil),                  // 12: triflow.diagnosis.v1.ModelAnswer
-	(*GetPromptRequest)(nil),             // 13: triflow.diagnosis.v1.GetPromptRequest
-	(*GetPromptResponse)(nil),            // 14: triflow.diagnosis.v1.GetPromptResponse
-	(*RequestSecondOpinionRequest)(nil),  // 15: triflow.diagnosis.v1.RequestSecondOpinionRequest
-	(*RequestSecondOpinionResponse)(nil), // 16: triflow.diagnosis.v1.RequestSecondOpinionResponse
-	(*ListIdentitiesRequest)(nil),        // 17: triflow.diagnosis.v1.ListIdentitiesRequest
-	(*ListIdentitiesResponse)(nil),       // 18: triflow.diagnosis.v1.ListIdentitiesResponse
-	(*Identity)(nil),                     // 19: triflow.diagnosis.v1.Identity
-	(*Relation)(nil),                     // 20: triflow.diagnosis.v1.Relation
-	(*IdentityLink)(nil),                 // 21: triflow.diagnosis.v1.IdentityLink
-	(*CreateIdentityLinkRequest)(nil),    // 22: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*CreateIdentityLinkResponse)(nil),   // 23: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkRequest)(nil),    // 24: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DeleteIdentityLinkResponse)(nil),   // 25: triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	(*timestamppb.Timestamp)(nil),        // 26: google.protobuf.Timestamp
+	(Tone)(0),                            // 0: triflow.diagnosis.v1.Tone
+	(FactKind)(0),                        // 1: triflow.diagnosis.v1.FactKind
+	(Agreement)(0),                       // 2: triflow.diagnosis.v1.Agreement
+	(IdentityLinkKind)(0),                // 3: triflow.diagnosis.v1.IdentityLinkKind
+	(*DiffRequest)(nil),                  // 4: triflow.diagnosis.v1.DiffRequest
+	(*DiffResponse)(nil),                 // 5: triflow.diagnosis.v1.DiffResponse
+	(*Difference)(nil),                   // 6: triflow.diagnosis.v1.Difference
+	(*Axis)(nil),                         // 7: triflow.diagnosis.v1.Axis
+	(*Flow)(nil),                         // 8: triflow.diagnosis.v1.Flow
+	(*FlowCounts)(nil),                   // 9: triflow.diagnosis.v1.FlowCounts
+	(*ComparedEntity)(nil),               // 10: triflow.diagnosis.v1.ComparedEntity
+	(*Period)(nil),                       // 11: triflow.diagnosis.v1.Period
+	(*Fact)(nil),                         // 12: triflow.diagnosis.v1.Fact
+	(*FactRow)(nil),                      // 13: triflow.diagnosis.v1.FactRow
+	(*Sparkline)(nil),                    // 14: triflow.diagnosis.v1.Sparkline
+	(*Figure)(nil),                       // 15: triflow.diagnosis.v1.Figure
+	(*FactSource)(nil),                   // 16: triflow.diagnosis.v1.FactSource
+	(*SecondOpinion)(nil),                // 17: triflow.diagnosis.v1.SecondOpinion
+	(*ModelAnswer)(nil),                  // 18: triflow.diagnosis.v1.ModelAnswer
+	(*GetPromptRequest)(nil),             // 19: triflow.diagnosis.v1.GetPromptRequest
+	(*GetPromptResponse)(nil),            // 20: triflow.diagnosis.v1.GetPromptResponse
+	(*RequestSecondOpinionRequest)(nil),  // 21: triflow.diagnosis.v1.RequestSecondOpinionRequest
+	(*RequestSecondOpinionResponse)(nil), // 22: triflow.diagnosis.v1.RequestSecondOpinionResponse
+	(*ListIdentitiesRequest)(nil),        // 23: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*ListIdentitiesResponse)(nil),       // 24: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*Identity)(nil),                     // 25: triflow.diagnosis.v1.Identity
+	(*Relation)(nil),                     // 26: triflow.diagnosis.v1.Relation
+	(*IdentityLink)(nil),                 // 27: triflow.diagnosis.v1.IdentityLink
+	(*CreateIdentityLinkRequest)(nil),    // 28: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*CreateIdentityLinkResponse)(nil),   // 29: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkRequest)(nil),    // 30: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DeleteIdentityLinkResponse)(nil),   // 31: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(*timestamppb.Timestamp)(nil),        // 32: google.protobuf.Timestamp
 }
 var file_triflow_diagnosis_v1_diff_proto_depIdxs = []int32{
-	26, // 0: triflow.diagnosis.v1.DiffRequest.start_time:type_name -> google.protobuf.Timestamp
-	26, // 1: triflow.diagnosis.v1.DiffRequest.end_time:type_name -> google.protobuf.Timestamp
-	5,  // 2: triflow.diagnosis.v1.DiffResponse.difference:type_name -> triflow.diagnosis.v1.Difference
-	11, // 3: triflow.diagnosis.v1.DiffResponse.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
-	7,  // 4: triflow.diagnosis.v1.Difference.period:type_name -> triflow.diagnosis.v1.Period
-	7,  // 5: triflow.diagnosis.v1.Difference.baseline:type_name -> triflow.diagnosis.v1.Period
-	8,  // 6: triflow.diagnosis.v1.Difference.facts:type_name -> triflow.diagnosis.v1.Fact
-	6,  // 7: triflow.diagnosis.v1.Difference.entities:type_name -> triflow.diagnosis.v1.ComparedEntity
-	26, // 8: triflow.diagnosis.v1.Period.start_time:type_name -> google.protobuf.Timestamp
-	26, // 9: triflow.diagnosis.v1.Period.end_time:type_name -> google.protobuf.Timestamp
-	0,  // 10: triflow.diagnosis.v1.Fact.kind:type_name -> triflow.diagnosis.v1.FactKind
-	26, // 11: triflow.diagnosis.v1.Fact.onset_time:type_name -> google.protobuf.Timestamp
-	9,  // 12: triflow.diagnosis.v1.Fact.figure:type_name -> triflow.diagnosis.v1.Figure
-	9,  // 13: triflow.diagnosis.v1.Fact.baseline_figure:type_name -> triflow.diagnosis.v1.Figure
-	10, // 14: triflow.diagnosis.v1.Fact.source:type_name -> triflow.diagnosis.v1.FactSource
-	12, // 15: triflow.diagnosis.v1.SecondOpinion.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
-	26, // 16: triflow.diagnosis.v1.SecondOpinion.request_times:type_name -> google.protobuf.Timestamp
-	7,  // 17: triflow.diagnosis.v1.SecondOpinion.period:type_name -> triflow.diagnosis.v1.Period
-	8,  // 18: triflow.diagnosis.v1.ModelAnswer.facts:type_name -> triflow.diagnosis.v1.Fact
-	7,  // 19: triflow.diagnosis.v1.ModelAnswer.period:type_name -> triflow.diagnosis.v1.Period
-	1,  // 20: triflow.diagnosis.v1.ModelAnswer.agreement:type_name -> triflow.diagnosis.v1.Agreement
-	3,  // 21: triflow.diagnosis.v1.GetPromptRequest.diff:type_name -> triflow.diagnosis.v1.DiffRequest
-	26, // 22: triflow.diagnosis.v1.ListIdentitiesRequest.end_time:type_name -> google.protobuf.Timestamp
-	19, // 23: triflow.diagnosis.v1.ListIdentitiesResponse.identities:type_name -> triflow.diagnosis.v1.Identity
-	21, // 24: triflow.diagnosis.v1.ListIdentitiesResponse.links:type_name -> triflow.diagnosis.v1.IdentityLink
-	20, // 25: triflow.diagnosis.v1.Identity.aliases:type_name -> triflow.diagnosis.v1.Relation
-	20, // 26: triflow.diagnosis.v1.Identity.dependencies:type_name -> triflow.diagnosis.v1.Relation
-	2,  // 27: triflow.diagnosis.v1.IdentityLink.kind:type_name -> triflow.diagnosis.v1.IdentityLinkKind
-	21, // 28: triflow.diagnosis.v1.CreateIdentityLinkRequest.link:type_name -> triflow.diagnosis.v1.IdentityLink
-	21, // 29: triflow.diagnosis.v1.CreateIdentityLinkResponse.link:type_name -> triflow.diagnosis.v1.IdentityLink
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	32, // 0: triflow.diagnosis.v1.DiffRequest.start_time:type_name -> google.protobuf.Timestamp
+	32, // 1: triflow.diagnosis.v1.DiffRequest.end_time:type_name -> google.protobuf.Timestamp
+	6,  // 2: triflow.diagnosis.v1.DiffResponse.difference:type_name -> triflow.diagnosis.v1.Difference
+	17, // 3: triflow.diagnosis.v1.DiffResponse.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
+	11, // 4: triflow.diagnosis.v1.Difference.period:type_name -> triflow.diagnosis.v1.Period
+	11, // 5: triflow.diagnosis.v1.Difference.baseline:type_name -> triflow.diagnosis.v1.Period
+	12, // 6: triflow.diagnosis.v1.Difference.facts:type_name -> triflow.diagnosis.v1.Fact
+	10, // 7: triflow.diagnosis.v1.Difference.entities:type_name -> triflow.diagnosis.v1.ComparedEntity
+	7,  // 8: triflow.diagnosis.v1.Difference.axis:type_name -> triflow.diagnosis.v1.Axis
+	8,  // 9: triflow.diagnosis.v1.Difference.flows:type_name -> triflow.diagnosis.v1.Flow
+	32, // 10: triflow.diagnosis.v1.Axis.start_time:type_name -> google.protobuf.Timestamp
+	9,  // 11: triflow.diagnosis.v1.Flow.counts:type_name -> triflow.diagnosis.v1.FlowCounts
+	9,  // 12: triflow.diagnosis.v1.Flow.baseline_counts:type_name -> triflow.diagnosis.v1.FlowCounts
+	32, // 13: triflow.diagnosis.v1.Period.start_time:type_name -> google.protobuf.Timestamp
+	32, // 14: triflow.diagnosis.v1.Period.end_time:type_name -> google.protobuf.Timestamp
+	1,  // 15: triflow.diagnosis.v1.Fact.kind:type_name -> triflow.diagnosis.v1.FactKind
+	32, // 16: triflow.diagnosis.v1.Fact.onset_time:type_name -> google.protobuf.Timestamp
+	15, // 17: triflow.diagnosis.v1.Fact.figure:type_name -> triflow.diagnosis.v1.Figure
+	15, // 18: triflow.diagnosis.v1.Fact.baseline_figure:type_name -> triflow.diagnosis.v1.Figure
+	16, // 19: triflow.diagnosis.v1.Fact.source:type_name -> triflow.diagnosis.v1.FactSource
+	13, // 20: triflow.diagnosis.v1.Fact.row:type_name -> triflow.diagnosis.v1.FactRow
+	0,  // 21: triflow.diagnosis.v1.FactRow.tone:type_name -> triflow.diagnosis.v1.Tone
+	14, // 22: triflow.diagnosis.v1.FactRow.series:type_name -> triflow.diagnosis.v1.Sparkline
+	18, // 23: triflow.diagnosis.v1.SecondOpinion.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
+	32, // 24: triflow.diagnosis.v1.SecondOpinion.request_times:type_name -> google.protobuf.Timestamp
+	11, // 25: triflow.diagnosis.v1.SecondOpinion.period:type_name -> triflow.diagnosis.v1.Period
+	12, // 26: triflow.diagnosis.v1.ModelAnswer.facts:type_name -> triflow.diagnosis.v1.Fact
+	11, // 27: triflow.diagnosis.v1.ModelAnswer.period:type_name -> triflow.diagnosis.v1.Period
+	2,  // 28: triflow.diagnosis.v1.ModelAnswer.agreement:type_name -> triflow.diagnosis.v1.Agreement
+	4,  // 29: triflow.diagnosis.v1.GetPromptRequest.diff:type_name -> triflow.diagnosis.v1.DiffRequest
+	32, // 30: triflow.diagnosis.v1.ListIdentitiesRequest.end_time:type_name -> google.protobuf.Timestamp
+	25, // 31: triflow.diagnosis.v1.ListIdentitiesResponse.identities:type_name -> triflow.diagnosis.v1.Identity
+	27, // 32: triflow.diagnosis.v1.ListIdentitiesResponse.links:type_name -> triflow.diagnosis.v1.IdentityLink
+	26, // 33: triflow.diagnosis.v1.Identity.aliases:type_name -> triflow.diagnosis.v1.Relation
+	26, // 34: triflow.diagnosis.v1.Identity.dependencies:type_name -> triflow.diagnosis.v1.Relation
+	3,  // 35: triflow.diagnosis.v1.IdentityLink.kind:type_name -> triflow.diagnosis.v1.IdentityLinkKind
+	27, // 36: triflow.diagnosis.v1.CreateIdentityLinkRequest.link:type_name -> triflow.diagnosis.v1.IdentityLink
+	27, // 37: triflow.diagnosis.v1.CreateIdentityLinkResponse.link:type_name -> triflow.diagnosis.v1.IdentityLink
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diff_proto_init() }
@@ -1964,8 +2561,8 @@ func file_triflow_diagnosis_v1_diff_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diff_proto_rawDesc), len(file_triflow_diagnosis_v1_diff_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   23,
+			NumEnums:      4,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

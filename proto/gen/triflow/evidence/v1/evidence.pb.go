@@ -498,7 +498,12 @@ type ReadSummaryRequest struct {
 	// In increasing order, without overlaps.
 	Ranges []*Range `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	// Unfinished traces are counted only up to this time in Unix milliseconds.
-	Settled       int64 `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
+	Settled int64 `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
+	// If set, each row covers one step of this length in milliseconds, from the start of the only range. Its first and last
+	// window are the end of the step. Such rows have no examples and no original messages.
+	Step int64 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`
+	// With a step, the IDs of the senders to read.
+	Services      []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,6 +550,20 @@ func (x *ReadSummaryRequest) GetSettled() int64 {
 		return x.Settled
 	}
 	return 0
+}
+
+func (x *ReadSummaryRequest) GetStep() int64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *ReadSummaryRequest) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
 }
 
 // ReadSummaryResponse contains the rows.
@@ -2543,10 +2562,12 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x06counts\x18\r \x03(\x01R\x06counts\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x03\x10\aJ\x04\b\x0e\x10\x12\"b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x03\x10\aJ\x04\b\x0e\x10\x12\"\x92\x01\n" +
 	"\x12ReadSummaryRequest\x122\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1a.triflow.evidence.v1.RangeR\x06ranges\x12\x18\n" +
-	"\asettled\x18\x02 \x01(\x03R\asettled\"I\n" +
+	"\asettled\x18\x02 \x01(\x03R\asettled\x12\x12\n" +
+	"\x04step\x18\x03 \x01(\x03R\x04step\x12\x1a\n" +
+	"\bservices\x18\x04 \x03(\tR\bservices\"I\n" +
 	"\x13ReadSummaryResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x1e\n" +
 	"\n" +

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/diff.proto.
  */
 export const file_triflow_diagnosis_v1_diff: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2RpYWdub3Npcy92MS9kaWZmLnByb3RvEhR0cmlmbG93LmRpYWdub3Npcy52MSKvAQoLRGlmZlJlcXVlc3QSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB3NlcnZpY2UYAyABKAkSDQoFcm91dGUYBCABKAkSEwoLZW52aXJvbm1lbnQYBSABKAkSDQoFbGltaXQYBiABKAUigQEKDERpZmZSZXNwb25zZRI0CgpkaWZmZXJlbmNlGAEgASgLMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuRGlmZmVyZW5jZRI7Cg5zZWNvbmRfb3BpbmlvbhgCIAEoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNlY29uZE9waW5pb24ivgIKCkRpZmZlcmVuY2USLAoGcGVyaW9kGAEgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kEi4KCGJhc2VsaW5lGAIgAygLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kEg8KB3N1bW1hcnkYAyABKAkSKQoFZmFjdHMYBCADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5GYWN0EhUKDW9taXR0ZWRfZmFjdHMYBSABKAUSEAoId2FybmluZ3MYBiADKAkSEAoIc2VydmljZXMYByADKAkSDgoGcm91dGVzGAggAygJEhMKC2Vudmlyb25tZW50GAkgASgJEjYKCGVudGl0aWVzGAogAygLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuQ29tcGFyZWRFbnRpdHkiUQoOQ29tcGFyZWRFbnRpdHkSCgoCaWQYASABKAkSDAoEbmFtZRgCIAEoCRIPCgdhbGlhc2VzGAMgAygJEhQKDGRlcGVuZGVuY2llcxgEIAMoCSJmCgZQZXJpb2QSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIrsCCgRGYWN0EiwKBGtpbmQYASABKA4yHi50cmlmbG93LmRpYWdub3Npcy52MS5GYWN0S2luZBIMCgR0ZXh0GAIgASgJEg8KB25vdGFibGUYAyABKAgSEgoKZW50aXR5X2lkcxgEIAMoCRIuCgpvbnNldF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCgZmaWd1cmUYBiABKAsyHC50cmlmbG93LmRpYWdub3Npcy52MS5GaWd1cmUSNQoPYmFzZWxpbmVfZmlndXJlGAcgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuRmlndXJlEjAKBnNvdXJjZRgIIAEoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkZhY3RTb3VyY2USCwoDa2V5GAkgASgJIiYKBkZpZ3VyZRINCgV2YWx1ZRgBIAEoARINCgV0b3RhbBgCIAEoASJrCgpGYWN0U291cmNlEhIKCnNlcnZpY2VfaWQYASABKAkSEQoJc3Bhbl9uYW1lGAIgASgJEhEKCXRyYWNlX2lkcxgDIAMoCRITCgt0ZW1wbGF0ZV9pZBgEIAEoCRIOCgZtZXRyaWMYBSABKAki4gEKDVNlY29uZE9waW5pb24SDQoFbW9kZWwYASABKAkSMQoGYW5zd2VyGAIgASgLMiEudHJpZmxvdy5kaWFnbm9zaXMudjEuTW9kZWxBbnN3ZXISDQoFZXJyb3IYAyABKAkSDwoHcGVuZGluZxgEIAEoCBIxCg1yZXF1ZXN0X3RpbWVzGAUgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZwcm9tcHQYBiABKAkSLAoGcGVyaW9kGAcgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kIvcBCgtNb2RlbEFuc3dlchINCgVtb2RlbBgBIAEoCRIOCgZlbnRpdHkYAiABKAkSEgoKZW50aXR5X2lkcxgDIAMoCRIVCg13aGF0X2hhcHBlbmVkGAQgASgJEhEKCW5leHRfc3RlcBgFIAEoCRIpCgVmYWN0cxgGIAMoCzIaLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkZhY3QSLAoGcGVyaW9kGAcgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kEjIKCWFncmVlbWVudBgIIAEoDjIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkFncmVlbWVudCJYChBHZXRQcm9tcHRSZXF1ZXN0EhMKC2luY2lkZW50X2lkGAEgASgJEi8KBGRpZmYYAiABKAsyIS50cmlmbG93LmRpYWdub3Npcy52MS5EaWZmUmVxdWVzdCIjChFHZXRQcm9tcHRSZXNwb25zZRIOCgZwcm9tcHQYASABKAkiKQobUmVxdWVzdFNlY29uZE9waW5pb25SZXF1ZXN0EgoKAmlkGAEgASgJIh4KHFJlcXVlc3RTZWNvbmRPcGluaW9uUmVzcG9uc2UiRQoVTGlzdElkZW50aXRpZXNSZXF1ZXN0EiwKCGVuZF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJ/ChZMaXN0SWRlbnRpdGllc1Jlc3BvbnNlEjIKCmlkZW50aXRpZXMYASADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JZGVudGl0eRIxCgVsaW5rcxgCIAMoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLklkZW50aXR5TGluayKdAQoISWRlbnRpdHkSCgoCaWQYASABKAkSDAoEbmFtZRgCIAEoCRIvCgdhbGlhc2VzGAMgAygLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuUmVsYXRpb24SEAoIcmVwbGljYXMYBCADKAkSNAoMZGVwZW5kZW5jaWVzGAUgAygLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuUmVsYXRpb24iKgoIUmVsYXRpb24SDAoEbmFtZRgBIAEoCRIQCghldmlkZW5jZRgCIAEoCSJ8CgxJZGVudGl0eUxpbmsSCgoCaWQYASABKAkSNAoEa2luZBgCIAEoDjImLnRyaWZsb3cuZGlhZ25vc2lzLnYxLklkZW50aXR5TGlua0tpbmQSDAoEZnJvbRgDIAEoCRIKCgJ0bxgEIAEoCRIQCghldmlkZW5jZRgFIAEoCSJNChlDcmVhdGVJZGVudGl0eUxpbmtSZXF1ZXN0EjAKBGxpbmsYASABKAsyIi50cmlmbG93LmRpYWdub3Npcy52MS5JZGVudGl0eUxpbmsiTgoaQ3JlYXRlSWRlbnRpdHlMaW5rUmVzcG9uc2USMAoEbGluaxgBIAEoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLklkZW50aXR5TGluayInChlEZWxldGVJZGVudGl0eUxpbmtSZXF1ZXN0EgoKAmlkGAEgASgJIhwKGkRlbGV0ZUlkZW50aXR5TGlua1Jlc3BvbnNlKoMCCghGYWN0S2luZBIZChVGQUNUX0tJTkRfVU5TUEVDSUZJRUQQABITCg9GQUNUX0tJTkRfRU5UUlkQARIVChFGQUNUX0tJTkRfRkFJTFVSRRACEhIKDkZBQ1RfS0lORF9USU1FEAMSGAoURkFDVF9LSU5EX1VORklOSVNIRUQQBBITCg9GQUNUX0tJTkRfQ09VTlQQBRIRCg1GQUNUX0tJTkRfTE9HEAYSFQoRRkFDVF9LSU5EX1JFUExJQ0EQBxIUChBGQUNUX0tJTkRfQ0hBTkdFEAgSFAoQRkFDVF9LSU5EX01FVFJJQxAJEhcKE0ZBQ1RfS0lORF9VTkNIQU5HRUQQCipdCglBZ3JlZW1lbnQSGQoVQUdSRUVNRU5UX1VOU1BFQ0lGSUVEEAASGQoVQUdSRUVNRU5UX1NBTUVfRU5USVRZEAESGgoWQUdSRUVNRU5UX09USEVSX0VOVElUWRACKncKEElkZW50aXR5TGlua0tpbmQSIgoeSURFTlRJVFlfTElOS19LSU5EX1VOU1BFQ0lGSUVEEAASHAoYSURFTlRJVFlfTElOS19LSU5EX0FMSUFTEAESIQodSURFTlRJVFlfTElOS19LSU5EX0RFUEVOREVOQ1kQAkLeAQoYY29tLnRyaWZsb3cuZGlhZ25vc2lzLnYxQglEaWZmUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2RpYWdub3Npcy92MS9kaWZmLnByb3RvEhR0cmlmbG93LmRpYWdub3Npcy52MSKvAQoLRGlmZlJlcXVlc3QSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB3NlcnZpY2UYAyABKAkSDQoFcm91dGUYBCABKAkSEwoLZW52aXJvbm1lbnQYBSABKAkSDQoFbGltaXQYBiABKAUigQEKDERpZmZSZXNwb25zZRI0CgpkaWZmZXJlbmNlGAEgASgLMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuRGlmZmVyZW5jZRI7Cg5zZWNvbmRfb3BpbmlvbhgCIAEoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNlY29uZE9waW5pb24ikwMKCkRpZmZlcmVuY2USLAoGcGVyaW9kGAEgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kEi4KCGJhc2VsaW5lGAIgAygLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuUGVyaW9kEg8KB3N1bW1hcnkYAyABKAkSKQoFZmFjdHMYBCADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5GYWN0EhUKDW9taXR0ZWRfZmFjdHMYBSABKAUSEAoId2FybmluZ3MYBiADKAkSEAoIc2VydmljZXMYByADKAkSDgoGcm91dGVzGAggAygJEhMKC2Vudmlyb25tZW50GAkgASgJEjYKCGVudGl0aWVzGAogAygLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuQ29tcGFyZWRFbnRpdHkSKAoEYXhpcxgLIAEoCzIaLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkF4aXMSKQoFZmxvd3MYDCADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5GbG93IlsKBEF4aXMSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFAoMc3RlcF9zZWNvbmRzGAIgASgFEg0KBXN0ZXBzGAMgASgFIpwCCgRGbG93EhEKCWVudGl0eV9pZBgBIAEoCRIRCgljYWxsZXJfaWQYAiABKAkSDQoFcm91dGUYAyABKAkSDAoEbm91bhgEIAEoCRIwCgZjb3VudHMYBSABKAsyIC50cmlmbG93LmRpYWdub3Npcy52MS5GbG93Q291bnRzEjkKD2Jhc2VsaW5lX2NvdW50cxgGIAEoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkZsb3dDb3VudHMSEAoIc3RhdHVzZXMYByADKAkSDgoGc3RlYWR5GAggASgIEg4KBnRvdGFscxgJIAMoAhIMCgRzbG93GAogAygCEg4KBmZhaWxlZBgLIAMoAhIUCgxtZWFuX3NlY29uZHMYDCADKAIiTwoKRmxvd0NvdW50cxINCgV0b3RhbBgBIAEoARIOCgZmYWlsZWQYAiABKAESDAoEc2xvdxgDIAEoARIUCgxtZWFuX3NlY29uZHMYBCABKAEiXwoOQ29tcGFyZWRFbnRpdHkSCgoCaWQYASABKAkSDAoEbmFtZRgCIAEoCRIPCgdhbGlhc2VzGAMgAygJEhQKDGRlcGVuZGVuY2llcxgEIAMoCRIMCgRraW5kGAUgASgJImYKBlBlcmlvZBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi5wIKBEZhY3QSLAoEa2luZBgBIAEoDjIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkZhY3RLaW5kEgwKBHRleHQYAiABKAkSDwoHbm90YWJsZRgDIAEoCBISCgplbnRpdHlfaWRzGAQgAygJEi4KCm9uc2V0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKBmZpZ3VyZRgGIAEoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkZpZ3VyZRI1Cg9iYXNlbGluZV9maWd1cmUYByABKAsyHC50cmlmbG93LmRpYWdub3Npcy52MS5GaWd1cmUSMAoGc291cmNlGAggASgLMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuRmFjdFNvdXJjZRILCgNrZXkYCSABKAkSKgoDcm93GAogASgLMh0udHJpZmxvdy5kaWFnbm9zaXMudjEuRmFjdFJvdyLAAQoHRmFjdFJvdxIOCgZlbnRpdHkYASABKAkSDgoGc2lnbmFsGAIgASgJEg4KBmRldGFpbBgDIAEoCRINCgVxdW90ZRgEIAEoCRIOCgZiZWZvcmUYBSABKAkSCwoDbm93GAYgASgJEigKBHRvbmUYByABKA4yGi50cmlmbG93LmRpYWdub3Npcy52MS5Ub25lEi8KBnNlcmllcxgIIAEoCzIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNwYXJrbGluZSI6CglTcGFya2xpbmUSDgoGdmFsdWVzGAEgAygCEg4KBnRvdGFscxgCIAMoAhINCgVsZXZlbBgDIAEoCCImCgZGaWd1cmUSDQoFdmFsdWUYASABKAESDQoFdG90YWwYAiABKAEiawoKRmFjdFNvdXJjZRISCgpzZXJ2aWNlX2lkGAEgASgJEhEKCXNwYW5fbmFtZRgCIAEoCRIRCgl0cmFjZV9pZHMYAyADKAkSEwoLdGVtcGxhdGVfaWQYBCABKAkSDgoGbWV0cmljGAUgASgJIuIBCg1TZWNvbmRPcGluaW9uEg0KBW1vZGVsGAEgASgJEjEKBmFuc3dlchgCIAEoCzIhLnRyaWZsb3cuZGlhZ25vc2lzLnYxLk1vZGVsQW5zd2VyEg0KBWVycm9yGAMgASgJEg8KB3BlbmRpbmcYBCABKAgSMQoNcmVxdWVzdF90aW1lcxgFIAMoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGcHJvbXB0GAYgASgJEiwKBnBlcmlvZBgHIAEoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlBlcmlvZCL3AQoLTW9kZWxBbnN3ZXISDQoFbW9kZWwYASABKAkSDgoGZW50aXR5GAIgASgJEhIKCmVudGl0eV9pZHMYAyADKAkSFQoNd2hhdF9oYXBwZW5lZBgEIAEoCRIRCgluZXh0X3N0ZXAYBSABKAkSKQoFZmFjdHMYBiADKAsyGi50cmlmbG93LmRpYWdub3Npcy52MS5GYWN0EiwKBnBlcmlvZBgHIAEoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlBlcmlvZBIyCglhZ3JlZW1lbnQYCCABKA4yHy50cmlmbG93LmRpYWdub3Npcy52MS5BZ3JlZW1lbnQiWAoQR2V0UHJvbXB0UmVxdWVzdBITCgtpbmNpZGVudF9pZBgBIAEoCRIvCgRkaWZmGAIgASgLMiEudHJpZmxvdy5kaWFnbm9zaXMudjEuRGlmZlJlcXVlc3QiIwoRR2V0UHJvbXB0UmVzcG9uc2USDgoGcHJvbXB0GAEgASgJIikKG1JlcXVlc3RTZWNvbmRPcGluaW9uUmVxdWVzdBIKCgJpZBgBIAEoCSIeChxSZXF1ZXN0U2Vjb25kT3BpbmlvblJlc3BvbnNlIkUKFUxpc3RJZGVudGl0aWVzUmVxdWVzdBIsCghlbmRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAifwoWTGlzdElkZW50aXRpZXNSZXNwb25zZRIyCgppZGVudGl0aWVzGAEgAygLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHkSMQoFbGlua3MYAiADKAsyIi50cmlmbG93LmRpYWdub3Npcy52MS5JZGVudGl0eUxpbmsinQEKCElkZW50aXR5EgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSLwoHYWxpYXNlcxgDIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlbGF0aW9uEhAKCHJlcGxpY2FzGAQgAygJEjQKDGRlcGVuZGVuY2llcxgFIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlbGF0aW9uIioKCFJlbGF0aW9uEgwKBG5hbWUYASABKAkSEAoIZXZpZGVuY2UYAiABKAkifAoMSWRlbnRpdHlMaW5rEgoKAmlkGAEgASgJEjQKBGtpbmQYAiABKA4yJi50cmlmbG93LmRpYWdub3Npcy52MS5JZGVudGl0eUxpbmtLaW5kEgwKBGZyb20YAyABKAkSCgoCdG8YBCABKAkSEAoIZXZpZGVuY2UYBSABKAkiTQoZQ3JlYXRlSWRlbnRpdHlMaW5rUmVxdWVzdBIwCgRsaW5rGAEgASgLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuSWRlbnRpdHlMaW5rIk4KGkNyZWF0ZUlkZW50aXR5TGlua1Jlc3BvbnNlEjAKBGxpbmsYASABKAsyIi50cmlmbG93LmRpYWdub3Npcy52MS5JZGVudGl0eUxpbmsiJwoZRGVsZXRlSWRlbnRpdHlMaW5rUmVxdWVzdBIKCgJpZBgBIAEoCSIcChpEZWxldGVJZGVudGl0eUxpbmtSZXNwb25zZSpNCgRUb25lEhQKEFRPTkVfVU5TUEVDSUZJRUQQABIPCgtUT05FX0ZBSUxFRBABEg0KCVRPTkVfU0xPVxACEg8KC1RPTkVfQ0hBTkdFEAMqgwIKCEZhY3RLaW5kEhkKFUZBQ1RfS0lORF9VTlNQRUNJRklFRBAAEhMKD0ZBQ1RfS0lORF9FTlRSWRABEhUKEUZBQ1RfS0lORF9GQUlMVVJFEAISEgoORkFDVF9LSU5EX1RJTUUQAxIYChRGQUNUX0tJTkRfVU5GSU5JU0hFRBAEEhMKD0ZBQ1RfS0lORF9DT1VOVBAFEhEKDUZBQ1RfS0lORF9MT0cQBhIVChFGQUNUX0tJTkRfUkVQTElDQRAHEhQKEEZBQ1RfS0lORF9DSEFOR0UQCBIUChBGQUNUX0tJTkRfTUVUUklDEAkSFwoTRkFDVF9LSU5EX1VOQ0hBTkdFRBAKKl0KCUFncmVlbWVudBIZChVBR1JFRU1FTlRfVU5TUEVDSUZJRUQQABIZChVBR1JFRU1FTlRfU0FNRV9FTlRJVFkQARIaChZBR1JFRU1FTlRfT1RIRVJfRU5USVRZEAIqdwoQSWRlbnRpdHlMaW5rS2luZBIiCh5JREVOVElUWV9MSU5LX0tJTkRfVU5TUEVDSUZJRUQQABIcChhJREVOVElUWV9MSU5LX0tJTkRfQUxJQVMQARIhCh1JREVOVElUWV9MSU5LX0tJTkRfREVQRU5ERU5DWRACQt4BChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCCURpZmZQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * DiffRequest selects a period and a part of the system.
@@ -169,6 +169,20 @@ export type Difference = Message<"triflow.diagnosis.v1.Difference"> & {
    * @generated from field: repeated triflow.diagnosis.v1.ComparedEntity entities = 10;
    */
   entities: ComparedEntity[];
+
+  /**
+   * The time axis of the series of the facts and the flows.
+   *
+   * @generated from field: triflow.diagnosis.v1.Axis axis = 11;
+   */
+  axis?: Axis | undefined;
+
+  /**
+   * For an incident, the requests to its services and the calls that they make. At most 100. Lists omit them.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.Flow flows = 12;
+   */
+  flows: Flow[];
 };
 
 /**
@@ -177,6 +191,164 @@ export type Difference = Message<"triflow.diagnosis.v1.Difference"> & {
  */
 export const DifferenceSchema: GenMessage<Difference> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diff, 2);
+
+/**
+ * Axis divides the period and some time before it into steps of equal length.
+ *
+ * @generated from message triflow.diagnosis.v1.Axis
+ */
+export type Axis = Message<"triflow.diagnosis.v1.Axis"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp start_time = 1;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * @generated from field: int32 step_seconds = 2;
+   */
+  stepSeconds: number;
+
+  /**
+   * At most 64.
+   *
+   * @generated from field: int32 steps = 3;
+   */
+  steps: number;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.Axis.
+ * Use `create(AxisSchema)` to create a new message.
+ */
+export const AxisSchema: GenMessage<Axis> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 3);
+
+/**
+ * Flow counts the requests to an entity or to one of its routes, or the calls from one entity to another.
+ *
+ * @generated from message triflow.diagnosis.v1.Flow
+ */
+export type Flow = Message<"triflow.diagnosis.v1.Flow"> & {
+  /**
+   * @generated from field: string entity_id = 1;
+   */
+  entityId: string;
+
+  /**
+   * Set for calls.
+   *
+   * @generated from field: string caller_id = 2;
+   */
+  callerId: string;
+
+  /**
+   * Set for one route.
+   *
+   * @generated from field: string route = 3;
+   */
+  route: string;
+
+  /**
+   * What is counted: "requests", "jobs", "calls", "messages" or "connections".
+   *
+   * @generated from field: string noun = 4;
+   */
+  noun: string;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.FlowCounts counts = 5;
+   */
+  counts?: FlowCounts | undefined;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.FlowCounts baseline_counts = 6;
+   */
+  baselineCounts?: FlowCounts | undefined;
+
+  /**
+   * The most frequent status codes of the failures. At most two.
+   *
+   * @generated from field: repeated string statuses = 7;
+   */
+  statuses: string[];
+
+  /**
+   * Whether the rate, the failures and the times are as usual.
+   *
+   * @generated from field: bool steady = 8;
+   */
+  steady: boolean;
+
+  /**
+   * One value for each step of the axis: all spans, the slow and the failed spans among them, and their mean time.
+   * They are empty if they could not be read.
+   *
+   * @generated from field: repeated float totals = 9;
+   */
+  totals: number[];
+
+  /**
+   * @generated from field: repeated float slow = 10;
+   */
+  slow: number[];
+
+  /**
+   * @generated from field: repeated float failed = 11;
+   */
+  failed: number[];
+
+  /**
+   * @generated from field: repeated float mean_seconds = 12;
+   */
+  meanSeconds: number[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.Flow.
+ * Use `create(FlowSchema)` to create a new message.
+ */
+export const FlowSchema: GenMessage<Flow> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 4);
+
+/**
+ * FlowCounts holds the figures of a flow in one period. Counts are weighted by upstream sampling.
+ *
+ * @generated from message triflow.diagnosis.v1.FlowCounts
+ */
+export type FlowCounts = Message<"triflow.diagnosis.v1.FlowCounts"> & {
+  /**
+   * @generated from field: double total = 1;
+   */
+  total: number;
+
+  /**
+   * The spans with an error that is new or much more frequent in the period.
+   *
+   * @generated from field: double failed = 2;
+   */
+  failed: number;
+
+  /**
+   * The other spans that are far slower than the spans of their operation in the baseline.
+   *
+   * @generated from field: double slow = 3;
+   */
+  slow: number;
+
+  /**
+   * The mean duration. For calls to a service with spans, it excludes the time in that service.
+   *
+   * @generated from field: double mean_seconds = 4;
+   */
+  meanSeconds: number;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.FlowCounts.
+ * Use `create(FlowCountsSchema)` to create a new message.
+ */
+export const FlowCountsSchema: GenMessage<FlowCounts> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 5);
 
 /**
  * ComparedEntity is a part of the identity table at the time of a comparison.
@@ -209,6 +381,13 @@ export type ComparedEntity = Message<"triflow.diagnosis.v1.ComparedEntity"> & {
    * @generated from field: repeated string dependencies = 4;
    */
   dependencies: string[];
+
+  /**
+   * "database", "queue" or "external". It is empty for a service or a host.
+   *
+   * @generated from field: string kind = 5;
+   */
+  kind: string;
 };
 
 /**
@@ -216,7 +395,7 @@ export type ComparedEntity = Message<"triflow.diagnosis.v1.ComparedEntity"> & {
  * Use `create(ComparedEntitySchema)` to create a new message.
  */
 export const ComparedEntitySchema: GenMessage<ComparedEntity> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 3);
+  messageDesc(file_triflow_diagnosis_v1_diff, 6);
 
 /**
  * Period is a range of event time. It excludes its start and includes its end.
@@ -240,7 +419,7 @@ export type Period = Message<"triflow.diagnosis.v1.Period"> & {
  * Use `create(PeriodSchema)` to create a new message.
  */
 export const PeriodSchema: GenMessage<Period> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 4);
+  messageDesc(file_triflow_diagnosis_v1_diff, 7);
 
 /**
  * Fact is a counted difference between a period and its baseline. Credentials in it are masked.
@@ -303,6 +482,13 @@ export type Fact = Message<"triflow.diagnosis.v1.Fact"> & {
    * @generated from field: string key = 9;
    */
   key: string;
+
+  /**
+   * Unset in the facts of older versions.
+   *
+   * @generated from field: triflow.diagnosis.v1.FactRow row = 10;
+   */
+  row?: FactRow | undefined;
 };
 
 /**
@@ -310,7 +496,106 @@ export type Fact = Message<"triflow.diagnosis.v1.Fact"> & {
  * Use `create(FactSchema)` to create a new message.
  */
 export const FactSchema: GenMessage<Fact> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 5);
+  messageDesc(file_triflow_diagnosis_v1_diff, 8);
+
+/**
+ * FactRow is a fact as a row of a table. Its strings are plain text for people, and their wording may change.
+ *
+ * @generated from message triflow.diagnosis.v1.FactRow
+ */
+export type FactRow = Message<"triflow.diagnosis.v1.FactRow"> & {
+  /**
+   * The name of the entity or of its replica.
+   *
+   * @generated from field: string entity = 1;
+   */
+  entity: string;
+
+  /**
+   * What was measured, such as "Failed calls from engine".
+   *
+   * @generated from field: string signal = 2;
+   */
+  signal: string;
+
+  /**
+   * A qualification, such as a route, a status code or "same error". It may be empty.
+   *
+   * @generated from field: string detail = 3;
+   */
+  detail: string;
+
+  /**
+   * The message of the innermost exception, a log line, a statement or the name of a metric. It may be empty.
+   *
+   * @generated from field: string quote = 4;
+   */
+  quote: string;
+
+  /**
+   * The values in the baseline and in the period, such as "0 of 1,103" and "92 of 92". Both may be empty.
+   *
+   * @generated from field: string before = 5;
+   */
+  before: string;
+
+  /**
+   * @generated from field: string now = 6;
+   */
+  now: string;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Tone tone = 7;
+   */
+  tone: Tone;
+
+  /**
+   * Unset if the signal has no series.
+   *
+   * @generated from field: triflow.diagnosis.v1.Sparkline series = 8;
+   */
+  series?: Sparkline | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.FactRow.
+ * Use `create(FactRowSchema)` to create a new message.
+ */
+export const FactRowSchema: GenMessage<FactRow> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 9);
+
+/**
+ * Sparkline has one value for each step of an axis.
+ *
+ * @generated from message triflow.diagnosis.v1.Sparkline
+ */
+export type Sparkline = Message<"triflow.diagnosis.v1.Sparkline"> & {
+  /**
+   * @generated from field: repeated float values = 1;
+   */
+  values: number[];
+
+  /**
+   * If set, values counts a part of these.
+   *
+   * @generated from field: repeated float totals = 2;
+   */
+  totals: number[];
+
+  /**
+   * True for a level, which is drawn as a line. Other values are drawn as bars.
+   *
+   * @generated from field: bool level = 3;
+   */
+  level: boolean;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.Sparkline.
+ * Use `create(SparklineSchema)` to create a new message.
+ */
+export const SparklineSchema: GenMessage<Sparkline> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diff, 10);
 
 /**
  * Figure is a measurement of one period. Counts of spans are weighted by upstream sampling.
@@ -336,7 +621,7 @@ export type Figure = Message<"triflow.diagnosis.v1.Figure"> & {
  * Use `create(FigureSchema)` to create a new message.
  */
 export const FigureSchema: GenMessage<Figure> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 6);
+  messageDesc(file_triflow_diagnosis_v1_diff, 11);
 
 /**
  * FactSource locates the telemetry of a fact. Fields that do not apply are empty.
@@ -381,7 +666,7 @@ export type FactSource = Message<"triflow.diagnosis.v1.FactSource"> & {
  * Use `create(FactSourceSchema)` to create a new message.
  */
 export const FactSourceSchema: GenMessage<FactSource> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 7);
+  messageDesc(file_triflow_diagnosis_v1_diff, 12);
 
 /**
  * SecondOpinion is what a language model has said about some facts. It has no effect on pages, severities, verdicts
@@ -445,7 +730,7 @@ export type SecondOpinion = Message<"triflow.diagnosis.v1.SecondOpinion"> & {
  * Use `create(SecondOpinionSchema)` to create a new message.
  */
 export const SecondOpinionSchema: GenMessage<SecondOpinion> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 8);
+  messageDesc(file_triflow_diagnosis_v1_diff, 13);
 
 /**
  * ModelAnswer is untrusted. Its strings are single lines of plain text without links or mentions, and must not be
@@ -507,7 +792,7 @@ export type ModelAnswer = Message<"triflow.diagnosis.v1.ModelAnswer"> & {
  * Use `create(ModelAnswerSchema)` to create a new message.
  */
 export const ModelAnswerSchema: GenMessage<ModelAnswer> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 9);
+  messageDesc(file_triflow_diagnosis_v1_diff, 14);
 
 /**
  * GetPromptRequest selects the facts of an incident or, without incident_id, of a period.
@@ -531,7 +816,7 @@ export type GetPromptRequest = Message<"triflow.diagnosis.v1.GetPromptRequest"> 
  * Use `create(GetPromptRequestSchema)` to create a new message.
  */
 export const GetPromptRequestSchema: GenMessage<GetPromptRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 10);
+  messageDesc(file_triflow_diagnosis_v1_diff, 15);
 
 /**
  * GetPromptResponse contains the prompt.
@@ -552,7 +837,7 @@ export type GetPromptResponse = Message<"triflow.diagnosis.v1.GetPromptResponse"
  * Use `create(GetPromptResponseSchema)` to create a new message.
  */
 export const GetPromptResponseSchema: GenMessage<GetPromptResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 11);
+  messageDesc(file_triflow_diagnosis_v1_diff, 16);
 
 /**
  * RequestSecondOpinionRequest identifies an incident.
@@ -571,7 +856,7 @@ export type RequestSecondOpinionRequest = Message<"triflow.diagnosis.v1.RequestS
  * Use `create(RequestSecondOpinionRequestSchema)` to create a new message.
  */
 export const RequestSecondOpinionRequestSchema: GenMessage<RequestSecondOpinionRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 12);
+  messageDesc(file_triflow_diagnosis_v1_diff, 17);
 
 /**
  * RequestSecondOpinionResponse is empty.
@@ -586,7 +871,7 @@ export type RequestSecondOpinionResponse = Message<"triflow.diagnosis.v1.Request
  * Use `create(RequestSecondOpinionResponseSchema)` to create a new message.
  */
 export const RequestSecondOpinionResponseSchema: GenMessage<RequestSecondOpinionResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 13);
+  messageDesc(file_triflow_diagnosis_v1_diff, 18);
 
 /**
  * ListIdentitiesRequest selects the telemetry from which the table is built.
@@ -607,7 +892,7 @@ export type ListIdentitiesRequest = Message<"triflow.diagnosis.v1.ListIdentities
  * Use `create(ListIdentitiesRequestSchema)` to create a new message.
  */
 export const ListIdentitiesRequestSchema: GenMessage<ListIdentitiesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 14);
+  messageDesc(file_triflow_diagnosis_v1_diff, 19);
 
 /**
  * ListIdentitiesResponse is the identity table.
@@ -635,7 +920,7 @@ export type ListIdentitiesResponse = Message<"triflow.diagnosis.v1.ListIdentitie
  * Use `create(ListIdentitiesResponseSchema)` to create a new message.
  */
 export const ListIdentitiesResponseSchema: GenMessage<ListIdentitiesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 15);
+  messageDesc(file_triflow_diagnosis_v1_diff, 20);
 
 /**
  * Identity describes one entity.
@@ -678,7 +963,7 @@ export type Identity = Message<"triflow.diagnosis.v1.Identity"> & {
  * Use `create(IdentitySchema)` to create a new message.
  */
 export const IdentitySchema: GenMessage<Identity> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 16);
+  messageDesc(file_triflow_diagnosis_v1_diff, 21);
 
 /**
  * Relation is an alias or a dependency of an entity.
@@ -704,7 +989,7 @@ export type Relation = Message<"triflow.diagnosis.v1.Relation"> & {
  * Use `create(RelationSchema)` to create a new message.
  */
 export const RelationSchema: GenMessage<Relation> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 17);
+  messageDesc(file_triflow_diagnosis_v1_diff, 22);
 
 /**
  * IdentityLink is a stored row of the identity table.
@@ -749,7 +1034,7 @@ export type IdentityLink = Message<"triflow.diagnosis.v1.IdentityLink"> & {
  * Use `create(IdentityLinkSchema)` to create a new message.
  */
 export const IdentityLinkSchema: GenMessage<IdentityLink> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 18);
+  messageDesc(file_triflow_diagnosis_v1_diff, 23);
 
 /**
  * CreateIdentityLinkRequest contains the link.
@@ -768,7 +1053,7 @@ export type CreateIdentityLinkRequest = Message<"triflow.diagnosis.v1.CreateIden
  * Use `create(CreateIdentityLinkRequestSchema)` to create a new message.
  */
 export const CreateIdentityLinkRequestSchema: GenMessage<CreateIdentityLinkRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 19);
+  messageDesc(file_triflow_diagnosis_v1_diff, 24);
 
 /**
  * CreateIdentityLinkResponse contains the stored link.
@@ -787,7 +1072,7 @@ export type CreateIdentityLinkResponse = Message<"triflow.diagnosis.v1.CreateIde
  * Use `create(CreateIdentityLinkResponseSchema)` to create a new message.
  */
 export const CreateIdentityLinkResponseSchema: GenMessage<CreateIdentityLinkResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 20);
+  messageDesc(file_triflow_diagnosis_v1_diff, 25);
 
 /**
  * DeleteIdentityLinkRequest names the link.
@@ -806,7 +1091,7 @@ export type DeleteIdentityLinkRequest = Message<"triflow.diagnosis.v1.DeleteIden
  * Use `create(DeleteIdentityLinkRequestSchema)` to create a new message.
  */
 export const DeleteIdentityLinkRequestSchema: GenMessage<DeleteIdentityLinkRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 21);
+  messageDesc(file_triflow_diagnosis_v1_diff, 26);
 
 /**
  * DeleteIdentityLinkResponse is empty.
@@ -821,7 +1106,44 @@ export type DeleteIdentityLinkResponse = Message<"triflow.diagnosis.v1.DeleteIde
  * Use `create(DeleteIdentityLinkResponseSchema)` to create a new message.
  */
 export const DeleteIdentityLinkResponseSchema: GenMessage<DeleteIdentityLinkResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diff, 22);
+  messageDesc(file_triflow_diagnosis_v1_diff, 27);
+
+/**
+ * Tone is the meaning of a value, which determines its color.
+ *
+ * @generated from enum triflow.diagnosis.v1.Tone
+ */
+export enum Tone {
+  /**
+   * Usual or neutral.
+   *
+   * @generated from enum value: TONE_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: TONE_FAILED = 1;
+   */
+  FAILED = 1,
+
+  /**
+   * Slow or waiting.
+   *
+   * @generated from enum value: TONE_SLOW = 2;
+   */
+  SLOW = 2,
+
+  /**
+   * @generated from enum value: TONE_CHANGE = 3;
+   */
+  CHANGE = 3,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.Tone.
+ */
+export const ToneSchema: GenEnum<Tone> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_diff, 0);
 
 /**
  * FactKind is the type of a fact. It determines the meaning of its figures.
@@ -909,7 +1231,7 @@ export enum FactKind {
  * Describes the enum triflow.diagnosis.v1.FactKind.
  */
 export const FactKindSchema: GenEnum<FactKind> = /*@__PURE__*/
-  enumDesc(file_triflow_diagnosis_v1_diff, 0);
+  enumDesc(file_triflow_diagnosis_v1_diff, 1);
 
 /**
  * Agreement compares the entity of an answer with the entity of the first cause, even if a user has corrected that.
@@ -939,7 +1261,7 @@ export enum Agreement {
  * Describes the enum triflow.diagnosis.v1.Agreement.
  */
 export const AgreementSchema: GenEnum<Agreement> = /*@__PURE__*/
-  enumDesc(file_triflow_diagnosis_v1_diff, 1);
+  enumDesc(file_triflow_diagnosis_v1_diff, 2);
 
 /**
  * IdentityLinkKind is the meaning of a link.
@@ -971,5 +1293,5 @@ export enum IdentityLinkKind {
  * Describes the enum triflow.diagnosis.v1.IdentityLinkKind.
  */
 export const IdentityLinkKindSchema: GenEnum<IdentityLinkKind> = /*@__PURE__*/
-  enumDesc(file_triflow_diagnosis_v1_diff, 2);
+  enumDesc(file_triflow_diagnosis_v1_diff, 3);
 
