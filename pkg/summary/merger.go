@@ -245,6 +245,9 @@ func (m *Merger) offer(e example) {
 	}
 }
 
+// isListed is false for the measures that only a Decoder reads.
+func (r *Row) isListed() bool { return r.Measure != Charged && r.Measure != Delivery }
+
 // SizeBytes returns the approximate memory of the rows.
 func (m *Merger) SizeBytes() int64 { return m.sizeBytes }
 
@@ -256,7 +259,7 @@ func (m *Merger) Rows() (rows []*Row, incomplete bool) {
 	for _, key := range slices.Sorted(maps.Keys(m.indexes)) {
 		index := m.indexes[key]
 
-		if r, sum := m.rows[index], &m.sums[index]; sum.Count > 0 && r.Measure != Charged && r.Measure != Delivery {
+		if r, sum := m.rows[index], &m.sums[index]; sum.Count > 0 && r.isListed() {
 			r.Counts = sum.Counts
 			r.Seconds = sum.micros / 1e6
 			rows = append(rows, r)

@@ -29,7 +29,10 @@ func (srv *server) ReadSummary(ctx context.Context, in *evidencev1.ReadSummaryRe
 		return nil, err
 	}
 
-	merger := summary.NewMerger(ranges, in.GetSettled())
+	merger, err := newMerger(in, ranges)
+	if err != nil {
+		return nil, err
+	}
 
 	err = srv.store.ScanSummaries(ctx, ranges, func(writer uint64, b summary.Block) error {
 		merger.Add(writer, b)
@@ -48,6 +51,24 @@ func (srv *server) ReadSummary(ctx context.Context, in *evidencev1.ReadSummaryRe
 	rows, incomplete := merger.Rows()
 
 	return &evidencev1.ReadSummaryResponse{Rows: summary.EncodeRows(rows), Incomplete: incomplete}, nil
+}
+
+// rowMerger sums blocks into rows.
+type rowMerger interface {
+	Add(writer uint64, b summary.Block)
+	SizeBytes() int64
+	Rows() (rows []*summary.Row, incomplete bool)
+}
+
+func newMerger(in *evidencev1.ReadSummaryRequest, ranges summary.Ranges) (rowMerger, error) {
+	switch step := in.GetStep(); {
+	case step == 0:
+		return summary.NewMerger(ranges, in.GetSettled()), nil
+	case step < 0 || step > maxSummaryTime.Milliseconds() || len(ranges) != 1:
+		return nil, rpc.InvalidArgument("step", fmt.Sprintf("must be between 0 and %v, and requires one range", maxSummaryTime))
+	}
+
+	return summary.NewStepper(ranges[0], in.GetStep(), in.GetServices()), nil
 }
 
 func (srv *server) ReadSummaryTotals(ctx context.Context, in *evidencev1.ReadSummaryTotalsRequest) (*evidencev1.ReadSummaryTotalsResponse, error) {
