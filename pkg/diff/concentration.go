@@ -1,9 +1,11 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/bits"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/identity"
 )
@@ -12,8 +14,8 @@ func countOf(r *row) float64 { return r.Count }
 
 // concentration says that one address, version or replica has nearly all of some harm. The zero value says nothing.
 type concentration struct {
-	// sentence begins with a space.
-	sentence string
+	// sentence begins with a space, and detail is its short form.
+	sentence, detail string
 	// entity has the version or the replica. It is nil for an address whose replica is unknown.
 	entity           *identity.Entity
 	version, replica string
@@ -25,13 +27,13 @@ type concentration struct {
 // work. harmOf returns the number of harmed spans in a row of harmed, which is a subset of all.
 func (c *comparison) concentration(harmed, all []*row, harmOf func(*row) float64) concentration {
 	columns := []struct {
-		phrase, others string
-		valueOf        func(*row) string
-		locate         func(*row) concentration
+		phrase, detail, others string
+		valueOf                func(*row) string
+		locate                 func(*row) concentration
 	}{
-		{"go to", "addresses", c.addressOf, c.calledReplica},
-		{"are on version", "versions", func(r *row) string { return r.Version }, sendingVersion},
-		{"are on replica", "replicas", func(r *row) string { return r.Replica }, sendingReplica},
+		{"go to", "mostly to", "addresses", c.addressOf, c.calledReplica},
+		{"are on version", "mostly in version", "versions", func(r *row) string { return r.Version }, sendingVersion},
+		{"are on replica", "mostly on", "replicas", func(r *row) string { return r.Replica }, sendingReplica},
 	}
 
 	for _, column := range columns {
@@ -69,6 +71,11 @@ func (c *comparison) concentration(harmed, all []*row, harmOf func(*row) float64
 			found := column.locate(filter(harmed, func(r *row) bool { return column.valueOf(r) == top })[0])
 			found.isSequential = !overlapInTime(harmed, all, func(r *row) bool { return column.valueOf(r) != top })
 			found.sentence = fmt.Sprintf(" %.0f of them %s %s; other %s have %.0f of %.0f.", byValue[top], column.phrase, top, column.others, otherHarm, otherSpans)
+			found.detail = column.detail + " " + cmp.Or(found.replica, top)
+
+			if otherHarm == 0 {
+				found.detail = strings.Replace(found.detail, "mostly", "only", 1)
+			}
 
 			return found
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/summary"
 )
 
@@ -61,7 +62,7 @@ func (c *comparison) compareRate(s step, g *group, weight float64) bool {
 		return false
 	}
 
-	subject := capitalize(s.description(g.rows))
+	subject := phrase.Capitalize(s.description(g.rows))
 
 	fact := &Fact{
 		Kind: KindCount, Text: fmt.Sprintf("%s rise to %.0f.%s", subject, g.now.Count, c.formatUsual(g.before.Count)),
@@ -82,6 +83,16 @@ func (c *comparison) compareRate(s step, g *group, weight float64) bool {
 	}
 	if g.now.Count == 0 {
 		fact.Text = fmt.Sprintf("%s have stopped.%s", subject, c.formatUsual(g.before.Count))
+	}
+
+	fact.Row = spanRow(g, "", "")
+	fact.Row.plot.counted = g.rows
+	c.setCounts(&fact.Row, g.now.Count, g.before.Count)
+
+	// The remaining spans may all have one step.
+	if s.name == "" {
+		fact.Row.Detail = ""
+		fact.Row.Quote = ""
 	}
 
 	fact.Symptoms = []Symptom{symptom}
@@ -114,6 +125,14 @@ func (c *comparison) compareCallsPerRequest(calls []*row) {
 				harm: max(minListedHarm, (now-before)*served.now.Count*g.now.Mean()/harmfulSeconds), weight: 1,
 			}
 			fact.Symptoms = []Symptom{{Name: MoreCalls, Entity: e.sender, Harm: fact.harm, Strength: strengthOf(fact)}}
+			fact.Row = Row{
+				Entity: e.sender.Label, Signal: "Calls per request", Detail: step{name: op.name}.title(),
+				Before: phrase.Number(before), Now: phrase.Number(now), Tone: ToneSlow, plot: plot{counted: g.rows},
+			}
+
+			if e.callee != nil {
+				fact.Row.Signal = "Calls to " + e.callee.Label + " per request"
+			}
 
 			c.add(fact)
 		}
@@ -157,6 +176,10 @@ func (c *comparison) compareAddresses(calls []*row) {
 			Text:   fmt.Sprintf("%.0f %s go to the new address %s. Before: %s.", moved.now.Count, describe(moved.rows), address.name, strings.Join(old, ", ")),
 			Figure: Figure{Value: moved.now.Count}, weight: weightChange,
 			Symptoms: []Symptom{{Name: NewAddress, Entity: top.sender, Strength: saturate(moved.now.Count, 1)}},
+			Row: Row{
+				Entity: top.sender.Label, Signal: "Address of " + top.noun(), Before: strings.Join(old, ", "), Now: address.name,
+				Tone: ToneChange, plot: plot{counted: moved.rows},
+			},
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -62,6 +63,8 @@ type Change struct {
 	Names     []string
 	Namespace string
 	Text      string
+	// IsProblem is true for a report of a problem, which has changed nothing.
+	IsProblem bool
 }
 
 // Kind is the type of a fact. The values and their figures are documented in the protobuf enum FactKind.
@@ -94,6 +97,7 @@ type Fact struct {
 	Onset            int64
 	Figure, Baseline Figure
 	Source           Source
+	Row              Row
 	// Symptoms is empty for a fact that only repeats others, that the caller has reported, or that lost telemetry explains.
 	Symptoms []Symptom
 
@@ -138,8 +142,9 @@ type comparison struct {
 
 	// spans has the rows of the measure SelfTime, and requests the rows of the measure Duration.
 	spans, requests, stalled, unfinished, hanging, logs []*row
-	// steps groups the spans.
+	// steps and works group the spans.
 	steps groups[step]
+	works groups[work]
 	// durations groups the requests with an error by withoutMeasure.
 	durations groups[summary.Key]
 
@@ -158,6 +163,7 @@ func Compare(in *Input, table *identity.Table) ([]*Fact, error) {
 	}
 
 	c.steps = groupBy(c.spans, (*row).step)
+	c.works = groupBy(c.spans, (*row).work)
 	c.durations = groupBy(filter(c.requests, (*row).hasError), withoutMeasure)
 
 	logs := c.unusualLogs()
@@ -192,7 +198,8 @@ func AppendOtherRoutes(facts []*Fact, in Input, table *identity.Table) ([]*Fact,
 		isCovered := slices.ContainsFunc(own, func(other *Fact) bool { return other.Kind == f.Kind && slices.Equal(other.Entities, f.Entities) })
 
 		if f.Notable && !isCovered {
-			f.Text = "Outside the harmed routes: " + f.Text
+			f.Text = "Outside the affected routes: " + f.Text
+			f.Row.Detail = phrase.Join(", ", f.Row.Detail, "outside the affected routes")
 			facts = append(facts, f)
 		}
 	}

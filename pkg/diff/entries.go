@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/summary"
 )
 
@@ -37,7 +38,6 @@ func (c *comparison) compareEntries() {
 		}
 
 		failing := groupBy(failed.rows, (*row).step)
-		withErrors := &group{}
 		slow := slowdown{group: &group{}}
 
 		for s, g := range operations.all {
@@ -51,21 +51,19 @@ func (c *comparison) compareEntries() {
 				slow.harm += own.harm
 			}
 
-			if failing.get(s).now.Count > 0 {
-				withErrors.add(g.rows...)
-			} else if !isSlow && c.isSteady(g) && !hasFailingSteps[g.rows[0].operation()] {
+			if failing.get(s).now.Count == 0 && !isSlow && c.isSteady(g) && !hasFailingSteps[g.rows[0].operation()] {
 				working = append(working, g)
 			}
 		}
 
-		c.addFailedEntries(failed, withErrors)
+		c.addFailedEntries(failed, totalOf(failed.current(), operations, groupBy(all.rows, (*row).work)))
 		c.addSlowEntries(slow)
 	}
 
-	c.addUnchanged("Entry requests that still work", working, func(r *row) string { return r.sender.Label + " " + r.step().title() })
+	c.addUnchanged("Requests that still work", working, func(r *row) string { return r.sender.Label + " " + r.step().title() })
 }
 
-// addFailedEntries reports the unusual errors among all requests of their operations.
+// addFailedEntries reports the unusual errors among all requests of their operation or entity.
 func (c *comparison) addFailedEntries(failed, all *group) {
 	if failed.now.Count == 0 {
 		return
@@ -81,8 +79,12 @@ func (c *comparison) addFailedEntries(failed, all *group) {
 		Notable: c.isNotable(failed), weight: weightEntry * saturate(failed.now.Count, minNotableCount),
 		Figure: Figure{failed.now.Count, all.now.Count}, Baseline: Figure{failed.before.Count, all.before.Count},
 	}
-	fact.Text = fmt.Sprintf("%.0f of %.0f entry %s have unusual errors%s.%s",
+	fact.Text = fmt.Sprintf("%.0f of %.0f %s have unusual errors%s.%s",
 		failed.now.Count, all.now.Count, describe(failed.current()), status, c.formatBefore(fact.Baseline))
+
+	fact.Row = spanRow(failed, "", " with unusual errors")
+	fact.Row.Tone = ToneFailed
+	c.setParts(&fact.Row, failed, all)
 
 	c.add(fact)
 }
@@ -93,13 +95,14 @@ func (c *comparison) addSlowEntries(s slowdown) {
 	}
 
 	s.usual = &s.before
-	text := fmt.Sprintf("Entry %s take %s (mean of %.0f). Before: %s.",
-		describe(s.current()), formatSeconds(s.now.Mean()), s.now.Count, formatSeconds(s.before.Mean()))
+	text := fmt.Sprintf("%s take %s (mean of %.0f). Before: %s.",
+		phrase.Capitalize(describe(s.current())), phrase.Seconds(s.now.Mean()), s.now.Count, phrase.Seconds(s.before.Mean()))
 
 	c.add(&Fact{
 		Kind: KindEntry, Text: text, Entities: s.rows[0].entities(), Source: s.source(),
 		Notable: s.isNotable(), weight: weightEntry * saturate(s.harm, minNotableCount),
 		Figure: Figure{Total: s.now.Count}, Baseline: Figure{Total: s.before.Count},
+		Row: spanRow(s.group, "mean time of ", "").withTimes(s.group),
 	})
 }
 
@@ -179,5 +182,7 @@ func (c *comparison) addUnchanged(heading string, working []*group, nameOf func(
 	}
 
 	fact.Text = heading + ": " + strings.Join(names, ", ") + "."
+	fact.Row = Row{Signal: heading, Detail: strings.Join(names, ", ")}
+
 	c.add(fact)
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -225,6 +226,7 @@ func (c *comparison) compareFailures(logs []*finding) {
 			fact.Text += fmt.Sprintf(" In the same traces, %s reports %s.", w.rows[0].sender.Label, quote(text))
 			fact.quote += " " + text
 			fact.Symptoms[0].Related = text
+			fact.Row.setMessage(text)
 		}
 
 		fact.Entities = c.withMentions(fact.Entities, f.rows[0].sender, fact.quote)
@@ -284,11 +286,12 @@ func mostSpecific(f *finding, witnesses []*finding) (best *finding) {
 func (c *comparison) failureFact(f *finding) *Fact {
 	top := f.largest()
 	spans := c.spansOf(f.rows)
+	all := totalOf(f.current(), c.steps, c.works)
 
 	fact := &Fact{
 		Kind: KindFailure, Entities: top.entities(), Onset: f.onset(), Source: f.source(),
 		quote: f.text, status: top.Status, examples: f.examples,
-		Figure: Figure{f.now.Count, spans.now.Count}, Baseline: Figure{f.before.Count, spans.before.Count},
+		Figure: Figure{f.now.Count, all.now.Count}, Baseline: Figure{f.before.Count, all.before.Count},
 		harm: f.now.Count - ratio(f.before.Count, spans.before.Count)*spans.now.Count, weight: 1,
 	}
 	fact.Notable = c.isNotable(f.group)
@@ -301,12 +304,12 @@ func (c *comparison) failureFact(f *finding) *Fact {
 		fact.harm /= 2
 	}
 
-	fact.Text = fmt.Sprintf("%.0f of %.0f %s %s", f.now.Count, spans.now.Count, describe(f.current()), verbOf(top.Outcome))
+	fact.Text = fmt.Sprintf("%.0f of %.0f %s %s", f.now.Count, all.now.Count, describe(f.current()), verbOf(top.Outcome))
 	if top.Status != "" {
 		fact.Text += " with status " + top.Status
 	}
 	if seconds := c.durationOf(f); seconds > 0 {
-		fact.Text += " after " + formatSeconds(seconds)
+		fact.Text += " after " + phrase.Seconds(seconds)
 	}
 	if f.text != "" {
 		fact.Text += f.quotation()
@@ -314,6 +317,7 @@ func (c *comparison) failureFact(f *finding) *Fact {
 
 	concentration := c.concentration(f.current(), spans.current(), countOf)
 	fact.Text += "." + c.formatBefore(fact.Baseline) + concentration.sentence
+	fact.Row = c.failureRow(f, all, concentration)
 
 	symptom := failureSymptom(top, f.now.Mean())
 	symptom.Harm = fact.harm

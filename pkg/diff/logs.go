@@ -3,10 +3,17 @@ package diff
 import (
 	"fmt"
 	"math"
+	"regexp"
 
+	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
 )
+
+// exportFailure matches the messages of the OpenTelemetry SDKs about telemetry that they could not send.
+var exportFailure = regexp.MustCompile(`(?i)failed to (export|upload) (span|trace|log|metric)|while exporting (span|log|metric)|` +
+	`\b(traces|metrics|logs) export: |OTLPExporterError|encountered while exporting`)
 
 // logSource holds what the records of one fact have in common.
 type logSource struct {
@@ -89,7 +96,7 @@ func (c *comparison) reportLogs(found []*finding) {
 			Kind: KindLog, Entities: c.withMentions([]*identity.Entity{source.sender}, source.sender, f.text),
 			Onset: f.onset(), Source: f.source(), Figure: Figure{Value: f.now.Count}, Baseline: Figure{Value: f.before.Count},
 			Notable: !source.isRoutine() && c.isNotable(f.group), weight: weightErrorLog,
-			quote: f.text, status: source.status, examples: f.examples,
+			quote: f.text, status: source.status, examples: f.examples, Row: c.logRow(f),
 		}
 		fact.Source.Template = fact.Source.SpanName
 		fact.Source.SpanName = ""
@@ -111,6 +118,13 @@ func (c *comparison) reportLogs(found []*finding) {
 			fact.weight *= factorOtherRoute
 		}
 
+		// An SDK that cannot reach its backend says nothing about the application.
+		if exportFailure.MatchString(f.text) {
+			fact.Notable = false
+			fact.weight *= factorOtherRoute
+			fact.Row.Tone = ToneNeutral
+		}
+
 		// An access log only repeats the responses of its sender.
 		if source.outcome != summary.OK {
 			fact.Symptoms = []Symptom{{
@@ -121,6 +135,46 @@ func (c *comparison) reportLogs(found []*finding) {
 
 		c.add(fact)
 	}
+}
+
+func (c *comparison) logRow(f *finding) Row {
+	source := f.rows[0].logSource()
+
+	r := Row{
+		Entity: replicaName(source.sender, onlyReplica(f.group)), Signal: phrase.Capitalize(source.noun()) + " logs",
+		Tone: ToneFailed, plot: plot{counted: f.rows},
+	}
+	r.setMessage(f.text)
+	c.setCounts(&r, f.now.Count, f.before.Count)
+
+	switch {
+	case c.marksStart(f.group):
+		r.Signal = "New log line"
+		r.Tone = ToneChange
+	case source.outcome == summary.OK:
+		r.Signal = "Log lines"
+		r.Tone = ToneNeutral
+	}
+
+	return r
+}
+
+// marksStart reports whether a new message occurs at the start of the period, and then ends. A routine message may return
+// once, as when a setting is changed and restored.
+func (c *comparison) marksStart(records *group) bool {
+	const maxSlots = 2
+
+	early := c.Period.Start + SignLookback.Milliseconds() + eventtime.Step.Milliseconds()
+	hasEnded := records.now.Last <= min(early, c.Period.End-SignLookback.Milliseconds())
+
+	switch {
+	case !c.hasBaseline(), records.before.Count > 0, records.now.First > early, records.now.ActiveSlots() > maxSlots:
+		return false
+	case records.rows[0].logSource().isRoutine():
+		return true
+	}
+
+	return hasEnded
 }
 
 func (s logSource) noun() string {
@@ -136,12 +190,7 @@ func (s logSource) noun() string {
 
 // replicaOf returns the sender of g, with its replica if only one of several has rows in the period.
 func replicaOf(g *group) string {
-	replicas := groupBy(g.current(), func(r *row) string { return r.Replica }).keys
-	if len(replicas) != 1 {
-		return g.rows[0].sender.Label
-	}
-
-	return replicaLabel(g.rows[0].sender, replicas[0])
+	return replicaLabel(g.rows[0].sender, onlyReplica(g))
 }
 
 func replicaLabel(e *identity.Entity, replica string) string {

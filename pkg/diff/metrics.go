@@ -144,7 +144,9 @@ func (c *comparison) compareStartTime(m *Metric, e *identity.Entity) {
 
 	for i := 1; i < len(m.Times); i++ {
 		if c.Period.Contains(m.Times[i]) && m.Values[i] > m.Values[i-1]+tolerance {
-			c.addEvent(&activity{entity: e, service: m.Service}, KindReplica, m.Times[i], weightRestart, replicaLabel(e, m.Replica)+" reports a restart")
+			restart := eventRow(replicaName(e, m.Replica), "Restart", m.Times[i])
+			c.addEvent(&activity{entity: e, service: m.Service}, KindReplica, restart, weightRestart, replicaLabel(e, m.Replica)+" reports a restart")
+
 			return
 		}
 	}
@@ -175,7 +177,7 @@ func metricFact(e *identity.Entity, shifts []shift) *Fact {
 	return &Fact{
 		Kind: KindMetric, Text: "Metrics of " + e.Label + ": " + strings.Join(parts, "; ") + ".", Notable: top.isNotable,
 		Entities: []*identity.Entity{e}, Onset: top.onset, Source: Source{Service: top.Service, Metric: top.Name},
-		Figure: Figure{Value: top.level}, Baseline: Figure{Value: top.usual}, weight: top.weight, Symptoms: symptoms,
+		Figure: Figure{Value: top.level}, Baseline: Figure{Value: top.usual}, weight: top.weight, Symptoms: symptoms, Row: top.row(e),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/identity"
@@ -97,12 +98,14 @@ func (c *comparison) compareReplicas() {
 	}
 }
 
-func (c *comparison) addEvent(a *activity, kind Kind, window int64, weight float64, text string) {
+// addEvent adds the fact of a result of eventRow, whose time is the end of a window.
+func (c *comparison) addEvent(a *activity, kind Kind, event Row, weight float64, text string) {
+	window := event.plot.events[0]
 	onset := window - eventtime.Step.Milliseconds()
 
 	fact := &Fact{
 		Kind: kind, Text: text + ", " + c.when(onset) + ".", Notable: c.Period.Contains(window), Onset: onset,
-		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, weight: weight * c.recency(onset),
+		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, weight: weight * c.recency(onset), Row: event,
 	}
 	if kind == KindReplica {
 		fact.Symptoms = []Symptom{{Name: Restart, Entity: a.entity, Strength: c.recency(onset)}}
@@ -137,7 +140,12 @@ func (c *comparison) compareVersions(a *activity) (isDeployed bool) {
 
 		if seen.Start > since && seen.End > c.Period.Start && len(earlier) > 0 {
 			text := fmt.Sprintf("%s changes from version %s to %s", a.entity.Label, strings.Join(earlier, " and "), version)
-			c.addEvent(a, KindChange, seen.Start, weightChange, text)
+
+			deploy := eventRow(a.entity.Label, "Version", seen.Start)
+			deploy.Before = strings.Join(earlier, ", ")
+			deploy.Now = version
+
+			c.addEvent(a, KindChange, deploy, weightChange, text)
 
 			isDeployed = isDeployed || seen.Start > c.Period.Start-restartLookback.Milliseconds()
 		}
@@ -184,11 +192,14 @@ func (c *comparison) compareProcesses(a *activity, name string) {
 	}
 
 	text := replicaLabel(a.entity, name) + " has a new process"
+	event := eventRow(replicaName(a.entity, name), "New process", slices.Min(started))
+
 	if a.replicas[name].lifetime.Start > since {
 		text = a.entity.Label + " has the new replica " + name
+		event.Signal = "New replica"
 	}
 
-	c.addEvent(a, KindReplica, slices.Min(started), weightRestart, text)
+	c.addEvent(a, KindReplica, event, weightRestart, text)
 }
 
 // compareSilence reports a replica whose spans or metrics pause for much longer than in the baseline.
@@ -264,6 +275,11 @@ func pauseFact(a *activity, name string, pauses []pause) *Fact {
 		Kind: KindReplica, Text: fmt.Sprintf("%s sends no %s.", replicaLabel(a.entity, name), strings.Join(phrases, " and no ")),
 		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, Onset: last.Start,
 		Figure: Figure{Value: last.Duration().Seconds()}, Baseline: Figure{Value: float64(last.usualMillis) / 1000},
+		Row: Row{
+			Entity: replicaName(a.entity, name), Signal: "Longest time without " + nouns[last.signal], Tone: ToneFailed,
+			Before: phrase.Seconds(float64(last.usualMillis) / 1000), Now: phrase.Seconds(last.Duration().Seconds()),
+			plot: plot{events: a.replicas[name].windows[last.signal]},
+		},
 	}
 }
 
@@ -346,9 +362,23 @@ func (c *comparison) reportChanges() {
 			c.add(&Fact{
 				Kind: KindChange, Text: fmt.Sprintf("%s (%s).", strings.TrimSuffix(summary.Shorten(change.Text, maxQuoteBytes), "."), c.when(change.Time)),
 				Notable: c.Period.Contains(change.Time), Entities: entities, Onset: change.Time, weight: weightChange * c.recency(change.Time),
+				Row: changeRow(change, entities),
 			})
 		}
 	}
+}
+
+func changeRow(change Change, entities []*identity.Entity) Row {
+	r := eventRow("", phrase.Cut(strings.TrimSuffix(change.Text, "."), maxQuoteBytes), change.Time)
+
+	if len(entities) > 0 {
+		r.Entity = entities[0].Label
+	}
+	if change.IsProblem {
+		r.Tone = ToneFailed
+	}
+
+	return r
 }
 
 func (c *comparison) entitiesOf(change Change) (found []*identity.Entity) {

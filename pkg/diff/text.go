@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/summary"
@@ -20,12 +21,8 @@ const (
 	maxNameBytes  = 110
 )
 
-var (
-	// namedGroup matches a parameter of a route that is a regular expression.
-	namedGroup = regexp.MustCompile(`\(\?P<(\w+)>[^()]*\)`)
-	// spacedParameter matches a parameter in the style of printf, into which normalization has put spaces.
-	spacedParameter = regexp.MustCompile(`% (\(\w+\) )?s\b`)
-)
+// spacedParameter matches a parameter in the style of printf, into which normalization has put spaces.
+var spacedParameter = regexp.MustCompile(`% (\(\w+\) )?s\b`)
 
 func (s step) isStatement() bool {
 	return s.detail != "" && s.detail[0] != '/' && s.detail != summary.Overflow
@@ -42,7 +39,7 @@ func (s step) title() string {
 		return statement
 	}
 
-	name := namedGroup.ReplaceAllString(s.name, "{$1}")
+	name := phrase.Route(s.name)
 	if s.detail != "" && strings.HasSuffix(name, "*") {
 		name, _, _ = strings.Cut(name, "/")
 	}
@@ -50,9 +47,28 @@ func (s step) title() string {
 	return summary.Shorten(name+" "+s.detail, maxNameBytes)
 }
 
+// noun returns the plural noun for the spans of s.
+func (s step) noun(isBackground bool) string {
+	switch {
+	case s.role == summary.Request && s.callee == nil && isBackground:
+		return "jobs"
+	case s.role == summary.Request:
+		return "requests"
+	case s.role == summary.Connect:
+		return "connections"
+	case s.role == summary.Send, s.callee != nil && s.callee.Kind == entity.Queue:
+		return "messages"
+	case s.role == summary.Call, s.callee != nil:
+		return "calls"
+	}
+
+	return "internal spans"
+}
+
 // subject returns a plural noun phrase for some rows of s, such as "calls from cart to redis@cache".
 func (s step) subject(rows []*row) string {
 	hasCaller := slices.ContainsFunc(rows, func(r *row) bool { return r.Flags&summary.Background == 0 })
+	noun := s.noun(!hasCaller)
 
 	target := ""
 	if s.callee != nil {
@@ -62,19 +78,15 @@ func (s step) subject(rows []*row) string {
 	switch {
 	case s.role == summary.Request && s.callee != nil:
 		return "requests through " + s.sender.Label + target
-	case s.role == summary.Request && !hasCaller:
-		return "jobs of " + s.sender.Label
-	case s.role == summary.Request:
+	case s.role == summary.Request && hasCaller:
 		return "requests to " + s.sender.Label
+	case s.role == summary.Request, s.role == summary.Internal && s.callee == nil:
+		return noun + " of " + s.sender.Label
 	case s.role == summary.Connect:
 		return "connection waits from " + s.sender.Label + target
-	case s.role == summary.Send, s.callee != nil && s.callee.Kind == entity.Queue:
-		return "messages from " + s.sender.Label + target
-	case s.role == summary.Call, s.callee != nil:
-		return "calls from " + s.sender.Label + target
 	}
 
-	return "internal spans of " + s.sender.Label
+	return noun + " from " + s.sender.Label + target
 }
 
 // description returns the subject with the title.
@@ -112,22 +124,6 @@ func plural(n float64, noun string) string {
 	}
 
 	return fmt.Sprintf("%.0f %ss", n, noun)
-}
-
-// capitalize is for our own words, which are in ASCII.
-func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
-
-func formatSeconds(s float64) string {
-	switch {
-	case s < 0.00995:
-		return fmt.Sprintf("%.1f ms", s*1000)
-	case s < 0.9995:
-		return fmt.Sprintf("%.0f ms", s*1000)
-	case s < 9.95:
-		return fmt.Sprintf("%.1f s", s)
-	}
-
-	return fmt.Sprintf("%.0f s", s)
 }
 
 func formatNumber(f float64) string {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/summary"
 )
@@ -158,7 +159,7 @@ func formatControl(all *group, slowdowns []slowdown) string {
 		return ""
 	}
 
-	return fmt.Sprintf(" %.0f other calls take %s (before: %s).", others.now.Count, formatSeconds(others.now.Mean()), formatSeconds(others.before.Mean()))
+	return fmt.Sprintf(" %.0f other calls take %s (before: %s).", others.now.Count, phrase.Seconds(others.now.Mean()), phrase.Seconds(others.before.Mean()))
 }
 
 func (c *comparison) timeFact(s slowdown, subject string) *Fact {
@@ -167,25 +168,29 @@ func (c *comparison) timeFact(s slowdown, subject string) *Fact {
 
 	var part string
 
+	measure := "mean time of "
+
 	switch {
 	case top.Callee.Service != "" && top.Role != summary.Send:
 		part = " outside the spans of " + top.callee.Label
+		measure = "network and queue time of "
 	case top.callee != nil && top.callee.IsTraced && top.Role == summary.Call:
 		part = " without a span of " + top.callee.Label
 	case top.Role == summary.Request, top.Role == summary.Internal:
 		part = " outside their child spans"
+		measure = "self time of "
 	}
 
-	text := fmt.Sprintf("%s take %s%s (mean of %.0f).", capitalize(subject), formatSeconds(s.now.Mean()), part, s.now.Count)
+	text := fmt.Sprintf("%s take %s%s (mean of %.0f).", phrase.Capitalize(subject), phrase.Seconds(s.now.Mean()), part, s.now.Count)
 	if s.before.Count > 0 {
-		text += " Before: " + formatSeconds(s.before.Mean()) + "."
+		text += " Before: " + phrase.Seconds(s.before.Mean()) + "."
 	} else {
 		text += c.formatBefore(Figure{})
 	}
 
 	// A mean hides that a few spans are far slower.
 	if slow := countAbove(&s.now, s.limit); slow >= 2 && 4*slow < s.now.Count {
-		text += fmt.Sprintf(" The slowest %.0f take about %s.", slow, formatSeconds(s.now.Quantile(1-slow/s.now.Count/2)))
+		text += fmt.Sprintf(" The slowest %.0f take about %s.", slow, phrase.Seconds(s.now.Quantile(1-slow/s.now.Count/2)))
 	}
 
 	concentration := c.concentration(s.current(), c.spansOf(s.rows).current(), slowCount)
@@ -195,6 +200,9 @@ func (c *comparison) timeFact(s slowdown, subject string) *Fact {
 		Notable: s.isNotable(), Entities: top.entities(), Onset: s.onset(), Source: s.source(),
 		Figure: Figure{s.now.Mean(), s.now.Count}, Baseline: Figure{s.before.Mean(), s.before.Count}, harm: s.harm, weight: 1,
 	}
+
+	fact.Row = spanRow(s.group, measure, "").withTimes(s.group)
+	fact.Row.Detail = phrase.Join(", ", fact.Row.Detail, concentration.detail)
 
 	symptom := timeSymptom(top)
 	symptom.Harm = s.harm

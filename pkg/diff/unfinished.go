@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/summary"
 )
@@ -21,9 +22,9 @@ func (c *comparison) compareStalls() {
 		}
 
 		text := fmt.Sprintf("%s stall in the period, and take %s in the end (mean of %.0f).",
-			capitalize(describe(g.current())), formatSeconds(g.now.Mean()), g.now.Count)
+			phrase.Capitalize(describe(g.current())), phrase.Seconds(g.now.Mean()), g.now.Count)
 		if spans.before.Count > 0 {
-			text += " Before: " + formatSeconds(spans.before.Mean()) + "."
+			text += " Before: " + phrase.Seconds(spans.before.Mean()) + "."
 		}
 
 		concentration := c.concentration(g.current(), append(g.current(), spans.current()...), countOf)
@@ -33,8 +34,14 @@ func (c *comparison) compareStalls() {
 		symptom.Strength = saturate(g.now.Count, 1)
 		symptom.locate(g.current(), Step{Calls: g.now.Count, Harmed: g.now.Count, Seconds: g.now.Mean(), UsualSeconds: spans.before.Mean()}, concentration)
 
+		stalled := spanRow(g, "stalled ", "")
+		stalled.Detail = phrase.Join(", ", stalled.Detail, "for "+phrase.Seconds(g.now.Mean()), concentration.detail)
+		stalled.Tone = ToneSlow
+		stalled.plot.counted = g.rows
+		c.setCounts(&stalled, g.now.Count, g.before.Count)
+
 		c.add(&Fact{
-			Kind: KindUnfinished, Text: text + concentration.sentence, Symptoms: []Symptom{symptom},
+			Kind: KindUnfinished, Text: text + concentration.sentence, Symptoms: []Symptom{symptom}, Row: stalled,
 			Notable: c.hasBaseline(), Entities: g.rows[0].entities(), Onset: g.onset() - summary.StallTime.Milliseconds(), Source: g.source(),
 			Figure: Figure{Value: g.now.Count}, Baseline: Figure{Value: g.before.Count}, harm: g.now.Count, weight: 1,
 		})
@@ -83,8 +90,11 @@ func (c *comparison) reportUnfinished(g *group, open, before float64) bool {
 		entities = append(entities, last.callee)
 	}
 
+	unfinished := Row{Entity: replicaName(last.sender, onlyReplica(g)), Signal: "Unfinished requests", Tone: ToneSlow, plot: plot{counted: g.rows}}
+	c.setCounts(&unfinished, open, before)
+
 	c.add(&Fact{
-		Kind: KindUnfinished, Text: text, Notable: open >= minNotableCount, Entities: entities, Onset: g.onset(), Source: stopped.source(),
+		Kind: KindUnfinished, Text: text, Row: unfinished, Notable: open >= minNotableCount, Entities: entities, Onset: g.onset(), Source: stopped.source(),
 		Symptoms: []Symptom{{Name: Unfinished, Entity: last.sender, Harm: open, Strength: saturate(open, 1)}},
 		Figure:   Figure{Value: open}, Baseline: Figure{Value: before}, harm: open, weight: 1,
 	})
@@ -119,6 +129,9 @@ func (c *comparison) compareMessages() {
 		}
 		fact.Text = fmt.Sprintf("%.0f of %.0f %s are not handled by %s within %v.%s",
 			waiting.now.Count, all.now.Count, s.description(all.rows), consumer.Label, summary.StallTime, c.formatBefore(fact.Baseline))
+
+		fact.Row = Row{Entity: consumer.Label, Signal: "Waiting messages from " + s.sender.Label, Detail: s.title(), Tone: ToneSlow}
+		c.setParts(&fact.Row, waiting, all)
 
 		c.add(fact)
 	}

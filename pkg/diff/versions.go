@@ -151,27 +151,30 @@ func (c *comparison) reportMeasuredReplicas(key requestMetric, rises map[string]
 	versions = slices.DeleteFunc(slices.Compact(versions), func(version string) bool { return version == "" })
 
 	s := Symptom{Name: string(key.class), Entity: key.entity, Strength: 1}
-	text := fmt.Sprintf("%s of %s has risen", key.name, key.entity.Label)
+
+	var place string
 
 	switch {
 	case len(healthyVersions) > 0 && len(versions) == 1 && !slices.Contains(healthyVersions, versions[0]):
 		s.Confined = key.entity
 		s.Version = versions[0]
-		text += " only in version " + s.Version + "."
+		place = " only in version " + s.Version + "."
 	case len(healthyVersions) > 0 && len(harmed) == 1:
 		s.Confined = key.entity
 		s.Replica = harmed[0]
-		text += " only in replica " + s.Replica + "."
+		place = " only in replica " + s.Replica + "."
 	case len(versions) > 1:
 		s.Versions = versions
-		text += " in the versions " + strings.Join(versions, " and ") + "."
+		place = " in the versions " + strings.Join(versions, " and ") + "."
 	default:
 		return
 	}
 
 	c.add(&Fact{
-		Kind: KindReplica, Text: "The metric " + text, Entities: []*identity.Entity{key.entity}, Symptoms: []Symptom{s},
+		Kind: KindReplica, Text: fmt.Sprintf("The metric %s of %s has risen%s", key.name, key.entity.Label, place),
+		Entities: []*identity.Entity{key.entity}, Symptoms: []Symptom{s},
 		Source: Source{Service: key.entity.ID(), Metric: key.name}, weight: weightMetric,
+		Row: Row{Entity: key.entity.Label, Signal: "Metric", Detail: "has risen" + strings.TrimSuffix(place, "."), Quote: key.name},
 	})
 }
 

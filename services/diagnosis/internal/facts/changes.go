@@ -73,14 +73,14 @@ func kubernetesChanges(in *evidencev1.ListKubernetesEventsResponse) (all []diff.
 	for _, report := range in.GetProblems() {
 		if p, err := kube.ParseProblem(report.GetData()); err == nil && !p.Resolved {
 			text := fmt.Sprintf("Kubernetes has a problem with %s: %s", p.Object, p.Message)
-			all = append(all, diff.Change{Time: p.Time.UnixMilli(), Names: namesOf(p.Targets), Namespace: p.Object.Namespace, Text: text})
+			all = append(all, diff.Change{Time: p.Time.UnixMilli(), Names: namesOf(p.Targets), Namespace: p.Object.Namespace, Text: text, IsProblem: true})
 		}
 	}
 
 	for _, e := range in.GetEvents() {
 		if e.GetWarning() {
 			all = append(all, diff.Change{
-				Time: e.GetTime(), Names: []string{e.GetName(), entity.WorkloadName(e.GetName())}, Namespace: e.GetNamespace(),
+				Time: e.GetTime(), Names: []string{e.GetName(), entity.WorkloadName(e.GetName())}, Namespace: e.GetNamespace(), IsProblem: true,
 				Text: fmt.Sprintf("Kubernetes reports %s for %s %s: %s", e.GetReason(), e.GetKind(), e.GetName(), e.GetMessage()),
 			})
 		}

@@ -8,10 +8,12 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/summary"
+	"github.com/triflow/triflow/pkg/trace/statement"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -21,10 +23,11 @@ const (
 	maxRelations = 20
 )
 
-func (in *reading) toProto(facts []*diff.Fact, limit int) *diagnosisv1.Difference {
+func (in *reading) toProto(facts []*diff.Fact, chart *diff.Chart) *diagnosisv1.Difference {
 	out := &diagnosisv1.Difference{
-		Period: periodToProto(in.Period), Summary: in.summarize(facts), OmittedFacts: int32(max(0, len(facts)-limit)), Warnings: in.warnings,
+		Period: periodToProto(in.Period), Summary: in.summarize(facts), OmittedFacts: int32(len(facts) - len(chart.Facts)), Warnings: in.warnings,
 		Services: in.Scope.Services, Routes: in.Scope.Routes, Environment: in.Scope.Environment,
+		Axis: &diagnosisv1.Axis{StartTime: timestamp(chart.Start), StepSeconds: int32(chart.Step.Seconds()), Steps: int32(chart.Steps())},
 	}
 	if in.endsEarly {
 		out.Summary = "There is no telemetry after " + formatTime(in.Period.End) + ". Until then: " + out.GetSummary()
@@ -34,27 +37,31 @@ func (in *reading) toProto(facts []*diff.Fact, limit int) *diagnosisv1.Differenc
 		out.Baseline = append(out.Baseline, periodToProto(r))
 	}
 
-	listed := facts[:min(len(facts), limit)]
-	for _, f := range listed {
+	var named []*identity.Entity
+
+	for _, f := range chart.Facts {
 		out.Facts = append(out.Facts, factToProto(f))
+		named = append(named, f.Entities...)
 	}
 
-	for _, e := range entitiesOf(listed) {
+	for _, f := range chart.Flows {
+		out.Flows = append(out.Flows, flowToProto(f))
+		named = append(named, f.Entity)
+	}
+
+	for _, e := range withDependencies(named) {
 		out.Entities = append(out.Entities, entityToProto(e))
 	}
 
 	return out
 }
 
-// entitiesOf returns the entities of Difference.entities.
-func entitiesOf(facts []*diff.Fact) (distinct []*identity.Entity) {
-	var named, used []*identity.Entity
+// withDependencies returns the entities of Difference.entities.
+func withDependencies(named []*identity.Entity) (distinct []*identity.Entity) {
+	var used []*identity.Entity
 
-	for _, f := range facts {
-		for _, e := range f.Entities {
-			named = append(named, e)
-			used = append(used, slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare)...)
-		}
+	for _, e := range named {
+		used = append(used, slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare)...)
 	}
 
 	for _, e := range slices.Concat(named, used) {
@@ -72,7 +79,7 @@ func entityToProto(e *identity.Entity) *diagnosisv1.ComparedEntity {
 		aliases = slices.Insert(aliases, 0, e.PeerID)
 	}
 
-	out := &diagnosisv1.ComparedEntity{Id: e.ID(), Name: e.Label, Aliases: aliases[:min(len(aliases), maxRelations)]}
+	out := &diagnosisv1.ComparedEntity{Id: e.ID(), Name: e.Label, Kind: e.Kind, Aliases: aliases[:min(len(aliases), maxRelations)]}
 
 	for _, used := range slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare) {
 		if len(out.GetDependencies()) < maxRelations {
@@ -108,7 +115,7 @@ func (in *reading) summarize(facts []*diff.Fact) string {
 
 func factToProto(f *diff.Fact) *diagnosisv1.Fact {
 	out := &diagnosisv1.Fact{
-		Kind: diagnosisv1.FactKind(f.Kind), Text: redact.Telemetry(f.Text), Notable: f.Notable,
+		Kind: diagnosisv1.FactKind(f.Kind), Text: redact.Telemetry(f.Text), Notable: f.Notable, Row: rowToProto(f.Row),
 		Figure:         &diagnosisv1.Figure{Value: f.Figure.Value, Total: f.Figure.Total},
 		BaselineFigure: &diagnosisv1.Figure{Value: f.Baseline.Value, Total: f.Baseline.Total},
 		Source: &diagnosisv1.FactSource{
@@ -132,6 +139,40 @@ func factToProto(f *diff.Fact) *diagnosisv1.Fact {
 	}
 
 	return out
+}
+
+func rowToProto(r diff.Row) *diagnosisv1.FactRow {
+	out := &diagnosisv1.FactRow{
+		Entity: r.Entity, Signal: redact.Telemetry(r.Signal), Detail: redact.Telemetry(r.Detail), Quote: redact.Telemetry(r.Quote),
+		Before: redact.Telemetry(r.Before), Now: redact.Telemetry(r.Now), Tone: diagnosisv1.Tone(r.Tone),
+	}
+
+	// Credentials are recognized by their context, so a message is masked before it is cut.
+	if r.IsMessage {
+		out.Quote = phrase.Innermost(statement.MaskIn(out.GetQuote()))
+	}
+	if s := r.Series; s != nil {
+		out.Series = &diagnosisv1.Sparkline{Values: s.Values, Totals: s.Totals, Level: s.IsLevel}
+	}
+
+	return out
+}
+
+func flowToProto(f *diff.Flow) *diagnosisv1.Flow {
+	out := &diagnosisv1.Flow{
+		EntityId: f.Entity.ID(), Route: redact.Telemetry(f.Route), Noun: f.Noun, Statuses: f.Statuses, Steady: f.IsSteady,
+		Counts: countsToProto(f.Now), BaselineCounts: countsToProto(f.Before),
+		Totals: f.Totals, Slow: f.Slow, Failed: f.Failed, MeanSeconds: f.MeanSeconds,
+	}
+	if f.Caller != nil {
+		out.CallerId = f.Caller.ID()
+	}
+
+	return out
+}
+
+func countsToProto(c diff.FlowCounts) *diagnosisv1.FlowCounts {
+	return &diagnosisv1.FlowCounts{Total: c.Total, Failed: c.Failed, Slow: c.Slow, MeanSeconds: c.MeanSeconds}
 }
 
 func periodToProto(r summary.Range) *diagnosisv1.Period {

@@ -82,6 +82,8 @@ type Request struct {
 	Remember bool
 
 	mayWiden bool
+	// isIncident extends the period to the first sign of its fault, and adds the flows of its services.
+	isIncident bool
 	// isForRanking omits the metrics that a ranking gives almost no weight.
 	isForRanking bool
 	// until, if set, hides the later telemetry from a replay.
@@ -104,8 +106,11 @@ type reading struct {
 	*Deps
 	diff.Input
 	tenant string
-	// isForRanking is as in Request.
-	isForRanking bool
+	// These fields are as in Request.
+	isForRanking, isIncident bool
+	until                    time.Time
+	// first is the time of the first telemetry.
+	first int64
 	// endsEarly is true if the telemetry ends well before the requested period does.
 	endsEarly bool
 	// counted has the times with spans or logs, in any order.
@@ -148,10 +153,22 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 	}
 
 	if req.mayWiden && len(in.Scope.Routes) > 0 {
-		facts, err = diff.AppendOtherRoutes(facts, in.Input, table)
+		if facts, err = diff.AppendOtherRoutes(facts, in.Input, table); err != nil {
+			return nil, err
+		}
 	}
 
-	return in.toProto(facts, cmp.Or(req.Limit, DefaultLimit)), err
+	chart := &diff.Chart{Axis: diff.NewAxis(in.Period, in.first), Facts: facts[:min(len(facts), cmp.Or(req.Limit, DefaultLimit))]}
+
+	if req.isIncident {
+		if chart.Flows, err = diff.Flows(&in.Input, table); err != nil {
+			return nil, err
+		}
+	}
+
+	in.warnOf("Series", in.draw(ctx, chart))
+
+	return in.toProto(facts, chart), nil
 }
 
 // compare returns all facts of a request, and the table of their entities.
@@ -166,6 +183,8 @@ func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *ide
 
 	in.Scope = req.Scope
 	in.isForRanking = req.isForRanking
+	in.isIncident = req.isIncident
+	in.until = req.until
 
 	if err := in.chooseBaseline(ctx, stored); err != nil {
 		return nil, nil, err
@@ -177,13 +196,15 @@ func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *ide
 		return nil, nil, err
 	}
 
-	if !req.until.IsZero() {
-		in.Rows = slices.DeleteFunc(in.Rows, func(r *summary.Row) bool { return endsAfter(r, req.until) })
-	}
-
 	table, err := in.identify()
 	if err != nil {
 		return nil, nil, err
+	}
+
+	if req.isIncident {
+		if table, err = in.extendToFirstSign(ctx, table); err != nil {
+			return nil, nil, err
+		}
 	}
 	if req.Remember {
 		in.warnOf("Stored identities", in.remember(table.Learned))
@@ -204,6 +225,17 @@ func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *ide
 	return facts, table, err
 }
 
+// readPeriod sets the rows of the period.
+func (in *reading) readPeriod(ctx context.Context) (err error) {
+	in.Rows, err = in.readRows(ctx, summary.Ranges{in.Period})
+
+	if !in.until.IsZero() {
+		in.Rows = slices.DeleteFunc(in.Rows, func(r *summary.Row) bool { return endsAfter(r, in.until) })
+	}
+
+	return err
+}
+
 // endsAfter reports whether a row counts stalled spans that were still open at some time, and so had not been sent.
 func endsAfter(r *summary.Row, t time.Time) bool {
 	rest := time.Duration(r.Mean()*float64(time.Second)) - summary.StallTime
@@ -218,10 +250,7 @@ func (in *reading) readSignals(ctx context.Context) error {
 		in.BaselineRows, err = in.readRows(ctx, in.Baseline)
 		return err
 	})
-	reads.Go(func() (err error) {
-		in.Rows, err = in.readRows(ctx, summary.Ranges{in.Period})
-		return err
-	})
+	reads.Go(func() error { return in.readPeriod(ctx) })
 
 	in.warnOf("Metrics", in.readMetrics(ctx))
 	in.warnOf("Changes", in.readChanges(ctx))
@@ -263,6 +292,7 @@ func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 		return rpc.InvalidArgument("start_time", fmt.Sprintf("must be at most %.0f hours before end_time, got %v", MaxPeriod.Hours(), length.Round(time.Second)))
 	}
 
+	in.first = all.Start
 	in.Period = align(summary.Range{Start: max(start.UnixMilli(), all.Start), End: min(end.UnixMilli(), all.End)})
 	in.Settled = all.End - settleTime.Milliseconds()
 

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/diff"
+	"github.com/triflow/triflow/pkg/identity"
+	"github.com/triflow/triflow/pkg/summary"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -16,7 +18,7 @@ import (
 const (
 	// The facts of an incident cover between minIncidentPeriod and maxIncidentPeriod from its start.
 	minIncidentPeriod = 30 * time.Second
-	maxIncidentPeriod = 5 * time.Minute
+	maxIncidentPeriod = 30 * time.Minute
 	// refreshGrowth is the factor by which that period must grow or shrink before the facts are counted again.
 	refreshGrowth = 1.5
 )
@@ -37,16 +39,18 @@ func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Inci
 	}
 
 	length := min(max(last.Sub(start), minIncidentPeriod), maxIncidentPeriod)
-	growth := length.Seconds() / oldEnd.Sub(oldStart).Seconds()
+	growth := length.Seconds() / oldEnd.Sub(start).Seconds()
 	hasJustEnded := stored.GetEndTime() == nil && next.GetEndTime() != nil
 
 	isCurrent := start.Sub(oldStart).Abs() <= incidentMargin && growth < refreshGrowth && growth > 1/refreshGrowth
-	if isCurrent && !hasJustEnded {
+	isComplete := !oldEnd.Before(start.Add(min(last.Sub(start), length)))
+
+	if isCurrent && (!hasJustEnded || isComplete && growth >= 1) {
 		return old
 	}
 
 	found := r.Nearest(ctx, Request{
-		Start: start, End: start.Add(length), Remember: true, until: until,
+		Start: start, End: start.Add(length), Remember: true, until: until, isIncident: true,
 		Scope: diff.Scope{Services: next.GetServiceIds(), Routes: routes, Environment: next.GetEnvironment()},
 	})
 	if found.GetPeriod() == nil && old != nil {
@@ -54,6 +58,32 @@ func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Inci
 	}
 
 	return found
+}
+
+// extendToFirstSign moves the start of the period to the first sign of its fault, and returns the table of the new period.
+func (in *reading) extendToFirstSign(ctx context.Context, table *identity.Table) (*identity.Table, error) {
+	lookback := summary.Range{Start: max(in.first, in.Period.Start-diff.SignLookback.Milliseconds()), End: in.Period.Start}
+	if len(in.Baseline) == 0 || in.Baseline[len(in.Baseline)-1].End > lookback.Start {
+		return table, nil
+	}
+
+	earlier, err := in.readRows(ctx, summary.Ranges{lookback})
+	if err != nil {
+		return nil, err
+	}
+
+	first := diff.FirstSign(in.Input, earlier, table)
+	if first == in.Period.Start {
+		return table, nil
+	}
+
+	in.Period.Start = first
+
+	if err := in.readPeriod(ctx); err != nil {
+		return nil, err
+	}
+
+	return in.identify()
 }
 
 // Nearest is like Diff, but widens a scope that matches nothing, and ends with the facts of other routes. It reports a failure

@@ -56,6 +56,10 @@ func (in *reading) readExtent(ctx context.Context) (stored summary.Ranges, err e
 // chooseBaseline sets the baseline, and the senders from its start on.
 func (in *reading) chooseBaseline(ctx context.Context, stored summary.Ranges) (err error) {
 	available := summary.Range{Start: max(in.hull(stored).Start, in.Period.Start-maxBaselineAge.Milliseconds()), End: in.Period.Start}
+	if in.isIncident {
+		available.End -= diff.SignLookback.Milliseconds()
+	}
+
 	candidates, overlapsIncidents := in.baselineCandidates(available, stored)
 
 	if in.Baseline, err = in.healthyPartOf(ctx, candidates); err != nil {
@@ -222,6 +226,29 @@ func (in *reading) readRows(ctx context.Context, ranges summary.Ranges) ([]*summ
 	}
 
 	return rows, err
+}
+
+// draw reads the series of a chart.
+func (in *reading) draw(ctx context.Context, chart *diff.Chart) error {
+	senders := chart.Senders()
+	if len(senders) == 0 {
+		chart.Draw(nil)
+		return nil
+	}
+
+	out, err := in.Series.ReadSummary(ctx, &evidencev1.ReadSummaryRequest{
+		Ranges: rangesToProto(summary.Ranges{chart.Range}), Step: chart.Step.Milliseconds(), Services: senders,
+	})
+	if err != nil {
+		return err
+	}
+
+	steps, err := summary.DecodeRows(out.GetRows())
+	if err == nil {
+		chart.Draw(steps)
+	}
+
+	return err
 }
 
 func rangesToProto(ranges summary.Ranges) (out []*evidencev1.Range) {
