@@ -168,6 +168,7 @@ func (a *analysis) tellProblem(c *result.Cause) {
 	c.Field = p.Field
 	c.Problem = p.Reason
 	c.Title = p.Object.String() + " " + d.title
+	c.Label = c.Title
 	c.NextSteps = []knowledge.Step{{View: knowledge.LogsView, Text: d.nextStep}}
 
 	// Without a wrong port or path, the process is at fault, and not the probe.
@@ -216,6 +217,7 @@ func (a *analysis) tellEdit(c *result.Cause, suspects []assessment) {
 	c.Object = e.Object
 	c.Field = first.field.Path
 	c.Title = title(suspects)
+	c.Label = c.Title
 
 	// The edit alone would not say where the harm is.
 	if isClient := first.relation == competing || first.relation == migrating; isClient && e.Operation == kube.Created {
@@ -257,6 +259,7 @@ func (a *analysis) tellEdit(c *result.Cause, suspects []assessment) {
 		fallthrough
 	case isKnownDeploy:
 		c.Title = a.cause.Title
+		c.Label = a.cause.Label
 	}
 
 	statement := a.describeEdit(suspects)

@@ -207,6 +207,7 @@ func withFlag(d result.Diagnosis, f *flagChange) result.Diagnosis {
 	if f.isCohort && f.entity == c.Entity && c.Kind == c.Mechanism {
 		c.Kind = knowledge.BadConfig
 		c.Title = fmt.Sprintf("The feature flag %s of %s is faulty", name, service)
+		c.Label = c.Title
 	}
 	return d
 }

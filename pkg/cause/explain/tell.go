@@ -149,7 +149,8 @@ func (t *teller) causeOf(c *cause.Candidate) result.Cause {
 	}
 
 	out.Hotspot = t.hotspotOf(c)
-	out.Explanation = expand(labelOf(c)) + "."
+	out.Label = expand(labelOf(c))
+	out.Explanation = out.Label + "."
 
 	// A message has the facts of package diff in a section of their own.
 	for _, f := range facts {

@@ -105,6 +105,8 @@ type Cause struct {
 	Tied bool
 	// Title states the harm, as in "Calls from web to payment fail". Explanation gives the fault type and the main evidence.
 	Title, Explanation string
+	// Label states the fault in a few words, as in "payment is down".
+	Label string `json:",omitempty"`
 	// Evidence has a few observations of distinct kinds, the defining ones first.
 	Evidence []fact.Fact
 	// ErrorText is a typical error message, if there is one.

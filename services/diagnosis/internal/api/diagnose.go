@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/incidentview"
 	"github.com/triflow/triflow/pkg/rpc"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -30,7 +31,15 @@ func (srv *server) Diagnose(ctx context.Context, in *diagnosisv1.DiagnoseRequest
 		return nil, err
 	}
 
-	return srv.Analyzer.Diagnose(ctx, r, in.GetService())
+	if out, err = srv.Analyzer.Diagnose(ctx, r, in.GetService()); err != nil {
+		return nil, err
+	}
+
+	for _, i := range append([]*diagnosisv1.Incident{out.GetDiagnosis()}, out.GetConcurrent()...) {
+		i.View = incidentview.Build(i)
+	}
+
+	return out, nil
 }
 
 // DiagnosisRange returns the range of a request, or an INVALID_ARGUMENT error.

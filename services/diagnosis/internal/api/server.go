@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/security/redact/response"
@@ -193,6 +194,8 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 	}
 	anomalies.Link(i)
 	srv.addAlerts(tenant.FromContext(ctx), i)
+	i.View = incidentview.Build(i)
+
 	return &diagnosisv1.GetIncidentResponse{Incident: i}, srv.setMutes(ctx, i)
 }
 

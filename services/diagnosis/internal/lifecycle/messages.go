@@ -39,7 +39,7 @@ func (p Policy) public(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident
 // NeedsFacts reports whether the next message of an incident may have facts.
 func (p Policy) NeedsFacts(record *diagnosisv1.IncidentRecord) bool {
 	kind := dispatch.Next(p.public(record)).Kind
-	return kind == dispatch.Opened || kind == dispatch.Escalated
+	return kind == dispatch.Opened || kind == dispatch.Escalated || kind == dispatch.Resolved
 }
 
 // Dispatch adds the messages that are due at an event time to a record, and the reasons for the withheld ones. flush is as

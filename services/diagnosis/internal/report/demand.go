@@ -111,6 +111,7 @@ func diagnosisOf(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 		Title: i.GetTitle(), StartTime: i.GetStartTime(), EndTime: i.GetLastTime(), Warnings: i.GetWarnings(),
 		Verdict: i.GetVerdict(), Causes: i.GetCauses(), RejectedCauses: i.GetRejectedCauses(), Changes: i.GetChanges(),
 		Services: i.GetServices(), ServiceIds: i.GetServiceIds(), Feedback: i.GetFeedback(),
+		Impact: i.GetImpact(), HarmedOperations: i.GetHarmedOperations(), Difference: i.GetDifference(), LastTime: i.GetLastTime(),
 		Namespace: i.GetNamespace(), Cluster: i.GetCluster(), Environment: i.GetEnvironment(),
 	}
 }

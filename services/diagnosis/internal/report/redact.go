@@ -7,11 +7,13 @@ import (
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 // Summary removes the details that a list omits from i, and returns it.
 func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
+	i.View = incidentview.Brief(incidentview.Of(i))
 	i.Anomalies = nil
 	i.RejectedCauses = nil
 	i.Timeline = nil
@@ -25,7 +27,16 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	}
 	if d := i.GetDifference(); d != nil {
 		d.Entities = nil
+		d.Axis = nil
+		d.Flows = nil
 	}
+
+	for _, f := range i.GetDifference().GetFacts() {
+		if row := f.GetRow(); row != nil {
+			row.Series = nil
+		}
+	}
+
 	if o := i.GetSecondOpinion(); o != nil {
 		o.Prompt = ""
 	}
@@ -50,10 +61,12 @@ func removeMessageDetails(i *diagnosisv1.Incident) {
 func Redact(i *diagnosisv1.Incident) {
 	removeMessageDetails(i)
 
+	i.View = nil
 	i.Title = result.WithoutQuote(i.GetTitle())
 
 	for _, f := range i.GetFeedback().GetFacts() {
 		f.Text = "The text of this fact was deleted with the telemetry."
+		f.Row = nil
 	}
 
 	for _, m := range i.GetMessages() {
@@ -78,6 +91,7 @@ func Redact(i *diagnosisv1.Incident) {
 		value := c.GetCohort().GetValue()
 		c.Title = result.WithoutQuote(c.GetTitle())
 		c.Explanation = c.GetTitle()
+		c.Label = result.WithoutQuote(c.GetLabel())
 		c.ErrorText = ""
 		c.WhyChain = nil
 		c.Cohort = nil

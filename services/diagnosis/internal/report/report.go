@@ -162,7 +162,7 @@ func (v converter) cause(c result.Cause) *diagnosisv1.Cause {
 		Title: result.ForDisplay(c.Title, errorText), Explanation: text(c.Explanation), ErrorText: errorText(c.ErrorText),
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, HarmShare: text(c.HarmShare), NoCohortReason: text(c.NoCohortReason),
 		Object: object(c.Object), Field: text(c.Field), Problem: string(c.Problem), Cohort: cohort(c.Cohort),
-		OtherSuspectId: c.OtherSuspect, Cluster: c.Cluster, Frame: text(c.Frame), Hotspot: hotspot(c.Hotspot), MissingWitness: c.MissingWitness,
+		Label: text(c.Label), OtherSuspectId: c.OtherSuspect, Cluster: c.Cluster, Frame: text(c.Frame), Hotspot: hotspot(c.Hotspot), MissingWitness: c.MissingWitness,
 	}
 
 	for _, f := range c.Candidates {

@@ -1,0 +1,188 @@
+package incidentview
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/entity"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const (
+	unknown       = diagnosisv1.Certainty_CERTAINTY_UNKNOWN
+	possible      = diagnosisv1.Certainty_CERTAINTY_POSSIBLE
+	twoCandidates = diagnosisv1.Certainty_CERTAINTY_TWO_CANDIDATES
+	likely        = diagnosisv1.Certainty_CERTAINTY_LIKELY
+	confirmed     = diagnosisv1.Certainty_CERTAINTY_CONFIRMED
+	stated        = diagnosisv1.Certainty_CERTAINTY_STATED
+)
+
+// setCause sets the certainty, the candidates and the reasons.
+func (b *builder) setCause() {
+	i := b.incident
+	all := i.GetCauses()
+
+	switch feedback := i.GetFeedback(); {
+	case feedback.GetConfirmed():
+		b.setCandidates(stated, "Cause, confirmed by a user", statedCause(i))
+	case feedback != nil:
+		b.setCandidates(stated, "Corrected cause", statedCause(i))
+	case len(all) == 0:
+		b.setUnknownCause()
+	case len(all) > 1 && all[0].GetTied():
+		b.setCandidates(twoCandidates, "Two candidates", all[0], all[1])
+	case i.GetVerdict() == diagnosisv1.Verdict_VERDICT_CONFIRMED:
+		b.setCandidates(confirmed, "Confirmed cause", all[0])
+	case i.GetVerdict() == diagnosisv1.Verdict_VERDICT_LIKELY:
+		b.setCandidates(likely, "Likely cause", all[0])
+	default:
+		b.setCandidates(possible, "Possible cause", all[0])
+	}
+
+	b.setReasons()
+}
+
+// statedCause returns the cause that the feedback of an incident names.
+func statedCause(i *diagnosisv1.Incident) *diagnosisv1.Cause {
+	f := i.GetFeedback()
+
+	for _, c := range i.GetCauses() {
+		if c.GetServiceId() == f.GetServiceId() && c.GetFaultType() == f.GetFaultType() {
+			return c
+		}
+	}
+
+	return &diagnosisv1.Cause{
+		ServiceId: f.GetServiceId(), FaultType: f.GetFaultType(), Steps: f.GetSteps(),
+		Label: f.GetService() + ": " + strings.ReplaceAll(f.GetFaultType(), "_", " "),
+	}
+}
+
+func (b *builder) setCandidates(certainty diagnosisv1.Certainty, label string, causes ...*diagnosisv1.Cause) {
+	b.causes = causes
+	b.view.Certainty = certainty
+	b.view.CertaintyLabel = label
+	b.view.Cohort = causes[0].GetCohort().GetStatement()
+
+	for _, c := range causes {
+		b.view.Candidates = append(b.view.Candidates, b.candidateOf(c))
+	}
+}
+
+func (b *builder) candidateOf(c *diagnosisv1.Cause) *diagnosisv1.Candidate {
+	e := b.entity(c.GetServiceId())
+
+	candidate := &diagnosisv1.Candidate{
+		Entity: cmp.Or(e.GetName(), c.GetService()), EntityId: e.GetId(), FaultType: c.GetFaultType(), Frame: c.GetFrame(),
+		Title: cmp.Or(c.GetLabel(), result.WithoutQuote(c.GetTitle())), Error: phrase.Innermost(c.GetErrorText()),
+	}
+
+	// The ranking names an entity without its namespace, even if several entities have that name.
+	if short := entity.ServiceName(c.GetServiceId()); !strings.Contains(candidate.GetTitle(), e.GetName()) && strings.HasPrefix(candidate.GetTitle(), short+" ") {
+		candidate.Title = e.GetName() + strings.TrimPrefix(candidate.GetTitle(), short)
+	}
+
+	if candidate.GetError() != c.GetErrorText() {
+		candidate.FullError = c.GetErrorText()
+	}
+	if change := b.changeOf(c); change != nil {
+		candidate.ChangeTime = change.GetTime()
+	}
+
+	return candidate
+}
+
+// changeOf returns the deploy or the edit that is the cause c, or nil.
+func (b *builder) changeOf(c *diagnosisv1.Cause) *diagnosisv1.Change {
+	isChange := c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_BAD_DEPLOY || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_BAD_CONFIG
+	if !isChange || c != b.incident.GetCauses()[0] {
+		return nil
+	}
+
+	for _, change := range b.incident.GetChanges() {
+		if change.GetImplicated() {
+			return change
+		}
+	}
+
+	return nil
+}
+
+func (b *builder) setUnknownCause() {
+	b.view.Certainty = unknown
+	b.view.CertaintyLabel = "Cause unknown"
+
+	if name := b.silentService(); name != "" {
+		b.view.Candidates = []*diagnosisv1.Candidate{{Title: "Either " + name + " or its telemetry has stopped"}}
+	}
+}
+
+// silentService returns the name of the service whose telemetry is lost, if there is exactly one.
+func (b *builder) silentService() string {
+	if ids := b.incident.GetServiceIds(); b.incident.GetTelemetryLost() && len(ids) == 1 {
+		return b.name(ids[0])
+	}
+
+	return ""
+}
+
+// setReasons states the witnesses without their figures, which have the period of the ranking.
+func (b *builder) setReasons() {
+	switch b.view.GetCertainty() {
+	case unknown, stated:
+		return
+	case twoCandidates:
+		b.addMissing("The facts support both about equally. One may cause the other")
+		return
+	default:
+	}
+
+	c, name := b.causes[0], b.view.GetCandidates()[0].GetEntity()
+
+	if b.changeOf(c) != nil {
+		b.addMet("The fault began with the change")
+	}
+
+	for _, w := range c.GetWitnesses() {
+		switch w.GetKind() {
+		case diagnosisv1.WitnessKind_WITNESS_KIND_CHARGE:
+			b.addMet("The affected requests lead to " + name)
+		case diagnosisv1.WitnessKind_WITNESS_KIND_CONTROL:
+			b.addMet(controlOf(c))
+		default:
+			b.addMet("The logs, metrics or state of " + name + " show the fault")
+		}
+	}
+
+	switch missing, _ := splitSentence(c.GetMissingWitness()); {
+	case b.view.GetCertainty() == confirmed:
+	case c.GetOtherSuspectId() != "":
+		b.addMissing("The cause may be " + b.name(c.GetOtherSuspectId()) + " instead")
+	case missing != "":
+		b.addMissing(missing)
+	}
+}
+
+func controlOf(c *diagnosisv1.Cause) string {
+	switch {
+	case c.GetVersion() != "":
+		return "Another version works at the same time"
+	case len(c.GetInstances()) > 0:
+		return "Other replicas work at the same time"
+	}
+
+	return "Other calls work at the same time"
+}
+
+func (b *builder) addMet(text string) {
+	if !slices.ContainsFunc(b.view.GetReasons(), func(r *diagnosisv1.Reason) bool { return r.GetText() == text }) {
+		b.view.Reasons = append(b.view.Reasons, &diagnosisv1.Reason{Text: text, Met: true})
+	}
+}
+
+func (b *builder) addMissing(text string) {
+	b.view.Reasons = append(b.view.Reasons, &diagnosisv1.Reason{Text: text})
+}

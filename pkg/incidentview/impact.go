@@ -1,0 +1,313 @@
+package incidentview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/result"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// These numbers are guesses.
+const (
+	// minRouteShare is the share of the failed or slow requests from which a route is affected. A stray error adds no route.
+	minRouteShare = 0.03
+	// soleRouteShare is the share from which one route stands for the incident.
+	soleRouteShare = 0.9
+	// Failures replace a new error log as the impact from minFailures and minFailureShare.
+	minFailures     = 3
+	minFailureShare = 0.02
+	// periodMargin is the time by which a period may fall short of the incident that it covers.
+	periodMargin = 15 * time.Second
+)
+
+// setImpact states the worst alert with the figures of the flow that shows it.
+func (b *builder) setImpact() {
+	kind, id := b.worstAlert()
+	b.view.Impact = &diagnosisv1.ImpactView{Entity: b.name(id), EntityId: id}
+
+	if f := b.slowFlow(kind, id); f != nil {
+		b.setSlowdown(f)
+	} else if f := b.failingFlow(kind, id); f != nil {
+		b.setFailures(f)
+	} else {
+		b.setStatement(id)
+	}
+
+	b.setChart()
+}
+
+// worstAlert returns the kind and the service of the alert that determines the severity. Both may be empty.
+func (b *builder) worstAlert() (kind, id string) {
+	i := b.incident
+	kind = i.GetImpact().GetHarm()
+	id = i.GetImpact().GetServiceId()
+
+	if len(i.GetHarmedOperations()) == 0 {
+		return kind, b.entity(id).GetId()
+	}
+
+	worst := i.GetHarmedOperations()[0]
+	if worst.GetServiceId() == id && worst.GetOperation() == i.GetImpact().GetOperation() {
+		return kind, b.entity(id).GetId()
+	}
+
+	var found *diagnosisv1.IncidentAlert
+
+	for _, a := range i.GetAlerts() {
+		isOfOperation := a.GetServiceId() == worst.GetServiceId() && a.GetOperation() == worst.GetOperation()
+
+		if isOfOperation && (found == nil || a.GetSeverity() > found.GetSeverity() || a.GetSeverity() == found.GetSeverity() && a.GetKind() == kind) {
+			found = a
+		}
+	}
+
+	return cmp.Or(found.GetKind(), kind), b.entity(worst.GetServiceId()).GetId()
+}
+
+// slowFlow returns the flow that shows an alert about waiting, or nil.
+func (b *builder) slowFlow(kind, id string) *diagnosisv1.Flow {
+	if kind != "slow" && kind != "unfinished" {
+		return nil
+	}
+
+	f := b.largest(slowOf, requestsTo(id))
+	if f == nil && kind == "slow" {
+		f = b.largest(anyAmount, func(f *diagnosisv1.Flow) bool { return requestsTo(id)(f) && isSlower(f) })
+	}
+
+	// Requests that hang often fail in the end.
+	if kind == "unfinished" && failedOf(f) >= slowOf(f) {
+		return nil
+	}
+
+	return f
+}
+
+// failingFlow returns the flow that shows an alert about failures, or nil.
+func (b *builder) failingFlow(kind, id string) *diagnosisv1.Flow {
+	requests := b.largest(failedOf, requestsTo(id))
+	calls := b.largest(failedOf, func(f *diagnosisv1.Flow) bool { return f.GetCallerId() == id })
+
+	switch kind {
+	case "failed", "rejected", "unanswered", "unfinished":
+		return cmp.Or(requests, calls)
+	case "degraded", "failing_work":
+		return cmp.Or(calls, b.largest(failedOf, func(f *diagnosisv1.Flow) bool { return f.GetCallerId() != "" }))
+	case "new_error_log":
+		return b.largest(failedOf, func(f *diagnosisv1.Flow) bool {
+			isNotable := failedOf(f) >= max(minFailures, minFailureShare*f.GetCounts().GetTotal())
+			return isNotable && f.GetCallerId() == "" && f.GetRoute() == ""
+		})
+	}
+
+	return nil
+}
+
+// narrow sets the affected flow: the only affected route of a flow, or else the flow itself. It returns the affected routes.
+func (b *builder) narrow(whole *diagnosisv1.Flow, amountOf func(*diagnosisv1.Flow) float64) (routes []*diagnosisv1.Flow) {
+	b.affected = whole
+	b.view.Impact.EntityId = cmp.Or(whole.GetCallerId(), whole.GetEntityId())
+	b.view.Impact.Entity = b.name(b.view.GetImpact().GetEntityId())
+
+	for _, f := range b.difference.GetFlows() {
+		isPart := f.GetRoute() != "" && whole.GetCallerId() == "" && f.GetEntityId() == whole.GetEntityId() && f.GetNoun() == whole.GetNoun()
+
+		if isPart && amountOf(f) > minRouteShare*amountOf(whole) {
+			routes = append(routes, f)
+		}
+	}
+
+	slices.SortStableFunc(routes, func(x, y *diagnosisv1.Flow) int { return cmp.Compare(amountOf(y), amountOf(x)) })
+
+	if len(routes) > 0 && amountOf(routes[0]) >= soleRouteShare*amountOf(whole) {
+		b.affected = routes[0]
+	}
+	if important := b.importantRoute(routes); important != nil {
+		b.affected = important
+	}
+
+	return routes
+}
+
+// importantRoute returns the route that a rule has put before the worst one, or nil.
+func (b *builder) importantRoute(routes []*diagnosisv1.Flow) *diagnosisv1.Flow {
+	operations := b.incident.GetHarmedOperations()
+	if len(operations) == 0 || operations[0].GetImportance() == "" || operations[0].GetOperation() == b.incident.GetImpact().GetOperation() {
+		return nil
+	}
+
+	for _, f := range routes {
+		if f.GetRoute() == phrase.Route(operations[0].GetOperation()) {
+			return f
+		}
+	}
+
+	return nil
+}
+
+func (b *builder) setFailures(whole *diagnosisv1.Flow) {
+	routes := b.narrow(whole, failedOf)
+	f, impact := b.affected, b.view.GetImpact()
+
+	verb, past := b.tense("fail", "failed"), "failed"
+	if isRejected(f) {
+		past = "got status " + f.GetStatuses()[0]
+		verb = b.tense("get status "+f.GetStatuses()[0], past)
+	}
+
+	b.setShare(failedOf(f), verb)
+	impact.Tone = diagnosisv1.Tone_TONE_FAILED
+	impact.Figures = []*diagnosisv1.FactRow{b.failureRow(f)}
+	impact.Total = b.totalOf(failedOf(f), b.incident.GetImpact().GetFailedRequests(), past)
+
+	if isSlower(f) && !f.GetSteady() && f.GetCallerId() == "" {
+		impact.Figures = append(impact.Figures, b.timeRow(f))
+	}
+
+	status := ""
+	if len(f.GetStatuses()) > 0 {
+		status = "Status " + strings.Join(f.GetStatuses(), " or ")
+	}
+
+	b.setRoutes(routes, status, b.failureRow)
+}
+
+func (b *builder) setSlowdown(whole *diagnosisv1.Flow) {
+	routes := b.narrow(whole, slowOf)
+
+	// A few slow requests of a fast route hardly move the mean of its service.
+	if !isSlower(b.affected) && len(routes) > 0 && isSlower(routes[0]) {
+		b.affected = routes[0]
+	}
+
+	f, impact := b.affected, b.view.GetImpact()
+	impact.Tone = diagnosisv1.Tone_TONE_SLOW
+	impact.Total = b.totalOf(slowOf(f), b.incident.GetImpact().GetSlowedRequests(), "were slow")
+
+	if isSlower(f) {
+		mean := b.timeRow(f)
+		mean.Tone = diagnosisv1.Tone_TONE_SLOW
+
+		impact.Figure = mean.GetNow()
+		impact.Figures = []*diagnosisv1.FactRow{mean}
+		impact.Caption = fmt.Sprintf("for %s, before %s", b.subjectOf(f), mean.GetBefore())
+		impact.Title = fmt.Sprintf("%s %s %s instead of %s", b.sentenceSubject(f), b.tense("take", "took"), mean.GetNow(), mean.GetBefore())
+	} else {
+		b.setShare(slowOf(f), b.tense("are slow", "were slow"))
+	}
+
+	if slowOf(f) > 0 {
+		impact.Figures = append(impact.Figures, b.slowRow(f))
+	}
+
+	b.setRoutes(routes, "", b.timeRow)
+}
+
+// sentenceSubject is like subjectOf, for the start of a sentence. The name of a route keeps its case.
+func (b *builder) sentenceSubject(f *diagnosisv1.Flow) string {
+	if f.GetRoute() != "" {
+		return b.subjectOf(f)
+	}
+
+	return phrase.Capitalize(b.subjectOf(f))
+}
+
+// setShare sets a title about a part of the affected flow.
+func (b *builder) setShare(part float64, verb string) {
+	impact := b.view.GetImpact()
+	impact.Figure = phrase.Percent(part / b.affected.GetCounts().GetTotal())
+	impact.Caption = "of " + b.subjectOf(b.affected) + " " + verb
+	impact.Title = impact.GetFigure() + " " + impact.GetCaption()
+}
+
+// totalOf returns ImpactView.total. Only the alerts have counted an incident that is longer than its period.
+func (b *builder) totalOf(inPeriod, inAlerts float64, verb string) string {
+	i, period := b.incident, b.difference.GetPeriod()
+
+	beginsInTime := period.GetStartTime().AsTime().Sub(i.GetStartTime().AsTime()) <= periodMargin
+	endsInTime := i.GetLastTime().AsTime().Sub(period.GetEndTime().AsTime()) <= periodMargin
+
+	switch {
+	case beginsInTime && endsInTime && inPeriod > 0:
+		return phrase.Part(inPeriod, b.affected.GetCounts().GetTotal()) + " " + b.affected.GetNoun() + " " + verb
+	case inAlerts > inPeriod:
+		return phrase.Count(inAlerts) + " requests " + verb + " in all"
+	}
+
+	return ""
+}
+
+// setRoutes names the affected routes after a status, which may be empty.
+func (b *builder) setRoutes(routes []*diagnosisv1.Flow, status string, rowOf func(*diagnosisv1.Flow) *diagnosisv1.FactRow) {
+	impact := b.view.GetImpact()
+
+	if b.affected.GetRoute() != "" && len(routes) == 1 {
+		impact.Detail = phrase.Join(". ", status, "No other route of "+impact.GetEntity()+" is affected.")
+		return
+	}
+
+	if len(routes) == 0 {
+		impact.Detail = status
+		return
+	}
+
+	impact.Detail = phrase.Capitalize(strings.TrimSpace(status+" on ")) + " " + routes[0].GetRoute()
+	if len(routes) == 1 {
+		return
+	}
+
+	impact.Detail += " and " + phrase.Plural(float64(len(routes)-1), "more route")
+
+	for _, f := range routes {
+		row := rowOf(f)
+		row.Signal = f.GetRoute()
+		row.Detail = ""
+
+		impact.Routes = append(impact.Routes, row)
+	}
+}
+
+// setStatement states an impact that no flow shows, such as stopped work, a bad state or a metric.
+func (b *builder) setStatement(id string) {
+	i, impact := b.incident, b.view.GetImpact()
+
+	statement := cmp.Or(i.GetImpact().GetSummary(), result.WithoutQuote(i.GetTitle()))
+	if i.GetTelemetryLost() {
+		statement = i.GetTitle() + ". " + i.GetImpact().GetSummary()
+	}
+
+	for _, op := range i.GetHarmedOperations() {
+		if name := op.GetOperation(); name != "" {
+			statement = strings.ReplaceAll(statement, "("+name+")", "("+phrase.ShortRoute(phrase.Route(name))+")")
+		}
+	}
+
+	impact.Title, impact.Detail = splitSentence(statement)
+	impact.Caption = impact.GetTitle()
+
+	if failed := i.GetImpact().GetFailedRequests(); failed > 0 && b.difference.GetPeriod() == nil {
+		impact.Total = phrase.Count(failed) + " requests failed"
+	}
+
+	b.affected = b.largest(anyAmount, requestsTo(id))
+}
+
+func (b *builder) setChart() {
+	f := b.affected
+	if len(f.GetTotals()) == 0 || len(f.GetFailed()) != len(f.GetTotals()) || len(f.GetSlow()) != len(f.GetTotals()) {
+		return
+	}
+
+	chart := &diagnosisv1.RequestChart{Title: cmp.Or(f.GetRoute(), b.sentenceSubject(f)), Slow: f.GetSlow(), Failed: f.GetFailed()}
+
+	for step, total := range f.GetTotals() {
+		chart.Succeeded = append(chart.Succeeded, max(0, total-f.GetSlow()[step]-f.GetFailed()[step]))
+	}
+
+	b.view.Chart = chart
+}

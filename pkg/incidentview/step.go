@@ -1,0 +1,57 @@
+package incidentview
+
+import (
+	"cmp"
+
+	"github.com/triflow/triflow/pkg/cause/knowledge"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// setStep sets the step that follows from the cause. A cause that is less than likely gets a check at most.
+func (b *builder) setStep() {
+	switch b.view.GetCertainty() {
+	case unknown:
+		if name := b.silentService(); name != "" {
+			text := "Send a request to " + name + ". If it answers, check its telemetry exporter. If it does not, check its process."
+			b.addStep(b.incident.GetServiceIds()[0], knowledge.ServiceView, text)
+		}
+	case possible, twoCandidates:
+		// The check of a Kubernetes edit is its revert.
+		if c := b.causes[0]; c.GetOtherSuspectId() != "" && c.GetObject() == nil {
+			b.addStep(c.GetServiceId(), knowledge.TracesView, c.GetMissingWitness())
+		}
+	default:
+		b.setMitigation(b.causes[0])
+	}
+}
+
+// setMitigation sets the first step of a cause or, without one, the place in the code or the statement that the facts name.
+func (b *builder) setMitigation(c *diagnosisv1.Cause) {
+	for _, step := range c.GetSteps() {
+		if step.GetText() != c.GetMissingWitness() {
+			b.addStep(c.GetServiceId(), knowledge.View(step.GetView()), step.GetText())
+			return
+		}
+	}
+
+	switch hotspot := c.GetHotspot(); {
+	case c.GetFrame() != "":
+		b.addStep(c.GetServiceId(), knowledge.TracesView, "Read the code at "+c.GetFrame()+". It raises the error.")
+	case hotspot.GetKind() == "statement" && hotspot.GetDurationDuring() != nil:
+		b.addStep(c.GetServiceId(), knowledge.TracesView, "Check the query plan of the slow statement. It is "+hotspot.GetName())
+	}
+}
+
+// addStep does nothing if text is empty.
+func (b *builder) addStep(id string, view knowledge.View, text string) {
+	if text == "" {
+		return
+	}
+
+	e := b.entity(id)
+
+	step := &diagnosisv1.ViewStep{View: string(cmp.Or(view, knowledge.ServiceView)), Entity: e.GetName(), EntityId: e.GetId()}
+	step.Title, step.Detail = splitSentence(text)
+
+	b.view.Step = step
+}
