@@ -16,17 +16,19 @@ const (
 	omission = " ... "
 )
 
-const timestamp = `\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d[\d.,]*(?:Z|[+-]\d\d:?\d\d| UTC)?\]?`
+// timeOfDay matches the end of the timestamp of a log line.
+const timeOfDay = `\d\d:\d\d:\d\d[\d.,]*(?:Z|[+-]\d\d:?\d\d| UTC)?\]?`
 
 var (
 	// exceptionType matches a type before its message: a name with a usual suffix, or a class or a Go type with its package.
 	exceptionType = regexp.MustCompile(`(?:^|: )(?:\*?(?:[\w$/-]+\.)*([\w$]*(?:Exception|[a-z]Error))|\*?(?:[a-z_][\w$/-]*\.)+([A-Z][a-z][\w$]*)|\*[\w./-]+\.(\w+)):(?: |$)`)
 	// logPrefix matches the time of a log line, and the level, thread and process after it.
-	logPrefix = regexp.MustCompile(`^` + timestamp + `(?: +(?:\[[^\]]*\]|\d+#\d+:|\*\d+|TRACE|DEBUG|INFO|WARN|WARNING|ERROR|-))* +`)
+	logPrefix = regexp.MustCompile(`^(?:[\[\dA-Z:/ -]|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec){6,24}` + timeOfDay +
+		`(?: *\[[^\]]*\]| +(?:\d+#\d+:|\*\d+|TRACE|DEBUG|INFO|WARN|WARNING|ERROR|[-#*]))*(?: +[\w:]+\])? +`)
 	// accessLogPrefix matches the fields of the Common Log Format before the request line.
 	accessLogPrefix = regexp.MustCompile(`^\S+ \S+ \S+ \[[^\]]+\] ("[A-Z]+ )`)
 	// nextRecord matches the start of a further log line within a record.
-	nextRecord = regexp.MustCompile(` ` + timestamp + ` \[`)
+	nextRecord = regexp.MustCompile(` \d{4}-\d\d-\d\d ` + timeOfDay + ` \[`)
 )
 
 // Innermost returns the message of the innermost exception of an error, on one line and without log prefixes. It keeps the

@@ -72,6 +72,10 @@ func TestInnermost(t *testing.T) {
 		{text: "job failed: java.lang.NullPointerException:", want: "job failed"},
 		{text: "dial tcp db.example.org: connection refused", want: "dial tcp db.example.org: connection refused"},
 		{text: "2027/01/02 18:32:46 [error] 2914#2914: *3468 no live upstreams", want: "no live upstreams"},
+		{text: "124:M 02 Jan 2027 15:10:40.417 # WARNING: maxmemory is low", want: "WARNING: maxmemory is low"},
+		{text: "[2027-01-02 18:31:10.554][487][info] [source/cds.cc:32] cds: remove 1 cluster", want: "cds: remove 1 cluster"},
+		{text: "[2027-01-02T18:18:55Z INFO actix_web::logger] the key is wrong", want: "the key is wrong"},
+		{text: "token expired at 12:00:00 for ada", want: "token expired at 12:00:00 for ada"},
 		{text: `password failed 2027-01-02 15:41:40.147 UTC [2663] DETAIL: Connection matched`, want: "password failed"},
 		{text: `10.0.0.1 - - [02/Jan/2027:15:18:51 +0000] "GET /a HTTP/1.1" 499 0`, want: `"GET /a HTTP/1.1" 499 0`},
 	} {

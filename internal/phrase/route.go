@@ -80,7 +80,7 @@ func ShortRoute(route string) string {
 	segments := strings.Split(strings.TrimSuffix(path, "/"), "/")
 
 	first := len(segments) - 1
-	for first > 0 && strings.IndexAny(segments[first], "{:<*") == 0 {
+	for first > 0 && strings.IndexAny(segments[first], "{:<*.") == 0 {
 		first--
 	}
 

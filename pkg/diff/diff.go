@@ -144,7 +144,7 @@ type comparison struct {
 	spans, requests, stalled, unfinished, hanging, logs []*row
 	// steps and works group the spans.
 	steps groups[step]
-	works groups[work]
+	works groups[workKey]
 	// durations groups the requests with an error by withoutMeasure.
 	durations groups[summary.Key]
 

@@ -39,23 +39,23 @@ type Flow struct {
 // FlowCounts holds the figures of a flow in one period.
 type FlowCounts struct{ Total, Failed, Slow, MeanSeconds float64 }
 
-// work is a kind of spans of one edge. A fact about several of its steps counts among all of it, as a flow does.
-type work struct {
+// workKey is a kind of spans of one edge. A fact about several of its steps counts among all of it, as a flow does.
+type workKey struct {
 	edge
 	role  summary.Role
 	flags summary.Flags
 }
 
-func (r *row) work() work {
+func (r *row) work() workKey {
 	if r.Role != summary.Request {
-		return work{edge: r.edge, role: r.Role}
+		return workKey{edge: r.edge, role: r.Role}
 	}
 
-	return work{edge: r.edge, role: r.Role, flags: r.Flags & (summary.Background | summary.Probe)}
+	return workKey{edge: r.edge, role: r.Role, flags: r.Flags & (summary.Background | summary.Probe)}
 }
 
 // totalOf returns the spans among which some rows are counted: the spans of their step or, if they have several, of their work.
-func totalOf(rows []*row, steps groups[step], works groups[work]) *group {
+func totalOf(rows []*row, steps groups[step], works groups[workKey]) *group {
 	if own := groupBy(rows, (*row).step).keys; len(own) == 1 {
 		return steps.get(own[0])
 	}

@@ -260,7 +260,7 @@ func (r *replica) isUnusual(p pause) bool {
 	}
 }
 
-// pauseFact states the pauses of a replica, with the figures of the last one.
+// pauseFact states the pauses of a replica, with the figures of the last one. Its row has the most frequent signal.
 func pauseFact(a *activity, name string, pauses []pause) *Fact {
 	nouns := map[entity.Signal]string{entity.Traces: "spans", entity.Logs: "logs", entity.Metrics: "metrics"}
 
@@ -269,16 +269,22 @@ func pauseFact(a *activity, name string, pauses []pause) *Fact {
 		phrases = append(phrases, fmt.Sprintf("%s for %v (longest pause before: %s)", nouns[p.signal], p.Duration(), formatMillis(p.usualMillis)))
 	}
 
-	last := pauses[len(pauses)-1]
+	first, last := pauses[0], pauses[len(pauses)-1]
+
+	// One late export is no outage.
+	tone := ToneNeutral
+	if first.millis() > first.usualMillis*3/2 {
+		tone = ToneFailed
+	}
 
 	return &Fact{
 		Kind: KindReplica, Text: fmt.Sprintf("%s sends no %s.", replicaLabel(a.entity, name), strings.Join(phrases, " and no ")),
 		Entities: []*identity.Entity{a.entity}, Source: Source{Service: a.service}, Onset: last.Start,
 		Figure: Figure{Value: last.Duration().Seconds()}, Baseline: Figure{Value: float64(last.usualMillis) / 1000},
 		Row: Row{
-			Entity: replicaName(a.entity, name), Signal: "Longest time without " + nouns[last.signal], Tone: ToneFailed,
-			Before: phrase.Seconds(float64(last.usualMillis) / 1000), Now: phrase.Seconds(last.Duration().Seconds()),
-			plot: plot{events: a.replicas[name].windows[last.signal]},
+			Entity: replicaName(a.entity, name), Signal: "Longest time without " + nouns[first.signal], Tone: tone,
+			Before: phrase.Seconds(float64(first.usualMillis) / 1000), Now: phrase.Seconds(first.Duration().Seconds()),
+			plot: plot{events: a.replicas[name].windows[first.signal]},
 		},
 	}
 }

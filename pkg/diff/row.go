@@ -22,6 +22,9 @@ const (
 	ToneChange
 )
 
+// unknownSignal is the signal of a metric without a known meaning.
+const unknownSignal = "Metric"
+
 // Row is a fact as a row of a table. Its fields are documented in the protobuf message FactRow.
 type Row struct {
 	Entity, Signal, Detail string
@@ -101,11 +104,19 @@ func (c *comparison) failureRow(f *finding, all *group, confined concentration) 
 	return r
 }
 
+// setMessage quotes an error or a log line. The start of a quoted statement moves to the detail.
 func (r *Row) setMessage(text string) {
-	if text != "" && text != summary.Overflow {
-		r.Quote = text
-		r.IsMessage = true
+	const maxStatementBytes = 32
+
+	if text == "" || text == summary.Overflow {
+		return
 	}
+	if !r.IsMessage {
+		r.Detail = phrase.Join(", ", phrase.Cut(r.Quote, maxStatementBytes), r.Detail)
+	}
+
+	r.Quote = text
+	r.IsMessage = true
 }
 
 // setParts sets the values of a row that counts a part of all spans.
@@ -113,8 +124,10 @@ func (c *comparison) setParts(r *Row, part, all *group) {
 	r.Now = phrase.Part(part.now.Count, all.now.Count)
 	r.plot = plot{counted: part.rows, all: all.rows}
 
-	if c.hasBaseline() {
+	if all.before.Count > 0 {
 		r.Before = phrase.Part(part.before.Count, all.before.Count)
+	} else if c.hasBaseline() {
+		r.Before = "none"
 	}
 }
 
@@ -155,7 +168,7 @@ func (s shift) row(e *identity.Entity) Row {
 	switch class := s.Meaning.Class; {
 	case s.state != "", s.Meaning.Failed, s.isWorse() && (class == semantics.Errors || class == semantics.Availability):
 		r.Tone = ToneFailed
-	case s.isWorse():
+	case s.isWorse() && r.Signal != unknownSignal:
 		r.Tone = ToneSlow
 	}
 
@@ -174,7 +187,7 @@ func (s shift) signal() string {
 	case s.Meaning.Failed:
 		return "Errors"
 	case s.Meaning.Guessed(), class == "", class == semantics.Unknown, class == semantics.Ignored:
-		return "Metric"
+		return unknownSignal
 	case class == semantics.CPU:
 		return "CPU"
 	default:

@@ -40,8 +40,13 @@ func (s step) title() string {
 	}
 
 	name := phrase.Route(s.name)
-	if s.detail != "" && strings.HasSuffix(name, "*") {
-		name, _, _ = strings.Cut(name, "/")
+	method, route, _ := strings.Cut(name, "/")
+
+	switch isPath := strings.HasPrefix(s.detail, "/"); {
+	case isPath && route == "" && method != strings.ToUpper(method): // a proxy gives all its spans one name
+		name = ""
+	case s.detail != "" && strings.HasSuffix(name, "*"):
+		name = method
 	}
 
 	return summary.Shorten(name+" "+s.detail, maxNameBytes)

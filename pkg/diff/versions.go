@@ -174,7 +174,7 @@ func (c *comparison) reportMeasuredReplicas(key requestMetric, rises map[string]
 		Kind: KindReplica, Text: fmt.Sprintf("The metric %s of %s has risen%s", key.name, key.entity.Label, place),
 		Entities: []*identity.Entity{key.entity}, Symptoms: []Symptom{s},
 		Source: Source{Service: key.entity.ID(), Metric: key.name}, weight: weightMetric,
-		Row: Row{Entity: key.entity.Label, Signal: "Metric", Detail: "has risen" + strings.TrimSuffix(place, "."), Quote: key.name},
+		Row: Row{Entity: key.entity.Label, Signal: unknownSignal, Detail: "has risen" + strings.TrimSuffix(place, "."), Quote: key.name},
 	})
 }
 

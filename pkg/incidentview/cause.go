@@ -160,7 +160,7 @@ func (b *builder) setReasons() {
 	switch missing, _ := splitSentence(c.GetMissingWitness()); {
 	case b.view.GetCertainty() == confirmed:
 	case c.GetOtherSuspectId() != "":
-		b.addMissing("The cause may be " + b.name(c.GetOtherSuspectId()) + " instead")
+		b.addMissing(b.name(c.GetOtherSuspectId()) + " has symptoms too")
 	case missing != "":
 		b.addMissing(missing)
 	}

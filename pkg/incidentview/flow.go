@@ -1,6 +1,7 @@
 package incidentview
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
@@ -18,9 +19,20 @@ func isSlower(f *diagnosisv1.Flow) bool {
 	return usual > 0 && f.GetCounts().GetMeanSeconds() >= slowerFactor*usual
 }
 
-// isRejected reports whether most failures of a flow blame the request.
+// isRejected reports whether the frequent status codes of a flow blame the request.
 func isRejected(f *diagnosisv1.Flow) bool {
-	return len(f.GetStatuses()) > 0 && strings.HasPrefix(f.GetStatuses()[0], "4") && len(f.GetStatuses()[0]) == len("404")
+	isOther := func(status string) bool { return len(status) != len("404") || status[0] != '4' }
+
+	return len(f.GetStatuses()) > 0 && !slices.ContainsFunc(f.GetStatuses(), isOther)
+}
+
+// failureVerb returns what happens to the failed spans of a flow, in the tense of the incident and in the past.
+func (b *builder) failureVerb(f *diagnosisv1.Flow) (verb, past string) {
+	if isRejected(f) {
+		return b.tense("are rejected", "were rejected"), "were rejected"
+	}
+
+	return b.tense("fail", "failed"), "failed"
 }
 
 // largest returns the flow with the highest positive amount among the flows that match, or nil.
@@ -57,6 +69,8 @@ func (b *builder) subjectOf(f *diagnosisv1.Flow) string {
 	switch routes := len(b.difference.GetRoutes()); {
 	case f.GetCallerId() != "":
 		return f.GetNoun() + " from " + b.name(f.GetCallerId()) + " to " + name
+	case strings.HasPrefix(f.GetRoute(), "/"):
+		return f.GetNoun() + " to " + phrase.ShortRoute(f.GetRoute())
 	case f.GetRoute() != "":
 		return phrase.ShortRoute(f.GetRoute()) + " " + f.GetNoun()
 	case f.GetNoun() == "jobs":

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/internal/phrase"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -17,11 +16,6 @@ const (
 	shownOrigins        = 3
 	shownOriginsOfRival = 2
 	shownWorking        = 2
-	// maxWorking limits the rows of the calls that still work.
-	maxWorking = 8
-	// maxSummarized limits the entities in the summary of a group, and maxVerbs the statements about each.
-	maxSummarized = 3
-	maxVerbs      = 2
 )
 
 const (
@@ -53,7 +47,10 @@ func (b *builder) setGroups() {
 	}
 
 	slices.SortStableFunc(changed, b.compareChanges)
-	b.addGroup(diagnosisv1.FactGroupKind_FACT_GROUP_KIND_CHANGED, "Changed", changed, shownChanges)
+
+	// The restarts and the log lines of a deploy only repeat it.
+	shown := min(shownChanges, cmp.Or(countOf(changed, isReportedChange), len(changed)))
+	b.addGroup(diagnosisv1.FactGroupKind_FACT_GROUP_KIND_CHANGED, "Changed", changed, shown)
 
 	for n, facts := range origins {
 		b.addOrigin(n, facts)
@@ -73,7 +70,7 @@ func (b *builder) setGroups() {
 // listedFacts returns copies of the facts that no flow replaces. Each has a row.
 func (b *builder) listedFacts() (facts []*diagnosisv1.Fact) {
 	for _, f := range b.difference.GetFacts() {
-		isInFlows := f.GetKind() == kindUnchanged || f.GetKind() == kindEntry && b.isOfAffected(f)
+		isInFlows := f.GetKind() == kindUnchanged || f.GetKind() == kindEntry && b.countsRequestsTo(subjectID(f))
 		if isInFlows && len(b.difference.GetFlows()) > 0 {
 			continue
 		}
@@ -89,9 +86,9 @@ func (b *builder) listedFacts() (facts []*diagnosisv1.Fact) {
 	return facts
 }
 
-// isOfAffected reports whether a fact is about the entity whose requests the impact counts.
-func (b *builder) isOfAffected(f *diagnosisv1.Fact) bool {
-	return len(b.view.GetImpact().GetFigures()) > 0 && b.affected.GetCallerId() == "" && subjectID(f) == b.affected.GetEntityId()
+// countsRequestsTo reports whether the impact counts the requests or the jobs of an entity.
+func (b *builder) countsRequestsTo(id string) bool {
+	return len(b.view.GetImpact().GetFigures()) > 0 && b.affected.GetCallerId() == "" && b.affected.GetEntityId() == id
 }
 
 // subjectID returns the ID of the entity that a fact is about, or "".
@@ -114,7 +111,7 @@ func (b *builder) candidateFor(f *diagnosisv1.Fact) int {
 		quotesError := f.GetKind() == kindFailure && isSameError(f.GetRow().GetQuote(), c.GetError())
 		namesCandidate := f.GetKind() == kindLog && slices.Contains(f.GetEntityIds(), c.GetEntityId())
 
-		return f.GetNotable() && (namesCandidate || quotesError && !b.isOfAffected(f))
+		return f.GetNotable() && (namesCandidate || quotesError && !b.countsRequestsTo(subjectID(f)))
 	})
 }
 
@@ -137,20 +134,36 @@ func (b *builder) isInvolved(f *diagnosisv1.Fact) bool {
 
 // compareChanges puts deploys and edits before restarts and log lines, and the changes of involved services before others.
 func (b *builder) compareChanges(x, y *diagnosisv1.Fact) int {
-	isReported := func(f *diagnosisv1.Fact) bool { return f.GetKind() == diagnosisv1.FactKind_FACT_KIND_CHANGE }
+	return cmp.Or(trueFirst(b.isInvolved(x), b.isInvolved(y)), trueFirst(isReportedChange(x), isReportedChange(y)))
+}
 
-	return cmp.Or(trueFirst(b.isInvolved(x), b.isInvolved(y)), trueFirst(isReported(x), isReported(y)))
+func isReportedChange(f *diagnosisv1.Fact) bool {
+	return f.GetKind() == diagnosisv1.FactKind_FACT_KIND_CHANGE
+}
+
+func countOf(facts []*diagnosisv1.Fact, matches func(*diagnosisv1.Fact) bool) (n int) {
+	for _, f := range facts {
+		if matches(f) {
+			n++
+		}
+	}
+
+	return n
 }
 
 func (b *builder) compareEffects(x, y *diagnosisv1.Fact) int {
 	return cmp.Or(trueFirst(x.GetNotable(), y.GetNotable()), trueFirst(b.isInvolved(x), b.isInvolved(y)))
 }
 
-// compareOrigins keeps the order of the comparison, except that traffic follows a fault, and so says least about it.
-func compareOrigins(x, y *diagnosisv1.Fact) int {
-	isDirect := func(f *diagnosisv1.Fact) bool { return f.GetRow().GetTone() != diagnosisv1.Tone_TONE_UNSPECIFIED }
+// isTelling reports whether a fact of a candidate deserves a row that is not folded. Traffic only follows a fault, and a metric
+// with a known meaning shows the mechanism even if it is not notable.
+func isTelling(f *diagnosisv1.Fact) bool {
+	hasTone := f.GetRow().GetTone() != diagnosisv1.Tone_TONE_UNSPECIFIED
+	return hasTone && (f.GetNotable() || f.GetKind() == diagnosisv1.FactKind_FACT_KIND_METRIC)
+}
 
-	return cmp.Or(trueFirst(x.GetNotable() && isDirect(x), y.GetNotable() && isDirect(y)), trueFirst(isDirect(x), isDirect(y)))
+func compareOrigins(x, y *diagnosisv1.Fact) int {
+	return cmp.Or(trueFirst(isTelling(x), isTelling(y)), trueFirst(x.GetNotable(), y.GetNotable()))
 }
 
 func trueFirst(x, y bool) int {
@@ -178,6 +191,7 @@ func (b *builder) addOrigin(n int, facts []*diagnosisv1.Fact) {
 	}
 
 	slices.SortStableFunc(facts, compareOrigins)
+	shown = min(shown, cmp.Or(countOf(facts, isTelling), countOf(facts, (*diagnosisv1.Fact).GetNotable), 1))
 
 	if b.addGroup(diagnosisv1.FactGroupKind_FACT_GROUP_KIND_ORIGIN, label, facts, shown) == nil {
 		return
@@ -215,87 +229,4 @@ func (b *builder) impactFacts(listed []*diagnosisv1.Fact) (facts []*diagnosisv1.
 	}
 
 	return facts
-}
-
-// workingFacts returns the steady calls of the services of the incident, other than the calls to those services.
-func (b *builder) workingFacts() (facts []*diagnosisv1.Fact) {
-	for _, f := range b.difference.GetFlows() {
-		if !b.stillWorks(f) || len(facts) == maxWorking {
-			continue
-		}
-
-		// The time of a call to a service with spans is only its time in the network.
-		row := b.rateRow(f)
-		if b.entity(f.GetEntityId()).GetKind() != "" {
-			row = b.timeRow(f)
-		}
-
-		row.Detail = phrase.Count(f.GetCounts().GetTotal()) + " " + f.GetNoun() + ", as usual"
-		facts = append(facts, factOf(f, kindUnchanged, row))
-	}
-
-	return facts
-}
-
-// stillWorks reports whether a flow has the steady calls to an entity that has no part in the incident and no notable fact.
-func (b *builder) stillWorks(f *diagnosisv1.Flow) bool {
-	if !f.GetSteady() || f.GetCallerId() == "" {
-		return false
-	}
-
-	isCallee := func(id string) bool { return b.entity(id).GetId() == f.GetEntityId() }
-	isCandidate := slices.ContainsFunc(b.causes, func(c *diagnosisv1.Cause) bool { return isCallee(c.GetServiceId()) })
-
-	hasFact := slices.ContainsFunc(b.difference.GetFacts(), func(fact *diagnosisv1.Fact) bool {
-		return fact.GetNotable() && fact.GetKind() != kindCount && subjectID(fact) == f.GetEntityId()
-	})
-
-	return !isCandidate && !hasFact && !slices.ContainsFunc(b.incident.GetServiceIds(), isCallee)
-}
-
-// summarize returns a sentence for each of the first entities with notable facts.
-func (b *builder) summarize(facts []*diagnosisv1.Fact) string {
-	var ids, sentences []string
-
-	verbs := map[string][]string{}
-
-	for _, f := range facts {
-		id, verb := subjectID(f), b.verbOf(f)
-		if !f.GetNotable() || id == "" || len(verbs[id]) == maxVerbs || slices.Contains(verbs[id], verb) {
-			continue
-		}
-
-		if verbs[id] == nil {
-			ids = append(ids, id)
-		}
-
-		verbs[id] = append(verbs[id], verb)
-	}
-
-	for _, id := range ids[:min(len(ids), maxSummarized)] {
-		sentences = append(sentences, b.name(id)+" "+listOf(verbs[id])+".")
-	}
-
-	return cmp.Or(strings.Join(sentences, " "), "Only minor differences.")
-}
-
-func (b *builder) verbOf(f *diagnosisv1.Fact) string {
-	switch kind, tone := f.GetKind(), f.GetRow().GetTone(); {
-	case kind == kindLog:
-		return b.tense("logs errors", "logged errors")
-	case kind == kindFailure, kind == kindEntry && tone == diagnosisv1.Tone_TONE_FAILED:
-		return b.tense("has errors", "had errors")
-	case kind == kindTime, kind == kindEntry:
-		return b.tense("is slow", "was slow")
-	case kind == kindCount:
-		return b.tense("has unusual traffic", "had unusual traffic")
-	case kind == diagnosisv1.FactKind_FACT_KIND_UNFINISHED:
-		return b.tense("has waiting work", "had waiting work")
-	case kind == diagnosisv1.FactKind_FACT_KIND_REPLICA:
-		return b.tense("pauses its telemetry", "paused its telemetry")
-	case kind == diagnosisv1.FactKind_FACT_KIND_CHANGE:
-		return b.tense("has a problem in Kubernetes", "had a problem in Kubernetes")
-	}
-
-	return b.tense("has unusual metrics", "had unusual metrics")
 }

@@ -154,11 +154,7 @@ func (b *builder) setFailures(whole *diagnosisv1.Flow) {
 	routes := b.narrow(whole, failedOf)
 	f, impact := b.affected, b.view.GetImpact()
 
-	verb, past := b.tense("fail", "failed"), "failed"
-	if isRejected(f) {
-		past = "got status " + f.GetStatuses()[0]
-		verb = b.tense("get status "+f.GetStatuses()[0], past)
-	}
+	verb, past := b.failureVerb(f)
 
 	b.setShare(failedOf(f), verb)
 	impact.Tone = diagnosisv1.Tone_TONE_FAILED
@@ -210,7 +206,7 @@ func (b *builder) setSlowdown(whole *diagnosisv1.Flow) {
 
 // sentenceSubject is like subjectOf, for the start of a sentence. The name of a route keeps its case.
 func (b *builder) sentenceSubject(f *diagnosisv1.Flow) string {
-	if f.GetRoute() != "" {
+	if f.GetRoute() != "" && f.GetRoute()[0] != '/' {
 		return b.subjectOf(f)
 	}
 

@@ -28,7 +28,7 @@ func (b *builder) setPath() {
 		previous = id
 	}
 
-	if len(nodes) > 0 && b.affected.GetCallerId() == "" && b.affected.GetEntityId() == nodes[0].GetEntityId() {
+	if len(nodes) > 0 && b.countsRequestsTo(nodes[0].GetEntityId()) {
 		start := &diagnosisv1.PathNode{Entity: "Clients", Kind: "clients"}
 		if b.affected.GetNoun() == "jobs" {
 			start.Entity = "Jobs"
@@ -111,12 +111,37 @@ func (b *builder) label(node *diagnosisv1.PathNode, calls, requests *diagnosisv1
 		node.Caption = "per " + strings.TrimSuffix(flows[slow].GetNoun(), "s") + ", before " + mean.GetBefore()
 		node.Tone = diagnosisv1.Tone_TONE_SLOW
 	case failing >= 0:
-		node.Figure = b.failureRow(flows[failing]).GetNow()
-		node.Caption = flows[failing].GetNoun() + " " + b.tense("fail", "failed")
+		f := flows[failing]
+		verb, _ := b.failureVerb(f)
+
+		node.Figure = b.failuresOf(f)
+		node.Caption = f.GetNoun() + " " + verb
 		node.Tone = diagnosisv1.Tone_TONE_FAILED
 	default:
 		b.labelWithFact(node)
 	}
+}
+
+// failuresOf returns the figure that the page has elsewhere for the failures of a flow.
+func (b *builder) failuresOf(f *diagnosisv1.Flow) string {
+	if f == b.affected {
+		return b.failureRow(f).GetNow()
+	}
+
+	for _, fact := range b.difference.GetFacts() {
+		isSame := fact.GetKind() == kindFailure && subjectID(fact) == f.GetEntityId() && fact.GetFigure().GetValue() == failedOf(f)
+
+		if isSame && fact.GetRow() != nil {
+			return fact.GetRow().GetNow()
+		}
+	}
+
+	// The total would include the calls for other routes.
+	if b.affected.GetRoute() != "" {
+		return phrase.Count(failedOf(f))
+	}
+
+	return b.failureRow(f).GetNow()
 }
 
 func (b *builder) labelWithFact(node *diagnosisv1.PathNode) {

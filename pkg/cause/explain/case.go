@@ -28,6 +28,8 @@ type Case struct {
 	OnPath map[string]bool
 
 	changes []assessedChange
+	// replicaNames has the name in facts of each instance ID.
+	replicaNames map[string]string
 }
 
 // NewCase returns a Case without entities and facts.

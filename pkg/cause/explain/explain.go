@@ -220,6 +220,11 @@ func Range(compared *Comparison, scene *evidence.Snapshot, m cause.Model) result
 // newCaseOf returns a case with the entities of the identity table and of the scene.
 func newCaseOf(compared *Comparison, scene *evidence.Snapshot) *Case {
 	c := NewCase(scene)
+	c.replicaNames = map[string]string{}
+
+	for name, instance := range compared.Instances {
+		c.replicaNames[instance] = name
+	}
 
 	for id, e := range compared.Entities {
 		e.Dependencies = slices.Clone(e.Dependencies)

@@ -33,11 +33,14 @@ symptoms:
   - {name: lost_context, description: broken traces}
 
   # Symptoms that are derived from other symptoms and from changes.
-  - {name: held_locks, description: locks that block queries, title: 'Queries to {entity} wait for locks'}
+  - name: held_locks
+    description: many locks
+    title: '{entity} responds slowly, and has many locks'
+    next_steps: [signals: 'Look for a blocking transaction in {entity}. If there is none, the locks only belong to slow queries.']
   - name: failed_calls
     description: calls that are answered with an error
     title: '{entity} answers calls with an error'
-    next_steps: [logs: 'Look up the error in the logs or on the status page of {entity}, and compare the failed calls with what it expects.']
+    next_steps: [traces: 'Compare a failed call with what {entity} expects. It answers, so it is running.']
   - {name: unfinished, description: requests that do not end}
   - {name: in_progress, description: many requests or statements in progress}
   - {name: more_calls, description: more calls for each request}
@@ -65,10 +68,12 @@ symptoms:
   - name: timed_out_calls
     description: calls that get no answer
     title: '{entity} does not answer in time'
+    next_steps: [traces: 'Call {entity} from another client. If it answers there, check the network and the connections of its caller.']
     text: '(?i)time(d )?out|deadline ?exceeded'
   - name: lock_errors
     description: lock timeouts or deadlocks
     title: Queries to {entity} wait for locks
+    next_steps: [logs: 'Find the transaction that holds the locks in {entity}.']
     text: '(?i)lock (wait |request )?time ?out|deadlock|could not obtain lock|database is locked|ORA-00054'
   - name: connection_limit
     description: connections that are refused because of a limit
@@ -79,7 +84,7 @@ symptoms:
     description: writes that are refused because of a memory limit
     title: '{entity} refuses writes because it has reached its memory limit'
     next_steps: [signals: 'Free memory in {entity}, raise its limit, or set an eviction policy.']
-    text: 'OOM command not allowed|out of memory storing object'
+    text: 'command not allowed when used memory|OOM command not allowed|out of memory storing object'
   - name: read_only
     description: writes that are refused by a read-only server
     title: '{entity} is read-only'
@@ -101,7 +106,7 @@ symptoms:
     text: '(?i)upstream overflow|reset reason: overflow'
   - name: access_errors
     description: refused credentials
-    text: '(?i)^HTTP 40[13]$|\bstatus( code)?:? 40[13]\b|^gRPC status (7|16|permission_?denied|unauthenticated)$'
+    text: '(?i)^HTTP 40[13]$|\bstatus( code)?:? 40[13]\b|^gRPC status (7|16|permission_?denied|unauthenticated)$|authentication (failed|credentials invalid)|access denied for user|permission denied for (table|schema|database|sequence|relation)|pg_hba\.conf (entry|rejects)|login failed for|password (is|was) incorrect|\b(NOAUTH|WRONGPASS)\b'
 
   # Bad states. The table of metrics defines their conditions, and text those of Kubernetes events.
   - {name: crash_loop, description: repeated crashes, severity: warning, text: '^BackOff Back-off restarting failed container', for: 3m}
@@ -164,11 +169,8 @@ symptoms:
 
 faults:
   - kind: unknown
-    title: '{entity} has a fault of unknown type'
+    title: The fault is in {entity}, or in something that it uses
     why: The fault is in {entity} or in a dependency that sends no telemetry. No fault type has its defining evidence.
-    next_steps:
-      - signals: Compare the logs and resource usage of {entity} with the time before the incident.
-      - Send traces and runtime metrics from {entity} so that the fault type can be determined.
 
   - kind: down
     title: '{entity} is down'
@@ -179,7 +181,7 @@ faults:
     contradicting: [own_errors, failed_calls, call_latency] # it answers
     why: '{entity} has stopped or is unreachable.'
     next_steps:
-      - logs: Check whether the processes of {entity} are running, and read their last logs and exit status.
+      - logs: Check whether {entity} is running. If it is not, read its last logs and its exit status.
       - Restart {entity} or route traffic to healthy instances.
 
   - kind: errors
@@ -188,8 +190,6 @@ faults:
     required: [[short_timeout, own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: 'The errors begin in {entity}, and no fault of a dependency explains them.'
-    next_steps:
-      - traces: Find the code of {entity} that raises the error, and the inputs that reach it.
 
   - kind: slow_code
     title: '{entity} is slow'
@@ -213,8 +213,7 @@ faults:
       code_path: 0.2
     why: '{entity} spends the additional time in its own code or in calls that are not traced.'
     next_steps:
-      - flame_graph: Compare the flame graphs of {entity} before and during the incident.
-      - flame_graph: Look for lock contention and for blocking calls without spans.
+      - flame_graph: Compare the flame graphs of {entity} before and now. The added time is in its own code, or in calls without spans.
 
   - kind: cpu
     title: '{entity} is short of CPU'
@@ -229,9 +228,10 @@ faults:
     title: '{entity} is under memory pressure'
     required: [[oom_kills, memory_alarm, memory, out_of_memory, oom_kill, memory_near_limit]]
     expected: {<<: *slow, memory: 0.95, self_time: 0.7, cpu: 0.6, pool_wait: 0.3, transit: 0.4, silence: 0.3, disk: 0.3}
+    contradicting: [memory_limit, access_errors] # a refusal has a more specific reason
     why: The memory usage of {entity} grew, which causes garbage collection pauses, paging or termination.
     next_steps:
-      - signals: Take a heap profile of {entity} and look for a leak or an unbounded cache.
+      - signals: Compare the memory usage of {entity} with its limit. If it keeps growing, take a heap profile.
       - Restart {entity} or raise its memory limit as a temporary measure.
 
   - kind: disk
@@ -239,6 +239,7 @@ faults:
     prior: 0.5
     required: [[disk_alarm, full_disk, filling_disk, disk, disk_full]]
     expected: {<<: *slow, disk: 0.95, cpu: 0.4, memory: 0.3}
+    contradicting: [access_errors]
     why: '{entity} waits for its disk or cannot write to it.'
     next_steps:
       - signals: Check the free space and I/O limits of the volumes of {entity}.
@@ -271,8 +272,6 @@ faults:
     required: [[lock_errors, held_locks, in_progress, timed_out_calls, call_latency, latency, critical_path]]
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.4, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
-    next_steps:
-      - flame_graph: Check the load and the limits of {entity}, or its status page if a provider runs it.
 
   - kind: unavailable_dependency
     title: '{entity} is unavailable'
@@ -281,7 +280,7 @@ faults:
     expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.3, call_latency: 0.3, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
     why: 'Calls to {entity} fail.'
     next_steps:
-      - traces: Check that {entity} is running, is reachable and accepts the credentials of its callers.
+      - traces: Check whether {entity} is running and reachable.
       - If no client can use {entity}, fail over to a replica.
 
   - kind: consumer_lag
@@ -346,23 +345,23 @@ faults:
     required: [[expired_certificate, tls_errors]]
     why: The TLS handshake fails, so the calls are never sent.
     next_steps:
-      - logs: Check the expiry, names and issuer of the certificate, and the trust store of the caller.
+      - logs: Check the certificate of {entity}. Compare its expiry, names and issuer with what the caller trusts.
 
   - kind: rate_limited
     title: Calls to {entity} are rate limited
     required: [[proxy_limit, rate_limit_errors]]
     why: Calls are rejected because they exceed a rate limit or a quota.
     next_steps:
-      - signals: Check whether the callers send more than before or the limit was lowered.
+      - signals: Check whether the limit of {entity} was lowered, or its callers send more.
       - Make the callers back off, or raise the limit.
 
   - kind: access_denied
-    title: '{entity} denies access to a caller'
+    title: '{entity} denies access'
     entities: [database, queue, external]
     required: [[access_errors]]
     why: '{entity} responds, but refuses the credentials or the permissions of the calls.'
     next_steps:
-      - traces: Check whether the key, token or account of the caller has expired, was revoked or has lost a permission.
+      - traces: Check whether the credentials for {entity} have changed. A password, key or account may also have expired, or have lost a permission.
 
   # A state that explains another contradicts it, so that the most specific one is reported.
   - kind: crash_loop
@@ -448,7 +447,7 @@ faults:
     expected: {some_instances: 0.5, new_config: 0.5}
     why: The fault is in version {version} of {entity}.
     next_steps:
-      - signals: Roll back {entity} and review the changes in version {version}.
+      - signals: Roll back {entity}. Then review the changes in version {version}.
 
   - kind: bad_config
     title: A configuration change of {entity} is faulty
@@ -466,7 +465,7 @@ faults:
     contradicting: [new_version, one_node]
     why: The fault is specific to {instance}, since the other instances of {entity} are healthy.
     next_steps:
-      - Remove {instance} from load balancing before a restart or replacement.
+      - Remove {instance} from load balancing. Then restart or replace it.
 
   - kind: bad_node
     title: Node {node} is faulty

@@ -26,7 +26,6 @@ func TestDefaultIsValidAndComplete(t *testing.T) {
 	var kinds []Kind
 	for _, f := range b.Faults {
 		kinds = append(kinds, f.Kind)
-		require.NotEmpty(t, f.NextSteps, f.Kind)
 	}
 	require.Subset(t, kinds, []Kind{
 		Unknown, Down, Errors, SlowCode, CPU, Memory, Disk, Queueing, SlowDependency, ConsumerLag, BadInstance, BadNode,
