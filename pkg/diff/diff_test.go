@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"math"
 	"slices"
 	"testing"
 	"time"
@@ -9,132 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
 	"github.com/triflow/triflow/pkg/summary"
 )
-
-// The baseline has ten minutes, and the period the next one.
-const (
-	minute      = int64(60_000)
-	periodStart = 20 * minute
-	periodEnd   = periodStart + minute
-)
-
-// work is a row with steady observations.
-type work struct {
-	summary.Key
-	perMinute float64
-	duration  time.Duration
-	// trace distinguishes the example traces of rows with the same outcome.
-	trace byte
-}
-
-func (w work) row(minutes float64) *summary.Row {
-	r := &summary.Row{Key: w.Key, Traces: []id.Trace{{byte(w.Outcome), w.trace}}}
-	r.Count = w.perMinute * minutes
-	r.Seconds = r.Count * w.duration.Seconds()
-	r.First = periodStart + 5000
-	r.Slots = math.MaxUint64
-	r.Histogram.Scale = summary.Scale
-	r.Histogram.Add(uint64(max(1, w.duration)), r.Count)
-
-	return r
-}
-
-func (w *work) fail(status, text string) {
-	w.Outcome = summary.Failed
-	w.Flags |= summary.Origin
-	w.Status = status
-	w.Message = summary.Message{Template: text, Text: text}
-}
-
-// shop has two routes on two replicas. One queries a database and sends a message to a worker.
-type shop struct {
-	cart, cartOnB, search, read, write, send, job work
-	// added has further rows of the period.
-	added []work
-	Input
-}
-
-func newShop() *shop {
-	span := func(service, request, name string, role summary.Role) work {
-		step := summary.Step{Service: service, Replica: "a", Name: name}
-		return work{Key: summary.Key{Step: step, Request: request, Role: role}, perMinute: 60, duration: 5 * time.Millisecond}
-	}
-
-	s := &shop{
-		cart: span("web", "GET /cart", "GET /cart", summary.Request), search: span("web", "GET /search", "GET /search", summary.Request),
-		read: span("web", "GET /cart", "SELECT", summary.Call), send: span("web", "GET /cart", "enqueue", summary.Send),
-		job: span("worker", "mail", "mail", summary.Request),
-		Input: Input{
-			Period: summary.Range{Start: periodStart, End: periodEnd}, Settled: periodEnd,
-			Baseline: summary.Ranges{{Start: periodStart - 10*minute, End: periodStart}},
-		},
-	}
-	s.cartOnB = s.cart
-	s.cartOnB.Replica = "b"
-	s.read.Peer = summary.Peer{ID: "postgresql@db", Kind: entity.Database, Address: "db:5432"}
-	s.write = s.read
-	s.write.Name = "UPDATE"
-	s.send.Callee = summary.Callee{Service: "worker", Request: "mail"}
-
-	return s
-}
-
-func (s *shop) rows(minutes float64) (rows []*summary.Row) {
-	for _, w := range append([]work{s.cart, s.cartOnB, s.search, s.read, s.write, s.send, s.job}, s.added...) {
-		if w.perMinute == 0 {
-			continue
-		}
-
-		rows = append(rows, w.row(minutes))
-
-		if w.Role == summary.Request {
-			w.Measure = summary.Duration
-			w.Flags |= summary.Entry
-			rows = append(rows, w.row(minutes))
-		}
-	}
-
-	return rows
-}
-
-// sendSpans adds a replica of web that sends spans in each window of a range.
-func (s *shop) sendSpans(replica, version string, start, end int64) {
-	sender := Sender{Sender: identity.Sender{Signal: entity.Traces}}
-	sender.Resource = entity.Resource{Service: entity.Service{Name: "web"}, Instance: replica, Version: version}
-
-	for window := start + 5000; window <= end; window += 5000 {
-		sender.Windows = append(sender.Windows, window)
-	}
-
-	s.Senders = append(s.Senders, sender)
-}
-
-func (s *shop) logError(text string) {
-	w := work{Key: summary.Key{Step: summary.Step{Service: "web", Replica: "a", Name: "1"}, Role: summary.Log}, perMinute: 60}
-	w.fail("", text)
-	s.added = append(s.added, w)
-}
-
-// notable returns the notable facts against a healthy shop.
-func (s *shop) notable() (texts []string, err error) {
-	s.Rows = s.rows(1)
-	if len(s.Baseline) > 0 {
-		s.BaselineRows = newShop().rows(10)
-	}
-
-	facts, err := Compare(&s.Input, identity.New(nil, slices.Concat(s.Rows, s.BaselineRows), nil))
-	for _, f := range facts {
-		if f.Notable {
-			texts = append(texts, f.Text)
-		}
-	}
-
-	return texts, err
-}
 
 func TestFirstFact(t *testing.T) {
 	tests := []struct {
@@ -420,8 +297,8 @@ func TestFailedAndSlowEntriesAreSeparateFacts(t *testing.T) {
 
 	texts, err := s.notable()
 	require.NoError(t, err)
-	require.Contains(t, texts, "60 of 120 entry requests to web (GET /cart) have unusual errors, 60 with status 500. Before: 0 of 1200.")
-	require.Contains(t, texts, "Entry requests to web (GET /search) take 1.0 s (mean of 60). Before: 5.0 ms.")
+	require.Contains(t, texts, "60 of 120 requests to web (GET /cart) have unusual errors, 60 with status 500. Before: 0 of 1200.")
+	require.Contains(t, texts, "Requests to web (GET /search) take 1.0 s (mean of 60). Before: 5.0 ms.")
 }
 
 func TestLogsOfAnotherRouteAreNotNotable(t *testing.T) {
@@ -464,7 +341,7 @@ func TestJobWhoseCallsFailDoesNotStillWork(t *testing.T) {
 		texts = append(texts, f.Text)
 	}
 
-	require.Contains(t, texts, "Entry requests that still work: web GET /cart (120), web GET /search (60).")
+	require.Contains(t, texts, "Requests that still work: web GET /cart (120), web GET /search (60).")
 }
 
 func TestScopeOfAnIdleConsumerHasItsProducer(t *testing.T) {
@@ -502,7 +379,7 @@ func TestFactsOfOtherRoutesComeLast(t *testing.T) {
 	all, err := AppendOtherRoutes(own, s.Input, table)
 	require.NoError(t, err)
 	require.Equal(t, own, all[:len(all)-1])
-	require.Contains(t, all[len(own)].Text, "Outside the harmed routes: 60 of 60 calls from web to postgresql@db (UPDATE) fail")
+	require.Contains(t, all[len(own)].Text, "Outside the affected routes: 60 of 60 calls from web to postgresql@db (UPDATE) fail")
 }
 
 func TestControlsMustWorkDuringTheHarm(t *testing.T) {

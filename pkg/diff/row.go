@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -224,13 +223,16 @@ func eventRow(entity, signal string, at int64) Row {
 	return Row{Entity: entity, Signal: signal, Tone: ToneChange, plot: plot{events: []int64{at}}}
 }
 
-// replicaName returns the name of a replica if its entity has several, and otherwise the name of the entity.
+// replicaName returns the name of an entity, with its replica if it has several. Most replicas are named after their entity.
 func replicaName(e *identity.Entity, replica string) string {
-	if len(e.Replicas) < 2 {
+	switch {
+	case len(e.Replicas) < 2, replica == "":
 		return e.Label
+	case strings.HasPrefix(replica, e.Label):
+		return replica
 	}
 
-	return cmp.Or(replica, e.Label)
+	return e.Label + " (" + replica + ")"
 }
 
 // onlyReplica returns the replica that has all rows of the period, or "".

@@ -88,7 +88,9 @@ func TestRowsEqualAPlainCount(t *testing.T) {
 		}
 	}
 
-	rows, incomplete := merge(t, append(blocks, a.Flush(1e6)...), r)
+	blocks = append(blocks, a.Flush(1e6)...)
+
+	rows, incomplete := merge(t, blocks, r)
 	require.False(t, incomplete)
 	require.Len(t, rows, len(counts))
 
@@ -97,6 +99,44 @@ func TestRowsEqualAPlainCount(t *testing.T) {
 		require.InDelta(t, seconds[row.Name], row.Seconds, 1e-6)
 		require.Equal(t, 10, row.ActiveSlots())
 	}
+
+	// The last step is shorter than the others.
+	const step = 3 * windowMillis
+
+	type nameAndStep struct {
+		name  string
+		index int64
+	}
+
+	want, got := map[nameAndStep]float64{}, map[nameAndStep]float64{}
+
+	for _, o := range live {
+		if r.Contains(o.window) {
+			want[nameAndStep{o.name, (o.window - r.Start - 1) / step}] += o.weight
+		}
+	}
+
+	for _, row := range stepsOf(blocks, r, step, "") {
+		got[nameAndStep{row.Name, (row.Last-r.Start)/step - 1}] += row.Count
+	}
+
+	require.Equal(t, want, got)
+	require.Empty(t, stepsOf(blocks, r, step, "another service"))
+}
+
+// stepsOf returns the rows of a Stepper for sorted blocks.
+func stepsOf(blocks []Block, r Range, step int64, service string) []*Row {
+	s := NewStepper(r, step, []string{service})
+
+	for _, b := range blocks {
+		if b.Window == 0 || r.Contains(b.Window) {
+			s.Add(1, b)
+		}
+	}
+
+	rows, _ := s.Rows()
+
+	return rows
 }
 
 func TestOverflowKeepsTotalsAndNewErrors(t *testing.T) {
