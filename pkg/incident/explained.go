@@ -109,7 +109,7 @@ func hiddenStore(earlier, next Explained, facts cause.Input, graph alert.Graph) 
 		isHidden := user.ClientID == "" && facts.HasHiddenStore(user.OwnerID) && facts.Entities[store.OwnerID].Kind == evidence.Database
 
 		if isHidden && ClassOf(user) == ClassOf(store) {
-			return fmt.Sprintf("%s has no spans for its queries, and its harm began together with the harm of %s.", nameOf(user.OwnerID), nameOf(store.OwnerID))
+			return fmt.Sprintf("%s has no spans for its queries, and its symptoms began together with the symptoms of %s.", nameOf(user.OwnerID), nameOf(store.OwnerID))
 		}
 	}
 

@@ -72,7 +72,7 @@ func TestExplanationLinksAFirstPage(t *testing.T) {
 			name:  "a service without spans for its queries",
 			first: diagnosed{harm: slow("search")},
 			next:  slowDatabase,
-			want:  "search has no spans for its queries, and its harm began together with the harm of postgres.",
+			want:  "search has no spans for its queries, and its symptoms began together with the symptoms of postgres.",
 		},
 		{
 			name:  "such a service in another system",

@@ -142,7 +142,7 @@ func sameHarm(g Group, a *alert.Alert, _ alert.Graph) string {
 
 		continues := a.Start <= other.Last+togetherTime.Milliseconds()
 		if continues || other.IsFiring() && errorOf(a) == errorOf(other) {
-			return fmt.Sprintf("%s has the same kind of harm.", nameOf(a.OwnerID))
+			return fmt.Sprintf("%s has the same kind of symptom.", nameOf(a.OwnerID))
 		}
 	}
 
@@ -156,7 +156,7 @@ func sameOwner(g Group, a *alert.Alert, _ alert.Graph) string {
 		return ""
 	}
 
-	return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+	return fmt.Sprintf("%s has further symptoms.", nameOf(a.OwnerID))
 }
 
 // loggedFailure is sameParties for an error log and failed requests. It comes first, because the log would keep the incident of a
@@ -266,7 +266,7 @@ func dependency(g Group, a *alert.Alert, graph alert.Graph) string {
 			uses := graph[user.OwnerID].Uses
 
 			if beginTogether(a, other) && (slices.Contains(uses, used.OwnerID) || slices.Contains(uses, used.ClientID)) && mayExplain(used, user) {
-				return fmt.Sprintf("%s depends on %s, and their harm began together.", nameOf(user.OwnerID), nameOf(used.OwnerID))
+				return fmt.Sprintf("%s depends on %s, and their symptoms began together.", nameOf(user.OwnerID), nameOf(used.OwnerID))
 			}
 		}
 	}
@@ -346,18 +346,18 @@ func sameNeighborhood(g Group, a *alert.Alert, graph alert.Graph) string {
 
 	for _, other := range g.Deciding() {
 		if other.OwnerID == a.OwnerID && a.OwnerID != "" {
-			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+			return fmt.Sprintf("%s has further symptoms.", nameOf(a.OwnerID))
 		}
 
 		for id := range graph.Around(other.Parties()...) {
 			if near[id] {
-				return fmt.Sprintf("Calls connect %s with %s, and their harm began together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
+				return fmt.Sprintf("calls connect %s with %s, and their symptoms began together.", nameOf(a.OwnerID), nameOf(other.OwnerID))
 			}
 		}
 
 		for _, pair := range [][2]*alert.Alert{{a, other}, {other, a}} {
 			if id := pair[0].OwnerID; id != "" && graph.IsUnplaced(id) && mayShareScope(id, pair[1].OwnerID) {
-				return fmt.Sprintf("The users of %s are unknown, and its harm began together with the harm of %s.", nameOf(id), nameOf(pair[1].OwnerID))
+				return fmt.Sprintf("the users of %s are unknown, and its symptoms began together with the symptoms of %s.", nameOf(id), nameOf(pair[1].OwnerID))
 			}
 		}
 	}
@@ -373,7 +373,7 @@ func accompanies(g Group, a *alert.Alert, _ alert.Graph) string {
 
 	for _, other := range g.Deciding() {
 		if other.Pages() && other.Last >= a.Start && slices.Contains(other.Parties(), a.OwnerID) {
-			return fmt.Sprintf("%s has further harm.", nameOf(a.OwnerID))
+			return fmt.Sprintf("%s has further symptoms.", nameOf(a.OwnerID))
 		}
 	}
 

@@ -78,7 +78,7 @@ func TestAlertJoinsAnIncidentOnlyForAReason(t *testing.T) {
 			name:  "another client of a shared database",
 			first: failingDatabase,
 			next:  harm{kind: detect.Failed, service: "billing", owner: "postgres", client: "billing", start: time.Hour},
-			want:  "postgres has the same kind of harm.",
+			want:  "postgres has the same kind of symptom.",
 		},
 		{
 			name:  "the caller of the client times out while it waits",
@@ -122,13 +122,13 @@ func TestAlertJoinsAnIncidentOnlyForAReason(t *testing.T) {
 			name:  "a service without spans for its queries",
 			first: failingDatabase,
 			next:  harm{kind: detect.Failed, owner: "billing"},
-			want:  "billing depends on postgres, and their harm began together.",
+			want:  "billing depends on postgres, and their symptoms began together.",
 		},
 		{
 			name:  "the log of a proxy whose place is unknown",
 			first: failingDatabase,
 			next:  harm{kind: detect.NewErrorLog, service: "nginx", owner: "nginx"},
-			want:  "The users of nginx are unknown, and its harm began together with the harm of postgres.",
+			want:  "the users of nginx are unknown, and its symptoms began together with the symptoms of postgres.",
 		},
 		{
 			name:  "timing alone links nothing",
@@ -154,7 +154,7 @@ func TestAlertJoinsAnIncidentOnlyForAReason(t *testing.T) {
 			name:  "a late notice of a party",
 			first: failingDatabase,
 			next:  harm{kind: detect.SkippedCall, service: "orders", owner: "orders", start: time.Hour, isNotice: true},
-			want:  "orders has further harm.",
+			want:  "orders has further symptoms.",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

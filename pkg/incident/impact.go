@@ -119,7 +119,7 @@ func (i Impact) OtherOperations() string {
 		names = append(names[:maxNamedOperations], fmt.Sprintf("%d more", len(names)-maxNamedOperations))
 	}
 
-	return "Also harmed: " + strings.Join(names, ", ") + "."
+	return "Also affected: " + strings.Join(names, ", ") + "."
 }
 
 // Errors returns the messages of the failures. Without any, it returns the new error logs.

@@ -41,7 +41,7 @@ func TestRulePagesForTheImportantRouteOfALowService(t *testing.T) {
 	}
 
 	c.send(s.otlpHTTP+"/v1/traces", body)
-	c.awaitContents(map[string][]string{"/api/v1/incidents": {"web has service.criticality=low, so the harm is info instead of critical"}})
+	c.awaitContents(map[string][]string{"/api/v1/incidents": {"web has service.criticality=low, so the severity is info instead of critical"}})
 
 	file := tempPath(t, "rules.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("rules: [{route: /checkout, importance: critical, team: payments}]"), 0o600))

@@ -165,13 +165,13 @@ func (a *analysis) supportOf(s assessment, t timing) (support, string) {
 	case trace != "" && !hasFixedFields:
 		return direct, trace
 	case t.isLate && !isRelated:
-		return cleared, fmt.Sprintf("The harm does not arise in %s, and began %s after this change.", name, a.onset.Sub(e.At()).Round(time.Second))
+		return cleared, fmt.Sprintf("The fault does not arise in %s, and began %s after this change.", name, a.onset.Sub(e.At()).Round(time.Second))
 	case t.isLate:
 		return cleared, fmt.Sprintf("%s had no symptoms for %s after this change.", name, a.onset.Sub(e.At()).Round(time.Second))
 	case !isRelated && s.relation == forwarding:
 		return possible, fmt.Sprintf("The failed calls pass through %s, and the fault began when this change took effect.", name)
 	case !isRelated:
-		return possible, fmt.Sprintf("This change took effect when the fault began, but the harm does not arise in %s.", name)
+		return possible, fmt.Sprintf("This change took effect when the fault began, but the fault does not arise in %s.", name)
 	case s.fit == unusual, hasFixedFields:
 		return possible, "This change took effect when the fault began, but its fields seldom lead to such a fault."
 	case s.relation == competing && !isRefused:
@@ -189,7 +189,7 @@ func (a *analysis) supportOf(s assessment, t timing) (support, string) {
 	case t.comparison != "":
 		return compared, t.comparison
 	case s.relation == addressed && !e.Resolver:
-		return coincident, fmt.Sprintf("The harmed calls go to the address of %s, and the fault began when this change took effect.", name)
+		return coincident, fmt.Sprintf("The affected calls go to the address of %s, and the fault began when this change took effect.", name)
 	}
 	return coincident, "The fault began when this change took effect."
 }

@@ -76,7 +76,7 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 
 	switch {
 	case !a.isInCallGraph():
-		c.LacksWitness("Only timing connects " + entity.ServiceName(c.Entity) + " with the harmed requests.")
+		c.LacksWitness("Only timing connects " + entity.ServiceName(c.Entity) + " with the affected requests.")
 	case isDirect && a.diagnosis.Verdict != result.Inconclusive:
 		c.Confidence = max(c.Confidence, result.DirectConfidence)
 	case isDirect:

@@ -123,11 +123,11 @@ func (s *sample) noCohortReason() string {
 
 	switch {
 	case s.isComparable():
-		return fmt.Sprintf("A comparison of %d harmed and %d other sampled requests found no attribute value that sets them apart.", all.sampledHarmed, unharmed)
+		return fmt.Sprintf("A comparison of %d affected and %d other sampled requests found no attribute value that sets them apart.", all.sampledHarmed, unharmed)
 	case s.harm.Harmed >= NearlyAll*s.harm.Requests && s.harm.Harmed >= minSampled:
-		return fmt.Sprintf("Nearly all requests to %s are harmed.", s.harm.Entry.Name())
+		return fmt.Sprintf("Nearly all requests to %s are affected.", s.harm.Entry.Name())
 	}
-	return fmt.Sprintf("Too few traces are available for a comparison: %d of harmed and %d of other requests.", all.sampledHarmed, unharmed)
+	return fmt.Sprintf("Too few traces are available for a comparison: %d of affected and %d of other requests.", all.sampledHarmed, unharmed)
 }
 
 // label returns the values of p as one text.

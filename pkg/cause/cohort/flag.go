@@ -81,12 +81,12 @@ func (s *sample) objectionTo(during *partition) string {
 	}
 
 	if float64(working.sampled)*during.cohort.rate() >= minExpected {
-		return fmt.Sprintf("%d sampled requests with this variant were normal before the harm began.", working.sampled)
+		return fmt.Sprintf("%d sampled requests with this variant were normal before the fault began.", working.sampled)
 	}
 
 	unharmed := during.cohort.sampled - during.cohort.sampledHarmed
 	if before.controls.sampled+during.controls.sampled+unharmed == 0 {
-		return "Only harmed requests evaluate this flag, so the evaluation may be a result of the harm."
+		return "Only affected requests evaluate this flag, so the evaluation may be a result of the fault."
 	}
 	return ""
 }
@@ -165,10 +165,10 @@ func withFlag(d result.Diagnosis, f *flagChange) result.Diagnosis {
 	change := result.Change{
 		Change:     evidence.Change{Time: f.time, Kind: evidence.Flag, Entity: f.entity, Description: fmt.Sprintf("%s began to evaluate to %s", name, f.value)},
 		Implicated: f.objection == "",
-		Assessment: cmp.Or(f.objection, "The harm began with this variant. No other evidence connects them."),
+		Assessment: cmp.Or(f.objection, "The fault began with this variant. No other evidence connects them."),
 	}
 	if f.isCohort {
-		change.Assessment = "The harm began with this variant, and is confined to its requests."
+		change.Assessment = "The fault began with this variant, and is confined to its requests."
 	}
 
 	later := slices.IndexFunc(d.Changes, func(c result.Change) bool { return c.Time > f.time })
@@ -196,7 +196,7 @@ func withFlag(d result.Diagnosis, f *flagChange) result.Diagnosis {
 
 	c.NextSteps = slices.Insert(slices.Clone(c.NextSteps), 0, revert)
 	if len(c.Why) < maxWhySteps {
-		statement := fmt.Sprintf("In %s, %s when the harm began.", service, change.Description)
+		statement := fmt.Sprintf("In %s, %s when the fault began.", service, change.Description)
 		c.Why = append(slices.Clone(c.Why), result.Step{
 			Question: "What changed?", Answer: fmt.Sprintf("The feature flag %s.", name), Entity: f.entity,
 			Evidence: fact.Fact{Symptom: flagSymptom, Entity: f.entity, Strength: 1, Onset: f.time, Text: statement},

@@ -21,7 +21,7 @@ func TestVariantThatWorkedBeforeTheFaultIsNotImplicated(t *testing.T) {
 
 	require.Len(t, d.Changes, 1)
 	assert.False(t, d.Changes[0].Implicated)
-	assert.Contains(t, d.Changes[0].Assessment, "were normal before the harm began")
+	assert.Contains(t, d.Changes[0].Assessment, "were normal before the fault began")
 }
 
 func TestFlagThatTheBaselineNeverEvaluated(t *testing.T) {

@@ -50,12 +50,12 @@ func (c *Case) AddChanges(fault evidence.Range, lastHarm evidence.Time, precisio
 		switch {
 		case isFix && c.continuesOn(next, first, lastHarm):
 			// A rollback must start from the version that runs.
-			assessed.Assessment = fmt.Sprintf("The harm began with version %s and continued on version %s.", first.Version, next.Version)
+			assessed.Assessment = fmt.Sprintf("The fault began with version %s and continued on version %s.", first.Version, next.Version)
 			assessed.fact = first.fact
 			assessed.fact.Version = next.Version
 			assessed.fact.Text = assessed.Assessment
 		case isFix:
-			assessed.Assessment = fmt.Sprintf("The harm began with version %s, and no data shows it on version %s.", first.Version, next.Version)
+			assessed.Assessment = fmt.Sprintf("The fault began with version %s, and no data shows it on version %s.", first.Version, next.Version)
 		case strength > 0:
 			if first != nil {
 				first.fact.Strength = 0
@@ -121,11 +121,11 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 	if next.Kind == evidence.Deploy && next.Version != "" {
 		switch c.compareVersions(next, fault) {
 		case onlyInVersion:
-			return fmt.Sprintf("Only version %s of %s has the harm, while other versions do the same work.", next.Version, name), 1
+			return fmt.Sprintf("Only version %s of %s has the fault, while other versions do the same work.", next.Version, name), 1
 		case inAllVersions:
 			// The restored version has the rest of the harm, such as a backlog.
 			if !c.endsWithRollbackOf(next, fault, lastHarm) {
-				return fmt.Sprintf("The harm does not depend on whether a replica of %s runs version %s.", name, next.Version), 0
+				return fmt.Sprintf("The fault does not depend on whether a replica of %s runs version %s.", name, next.Version), 0
 			}
 		}
 	}
@@ -134,13 +134,13 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 
 	switch {
 	case delay < -precision:
-		return fmt.Sprintf("The harm began %s before this change.", -delay), 0
+		return fmt.Sprintf("The fault began %s before this change.", -delay), 0
 	case delay > maxChangeDelay+precision:
-		return fmt.Sprintf("There was no harm for %s after this change.", delay), 0
+		return fmt.Sprintf("The fault began only %s after this change.", delay), 0
 	case c.Measured[next.Entity] && !isHarmed:
-		return "The metrics of the requests to " + name + " show no harm.", 0
+		return "The metrics of the requests to " + name + " show no fault.", 0
 	case next.Kind == evidence.Deploy && c.hasRecoveredWith(next, lastHarm):
-		return fmt.Sprintf("The harm ended while version %s of %s continued to run.", next.Version, name), 0
+		return fmt.Sprintf("The fault ended while version %s of %s continued to run.", next.Version, name), 0
 	case !next.Kind.IsEdit(), next.Edit != nil: // package change assesses each field of an edit
 		return "No change of code or configuration is known for this event.", 0
 	}
@@ -150,9 +150,9 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 		subject = "the deploy of version " + cmp.Or(next.Version, "unknown") + " of " + name
 	}
 
-	timing := fmt.Sprintf("The harm began within %s of %s", max(delay.Abs(), evidence.Resolution), subject)
+	timing := fmt.Sprintf("The fault began within %s of %s", max(delay.Abs(), evidence.Resolution), subject)
 	if len(c.OnPath) > 0 && !c.OnPath[next.Entity] {
-		return timing + ", but no span of the harmed operations leads there.", offPathStrength
+		return timing + ", but no span of the affected operations leads there.", offPathStrength
 	}
 
 	return timing + ".", timingStrength

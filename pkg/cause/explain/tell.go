@@ -269,7 +269,7 @@ func (t *teller) hotspotOf(c *cause.Candidate) *result.Hotspot {
 	}
 
 	return &result.Hotspot{
-		Kind: step.Kind, Name: step.Name, Description: fmt.Sprintf("The most harmed %s is %s.", noun, step.Name),
+		Kind: step.Kind, Name: step.Name, Description: fmt.Sprintf("The most affected %s is %s.", noun, step.Name),
 		Before: duration(step.UsualSeconds), During: duration(step.Seconds), Calls: int(step.Calls), Harmed: int(step.Harmed),
 	}
 }

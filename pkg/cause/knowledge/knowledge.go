@@ -78,7 +78,7 @@ type Symptom struct {
 	For time.Duration `yaml:"for"`
 	// Every, if set, is the longest mean time between the occurrences of such an event.
 	Every time.Duration `yaml:"every"`
-	// Title, Why and NextSteps, if set, refine the texts of the fault type that the symptom defines.
+	// Title, Why and NextSteps, if set, replace the texts of the fault type that the symptom defines.
 	Title     string `yaml:"title"`
 	Why       string `yaml:"why"`
 	NextSteps []Step `yaml:"next_steps"`

@@ -171,7 +171,10 @@ func selectFault(found *diagnosisv1.DiagnoseResponse, id, cause string) (fault *
 	if fault == nil {
 		return nil, "The faults at that time do not affect this entity."
 	}
-	return report.Summary(fault), ""
+	fault = report.Summary(fault)
+	fault.View = nil
+
+	return fault, ""
 }
 
 // matchedCause returns the cause of the incident of an alert, or "".

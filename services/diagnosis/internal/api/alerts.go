@@ -104,6 +104,8 @@ func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsReq
 			a.Diagnosis, a.Reason = summarize(record, precedents), ""
 		} else if !errors.Is(err, store.ErrNotFound) {
 			return nil, writeError(err)
+		} else if a.GetDiagnosis() != nil {
+			a.Diagnosis = report.Summary(a.GetDiagnosis())
 		}
 	}
 	return &diagnosisv1.ListAlertsResponse{Alerts: page, NextPageToken: pagination.Encode(in, next)}, nil

@@ -161,6 +161,8 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 	chart := &diff.Chart{Axis: diff.NewAxis(in.Period, in.first), Facts: facts[:min(len(facts), cmp.Or(req.Limit, DefaultLimit))]}
 
 	if req.isIncident {
+		chart.Facts = withNotable(chart.Facts, facts[len(chart.Facts):])
+
 		if chart.Flows, err = diff.Flows(&in.Input, table); err != nil {
 			return nil, err
 		}

@@ -3,6 +3,7 @@ package facts
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -21,6 +22,8 @@ const (
 	maxIncidentPeriod = 30 * time.Minute
 	// refreshGrowth is the factor by which that period must grow or shrink before the facts are counted again.
 	refreshGrowth = 1.5
+	// maxIncidentFacts limits the facts of an incident. Beyond DefaultLimit, it has only notable ones.
+	maxIncidentFacts = 50
 )
 
 // ForIncident returns the facts for the next version of an incident. stored is the previous version, or nil. It keeps
@@ -42,7 +45,10 @@ func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Inci
 	growth := length.Seconds() / oldEnd.Sub(start).Seconds()
 	hasJustEnded := stored.GetEndTime() == nil && next.GetEndTime() != nil
 
-	isCurrent := start.Sub(oldStart).Abs() <= incidentMargin && growth < refreshGrowth && growth > 1/refreshGrowth
+	// Another cause has other calls on its path.
+	hasSameScope := len(old.GetServices()) == 0 || slices.Equal(old.GetServices(), next.GetServiceIds())
+
+	isCurrent := hasSameScope && start.Sub(oldStart).Abs() <= incidentMargin && growth < refreshGrowth && growth > 1/refreshGrowth
 	isComplete := !oldEnd.Before(start.Add(min(last.Sub(start), length)))
 
 	if isCurrent && (!hasJustEnded || isComplete && growth >= 1) {
@@ -58,6 +64,19 @@ func (r *Reader) ForIncident(ctx context.Context, stored, next *diagnosisv1.Inci
 	}
 
 	return found
+}
+
+// withNotable returns some listed facts, followed by the notable ones among the others.
+func withNotable(listed, others []*diff.Fact) []*diff.Fact {
+	listed = slices.Clone(listed)
+
+	for _, f := range others {
+		if f.Notable && len(listed) < maxIncidentFacts {
+			listed = append(listed, f)
+		}
+	}
+
+	return listed
 }
 
 // extendToFirstSign moves the start of the period to the first sign of its fault, and returns the table of the new period.

@@ -210,7 +210,7 @@ func (s *step) joinSameFault(c *change, found *explain.Result) error {
 	}
 
 	if remediated != nil {
-		s.merge(c, remediated, "the harm has returned after the remediation was undone.")
+		s.merge(c, remediated, "the fault has returned after the remediation was undone.")
 		return nil
 	}
 
@@ -230,7 +230,7 @@ func (s *step) joinSameFault(c *change, found *explain.Result) error {
 		theirs := explained(other, found.Scene)
 
 		if report.SameEntity(c.incident(), other.incident()) && incident.SharesCause(theirs, next, s.Graph) {
-			s.merge(c, other, fmt.Sprintf("%s is also the cause of this harm.", entity.ServiceName(cause)))
+			s.merge(c, other, fmt.Sprintf("%s is also the cause of these symptoms.", entity.ServiceName(cause)))
 			return nil
 		}
 

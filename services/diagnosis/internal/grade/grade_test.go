@@ -41,7 +41,7 @@ func TestSeverityFollowsEachOperation(t *testing.T) {
 		"route without a rule":           {list: rules.List{beacon}, checkout: warning, want: warning, reason: "^Rule 1"},
 		"critical route":                 {list: rules.List{beacon, checkout}, checkout: warning, want: critical, reason: "^Rule 2.*critical instead of warning"},
 		"medium":                         {list: rules.List{{Importance: rules.Medium}}, checkout: info, want: warning, reason: "warning instead of critical"},
-		"low backend":                    {list: rules.List{{Service: "orders", Importance: rules.Low}}, checkout: info, want: critical, reason: "but the harm to web"},
+		"low backend":                    {list: rules.List{{Service: "orders", Importance: rules.Low}}, checkout: info, want: critical, reason: "but the impact on web"},
 		"critical backend":               {list: rules.List{beacon, {Service: "orders", Importance: rules.Critical}}, checkout: warning, want: critical, reason: "gives orders"},
 	} {
 		got := Of(newRecord("orders", test.checkout), test.list)

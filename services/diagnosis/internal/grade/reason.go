@@ -32,7 +32,7 @@ func (g *grader) importanceReason() string {
 	isOverruled := ofCause.Value != "" && ofCause.Value != first.GetImportance()
 
 	if isOverruled && first.GetServiceId() != g.causeID {
-		sentences = append(sentences, describe(ofCause, g.cause)+", but the harm to "+nameOf(first.target)+" determines the severity.")
+		sentences = append(sentences, describe(ofCause, g.cause)+", but the impact on "+nameOf(first.target)+" determines the severity.")
 	}
 	return strings.Join(sentences, " ")
 }
@@ -42,7 +42,7 @@ func (op operation) reason() string {
 	if op.GetSeverity() == op.measured {
 		return setting + "."
 	}
-	return fmt.Sprintf("%s, so the harm is %s instead of %s.", setting, incidentreport.EnumWord(op.GetSeverity()), incidentreport.EnumWord(op.measured))
+	return fmt.Sprintf("%s, so the severity is %s instead of %s.", setting, incidentreport.EnumWord(op.GetSeverity()), incidentreport.EnumWord(op.measured))
 }
 
 func describe(importance rules.Setting, t rules.Target) string {

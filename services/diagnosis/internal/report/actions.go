@@ -62,6 +62,7 @@ func SetDisposition(record *diagnosisv1.IncidentRecord, d *diagnosisv1.Dispositi
 	i.ReopenReason = ""
 
 	marked := Summary(proto.CloneOf(i))
+	marked.View = nil
 	marked.Impact = proto.CloneOf(i.GetImpact())
 	record.AtDisposition = &diagnosisv1.IncidentRecord{Incident: marked, Signals: record.GetSignals()}
 }

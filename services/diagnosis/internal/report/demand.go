@@ -52,7 +52,7 @@ func RecoveryOf(r incident.Recovery) *diagnosisv1.CheckRecoveryResponse {
 	case r.State == incident.Recovered:
 		out.Reason = state.reason + "."
 	case r.IsImproved:
-		out.Reason = fmt.Sprintf("The harm fell by at least half. %s (%s).", state.reason, text(first.Title()))
+		out.Reason = fmt.Sprintf("The impact fell by at least half. %s (%s).", state.reason, text(first.Title()))
 	case first.IsNew && r.State == incident.NotRecovered:
 		out.Reason = fmt.Sprintf("A new alert fires (%s).", text(first.Title()))
 	default:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/result"
@@ -196,7 +197,7 @@ func harmEvents(harms []*incident.Harm, start int64) (events []*diagnosisv1.Time
 
 		description := "Symptom in " + name + ": " + words(h.Kind)
 		if h.Main.Class == detect.Entry && h.CountsRequests() {
-			description = fmt.Sprintf("Harm to %s: %s requests", strings.TrimSpace(name+" "+text(h.Operation)), h.Kind)
+			description = fmt.Sprintf("%s requests in %s", phrase.Capitalize(words(h.Kind)), phrase.Join(" ", name, text(phrase.Route(h.Operation))))
 		}
 
 		events = append(events, event(evidence.Time(max(start, h.Start)), affected, description))

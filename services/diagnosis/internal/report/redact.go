@@ -11,7 +11,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// Summary removes the details that a list omits from i, and returns it.
+// Summary sets the brief view of i, removes the details that a list omits, and returns i.
 func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	i.View = incidentview.Brief(incidentview.Of(i))
 	i.Anomalies = nil
@@ -61,7 +61,6 @@ func removeMessageDetails(i *diagnosisv1.Incident) {
 func Redact(i *diagnosisv1.Incident) {
 	removeMessageDetails(i)
 
-	i.View = nil
 	i.Title = result.WithoutQuote(i.GetTitle())
 
 	for _, f := range i.GetFeedback().GetFacts() {
