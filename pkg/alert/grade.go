@@ -140,7 +140,7 @@ func (t *test) gradeFailures(share float64) Severity {
 
 func (t *test) gradeSlowdown(share float64) Severity {
 	mayBeBurst := t.Duration().Seconds()*t.Total.Timed < burstDurations*t.Total.UsualSeconds
-	if mayBeBurst || t.Duration() < t.PageAfter {
+	if mayBeBurst {
 		return Notice
 	}
 

@@ -135,6 +135,11 @@ func kindOf(p *series.Point, names *series.Namer) Kind {
 
 	switch m.Class {
 	case semantics.Latency:
+		// The latency of all calls of a service has no owner, and includes polls and idle connections, for which no request waits.
+		if m.Client && p.Peer == "" {
+			return ""
+		}
+
 		return Slow
 	case semantics.CPU:
 		return HighCPU

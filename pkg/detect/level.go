@@ -211,10 +211,7 @@ func (g *gauge) test(now int64, e *measured) *Observation {
 	o.For = g.minDuration(value, median)
 	o.Statement = g.statement(value, median)
 
-	// The latency of all calls of a service includes polls and idle connections, for which no request waits.
-	mayBeIdle := g.Subject.Kind == Slow && g.IsOutgoing
-
-	if g.Subject.Kind == HighCPU || g.Subject.Kind == HighMemory || mayBeIdle {
+	if g.Subject.Kind == HighCPU || g.Subject.Kind == HighMemory {
 		o.PageAfter = Never
 	}
 

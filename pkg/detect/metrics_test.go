@@ -110,8 +110,8 @@ func TestGauges(t *testing.T) {
 
 	runAll(t, map[string]scenario{
 		"latency stays high": {minutes: 25, metrics: []metric{latency(steps(20, 10, 200, 15, 20))}, want: []string{"api slow warning 11-16"}},
-		"the latency of calls to unnamed peers is a notice": {
-			minutes: 15, metrics: []metric{gauge("http.client.request.duration", "s", steps(0.005, 10, 30))}, want: []string{"api slow notice 11-"},
+		"the latency of calls to unnamed peers is not tested": {
+			minutes: 15, metrics: []metric{gauge("http.client.request.duration", "s", steps(0.005, 10, 30))},
 		},
 		"a spike is averaged over a minute": {minutes: 25, metrics: []metric{latency(steps(20, 10, 200, 11, 20))}},
 		"a wide range is usual": {
