@@ -173,6 +173,7 @@ func (l *Loop) advance(t *test, u *Update) {
 	case t.Resolved != 0:
 	case t.isOver(l.Time):
 		l.end(t, u)
+		l.endRoutes(t, u)
 	case t.isFiring():
 		t.IsHeld = t.hasEnded(l.Time)
 		l.escalate(t, u)
@@ -197,8 +198,7 @@ func (l *Loop) fire(t *test, u *Update) {
 // alignStart keeps the alert of a route from starting before the same alert of its whole service. A rare route cannot tell an earlier
 // blip from the start of a fault, whereas the other routes have shown the healthy time between them.
 func (l *Loop) alignStart(t *test) {
-	all := detect.Operation{Class: t.Class, Service: t.Service, Peer: t.Peer, Metric: t.Metric}
-	whole := l.bySubject[detect.Subject{Operation: all, Harm: t.Harm}]
+	whole := l.bySubject[t.wholeSubject()]
 
 	if whole != nil && whole.isFiring() && t.Start < whole.Start && whole.Start < t.Last {
 		t.Start = whole.Start
@@ -251,6 +251,20 @@ func (l *Loop) end(t *test, u *Update) {
 	l.Cooling = append(l.Cooling, t)
 
 	l.spendEvidence(t, u)
+}
+
+// endRoutes resolves the alerts of the routes that had a part of the fault of a whole service, whose test has ended. A rare route would
+// need many minutes to show its recovery, whereas the other routes have shown it already.
+func (l *Loop) endRoutes(whole *test, u *Update) {
+	if !whole.isFiring() || whole.Subject != whole.wholeSubject() || !whole.hasClearlyEnded(l.Time) {
+		return
+	}
+
+	for _, t := range l.Tests {
+		if t.isFiring() && t.Resolved == 0 && t.isPartOf(whole) {
+			l.end(t, u)
+		}
+	}
 }
 
 // spendEvidence ends the pending tests that the fault of a resolved alert has started. One more error would otherwise fire them.

@@ -70,6 +70,41 @@ func TestBlipOfARareRouteDoesNotBackdateAnOutage(t *testing.T) {
 	assert.Equal(t, 64*time.Minute, elapsed(only(t, s.named(rare.name, detect.Failed)).Start))
 }
 
+func TestRareRouteResolvesWithItsService(t *testing.T) {
+	rare := checkout().with(func(r *route) { r.name = "DELETE /cart"; r.perWindow = 1; r.isExact = true })
+
+	for _, c := range []struct {
+		name string
+		// busyFailing is the share of the other requests that fail during the fault, and rareFailingLater the share of the rare ones
+		// that fail after it.
+		busyFailing, rareFailingLater float64
+		wantFiring                    bool
+	}{
+		{name: "all routes recover", busyFailing: 1},
+		{name: "the rare route goes on failing", busyFailing: 1, rareFailingLater: 1, wantFiring: true},
+		{name: "only the rare route has failed", wantFiring: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSimulation(1)
+
+			// runMinutes adds one request to the rare route in each minute.
+			runMinutes := func(minutes int, busy, rare route) {
+				for range minutes {
+					s.run(30*time.Second, busy)
+					s.run(5*time.Second, busy, rare)
+					s.run(25*time.Second, busy)
+				}
+			}
+
+			runMinutes(60, checkout(), rare)
+			runMinutes(8, checkout().failingBy(c.busyFailing), rare.failingBy(1))
+			runMinutes(2, checkout(), rare.failingBy(c.rareFailingLater))
+
+			assert.Equal(t, c.wantFiring, only(t, s.named(rare.name, detect.Failed)).IsFiring())
+		})
+	}
+}
+
 func TestSeverityFollowsTheHarm(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -17,7 +17,8 @@ import (
 //	    ▲                           │
 //	    └───── no evidence left ────┘
 //
-// A bad state fires in its first window, and resolves in the first window without it.
+// A bad state fires in its first window, and resolves in the first window without it. The alert of a route also resolves with the alert of
+// its whole service, if it was a small part of that.
 
 const (
 	// windowEvidence is the most that one window adds, in nats, so that one burst is not enough.
@@ -38,6 +39,9 @@ const (
 	maxQuietTime = 15 * time.Minute
 	quietShare   = 0.1
 	quietPauses  = 6
+	// minSparedRequests is the number of requests that a fault would have harmed, from which the recovery of a service speaks for its
+	// rare routes. The fault spares that many with a probability of about exp(-detect.Threshold).
+	minSparedRequests = detect.Threshold
 
 	// Harm is steady if its pauses are at most maxSteadyPause. A longer time without any telemetry is a gap.
 	maxSteadyPause = 15 * time.Second
@@ -243,6 +247,24 @@ func (t *test) isOver(now int64) bool {
 // hasEnded reports whether the requests since the last harm show that it has ended. Without requests, nothing does.
 func (t *test) hasEnded(now int64) bool {
 	return t.pauseAt(now) > t.quietTime() && t.Seen > t.Last && !t.mayBeSpared() && !t.isStillSlow()
+}
+
+// hasClearlyEnded is like hasEnded, but also needs many requests that the fault would have harmed.
+func (t *test) hasClearlyEnded(now int64) bool {
+	spared := t.Total.Share()*t.Healthy.Requests - t.Healthy.Harmed
+	return t.hasEnded(now) && !t.IsSymptom() && spared >= minSparedRequests
+}
+
+// wholeSubject returns the subject of the same harm in all routes of the service, or in all of its calls to the same peer.
+func (t *test) wholeSubject() detect.Subject {
+	all := detect.Operation{Class: t.Class, Service: t.Service, Peer: t.Peer, Metric: t.Metric}
+	return detect.Subject{Operation: all, Harm: t.Harm}
+}
+
+// isPartOf reports whether the harm of a route was the smaller part of the harm of its whole service, and has not outlasted it.
+func (t *test) isPartOf(whole *test) bool {
+	isWithin := since(t.Start, whole.Start) <= Aftermath && t.Last <= whole.Last
+	return t.wholeSubject() == whole.Subject && isWithin && 2*t.Total.Harmed < whole.Total.Harmed && !t.isStillSlow()
 }
 
 // mayBeSpared reports whether the requests since the last harm are so few that a fault of the same share could have spared them.
