@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
@@ -23,7 +25,8 @@ const (
 	// explainTimeout is how long the messages of a live update wait for explanations.
 	explainTimeout = 10 * time.Second
 	// An incident that pages is explained again after firstInterval, and then after intervals that grow by intervalFactor, up
-	// to scheduledExplanations in all. Only a new harm causes further explanations. These are guesses.
+	// to scheduledExplanations in all. Only a new harm causes further explanations. A notice has the same limits, but needs a new
+	// harm each time. These are guesses.
 	firstInterval         = 30 * time.Second
 	intervalFactor        = 2
 	scheduledExplanations = 5
@@ -86,7 +89,8 @@ func (s *step) isDue(c *change) bool {
 	case c.hasGrown, state.GetExplanations() == 0:
 		return true
 	case !c.alerts.Pages():
-		return false
+		hasWaited := elapsed >= interval(state.GetExplanations()) || !c.alerts.IsOpen()
+		return hasWaited && state.GetExplanations() < scheduledExplanations && hasNewKindOfHarm(c.alerts, state.GetExplanationTime())
 	case !c.alerts.IsOpen(): // the spans of requests that hang, and the recovery of a version, show only at the end
 		return elapsed > 0 && report.IsOpen(c.before.GetIncident())
 	case report.FirstCause(c.incident()) == nil:
@@ -96,6 +100,21 @@ func (s *step) isDue(c *change) bool {
 	hasNewHarm := last > state.GetExplanationTime()
 
 	return hasNewHarm && state.GetExplanations() < scheduledExplanations && elapsed >= interval(state.GetExplanations())
+}
+
+// hasNewKindOfHarm reports whether an alert has fired after a time, and no earlier alert has its owner and its kind of harm.
+func hasNewKindOfHarm(alerts incident.Group, after int64) bool {
+	for _, a := range alerts {
+		isKnown := func(other *alert.Alert) bool {
+			return other.Fired <= after && other.OwnerID == a.OwnerID && incident.ClassOf(other) == incident.ClassOf(a)
+		}
+
+		if a.Fired > after && !slices.ContainsFunc(alerts, isKnown) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // interval returns the time that follows a number of explanations.

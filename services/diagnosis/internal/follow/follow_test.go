@@ -197,6 +197,26 @@ func TestExplanationsAreLimited(t *testing.T) {
 	require.Equal(t, 1, notice.stores.explanations)
 }
 
+func TestNoticeIsExplainedAgainForANewKindOfHarm(t *testing.T) {
+	first := harm{service: "web", route: "GET /", owner: "search", end: never, pageAfter: never}
+
+	for name, tc := range map[string]struct {
+		kind detect.Kind
+		want int
+	}{
+		"the same harm in another route": {kind: detect.Failed, want: 1},
+		"another kind of harm":           {kind: detect.Slow, want: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.run(0, 10*minute, first, harm{service: "web", route: "GET /cart", owner: "search", kind: tc.kind, start: minute, end: never, pageAfter: never})
+
+			require.Len(t, f.incidents(), 1)
+			require.Equal(t, tc.want, f.stores.explanations)
+		})
+	}
+}
+
 func TestFaultThatEndedDuringBacklogIsSentAsLate(t *testing.T) {
 	f := newFixture(t)
 	f.loop.delay = 9 * minute
