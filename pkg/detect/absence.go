@@ -118,7 +118,7 @@ func (w *window) testSilence(op *operation) []*Observation {
 		stopped.Statement = nameOf(service) + " has stopped handling requests, and its scrapes fail."
 	case !isWhole && !op.isDemanded(d, w.profile):
 		return nil
-	case isWhole && (w.servesCallees(op) || w.hasLostHosts(service)), !isWhole && w.consumesWithoutSpans(service):
+	case w.worksWithoutSpans(op):
 		w.addAbsence(lost, op)
 	default:
 		w.addAbsence(stopped, op)
@@ -187,8 +187,11 @@ func (op *operation) isDemanded(d *demand, p *Profile) bool {
 	return !mayFollowRequests || requests.Last > op.Last
 }
 
+// sendsSpans reports whether a service has spans in a window. Its request metrics and its messages are operations too.
 func (s *service) sendsSpans(w *window) bool {
-	return slices.ContainsFunc(s.operations, func(op *operation) bool { return op.Key.Class != Message && w.find(op) != nil })
+	return slices.ContainsFunc(s.operations, func(op *operation) bool {
+		return op.Key.Class != Message && op.Key.Metric == "" && w.find(op) != nil
+	})
 }
 
 func statementOfSilence(op Operation) string {
@@ -258,10 +261,10 @@ func (s *service) hasSuccessor(old *replica) bool {
 }
 
 // testTraffic tests whether a service has far fewer requests than at this hour of similar days. It returns nil if there are
-// no such days.
+// no such days, or if its spans are lost.
 func (w *window) testTraffic(s *service, c *serviceCounts) *Observation {
 	usual := w.gap * s.Traffic.expected(w.End)
-	if usual == 0 {
+	if usual == 0 || w.servesWithoutSpans(s) {
 		return nil
 	}
 

@@ -116,7 +116,7 @@ func eventsOf(p *series.Point, interval time.Duration) float64 {
 }
 
 // kindOf returns the harm that a high level of a series shows, or "" if the series is not tested.
-func kindOf(p *series.Point, names *series.Namer) Kind {
+func (w *window) kindOf(p *series.Point) Kind {
 	m := p.Meaning
 
 	// Any process on a machine changes the metrics of that machine.
@@ -125,7 +125,7 @@ func kindOf(p *series.Point, names *series.Namer) Kind {
 	switch {
 	case m.Class == semantics.Lag:
 		return Backlog
-	case isOfMachine, names.IsCovered(cmp.Or(p.Peer, p.Entity)) && m.Class != semantics.Memory:
+	case isOfMachine, w.isCovered(cmp.Or(p.Peer, p.Entity)) && m.Class != semantics.Memory:
 		return ""
 	case m.Class == semantics.Availability, m.Class == semantics.Errors && m.Harmful == semantics.Up:
 		return Failed
@@ -180,7 +180,7 @@ func (m *metrics) gaugeOf(p *series.Point, kind Kind, now int64) *gauge {
 }
 
 func (m *metrics) addLevel(w *window, p *series.Point, e *measured, traffic map[requestSource]*series.Point) {
-	kind := kindOf(p, w.names)
+	kind := w.kindOf(p)
 	if kind == "" || p.Type == series.Distribution && p.Count == 0 {
 		return
 	}
@@ -326,6 +326,12 @@ func (m *metrics) testGauges(w *window, watched []Subject) {
 			g.IsWatched = true
 
 			w.observe(o)
+		}
+
+		// Only the gauge can end its test.
+		if kind := g.Subject.Kind; g.IsWatched && kind != HighMemory && kind != Backlog {
+			w.keepMetrics(g.Subject.Service)
+			w.keepMetrics(g.Subject.Owner)
 		}
 	}
 

@@ -53,6 +53,18 @@ func (op *operation) messagesSince(from, to int64) float64 {
 	return op.recentRate() * float64((to-from)/stepMillis)
 }
 
+// worksWithoutSpans reports whether an operation that has no spans in the window still runs.
+func (w *window) worksWithoutSpans(op *operation) bool {
+	switch {
+	case w.servesWithoutSpans(op.service):
+		return true
+	case op.Key.Class == Request:
+		return w.servesCallees(op) || w.hasLostHosts(op.Key.Service)
+	}
+
+	return w.consumesWithoutSpans(op.Key.Service)
+}
+
 // consumesWithoutSpans reports whether a consumer that has no spans in the window still handles its messages.
 func (w *window) consumesWithoutSpans(service string) bool {
 	jobs := w.profile.byKey[Operation{Class: Job, Service: service}]

@@ -284,7 +284,7 @@ func (m *meter) routesWithFailedSpans(server string, spanFailures map[failingRou
 
 // close counts the pending requests. If spans show the requests to their server, it counts only the failures that spans lack.
 func (m *meter) close(w *window, server string, hasFailedSpans map[string]bool) {
-	isCovered := w.names.IsCovered(server)
+	mayHaveSpans := w.names.IsCovered(server)
 
 	m.Requests = 0
 
@@ -294,12 +294,12 @@ func (m *meter) close(w *window, server string, hasFailedSpans map[string]bool) 
 		key := m.Key
 		key.Name = s.Route
 
-		if s.Count <= 0 || s.IsFailed && isCovered && hasFailedSpans[s.Route] {
+		if s.Count <= 0 || s.IsFailed && mayHaveSpans && hasFailedSpans[s.Route] {
 			continue
 		}
 
 		row := s.sample(key, server, w.End)
-		if isCovered {
+		if w.isCovered(server) {
 			row.Flags = summary.Waits
 		}
 

@@ -105,7 +105,7 @@ func (m *metrics) count(w *window) {
 		}
 
 		isClient := p.Meaning.Client || p.Peer != ""
-		if isClient && w.names.IsTraced(p.Entity) && p.Meaning.Class != semantics.Lag {
+		if isClient && w.names.IsTraced(p.Entity) && w.isCovered(p.Entity) && p.Meaning.Class != semantics.Lag {
 			continue
 		}
 
@@ -145,6 +145,7 @@ func (m *metrics) noteEntity(w *window, p *series.Point) *measured {
 	}
 
 	e.addInstance(p.Instance, w.End)
+	w.noteCoverage(p, s, e)
 
 	// An agent goes on measuring the container of a process that has stopped.
 	if class := p.Meaning.Class; class == semantics.Latency || class == semantics.Traffic || class == semantics.Availability {

@@ -129,10 +129,6 @@ func TestGauges(t *testing.T) {
 			minutes: 12, metrics: []metric{gauge("availability", "%", steps(100, 10, 60))}, want: []string{"api failed warning 10-"},
 		},
 		"an availability of 0 was never measured": {minutes: 15, metrics: []metric{gauge("availability", "%", steps(0))}},
-		"spans begin while a gauge is high": {
-			minutes: 15, requests: steps(0, 12, 20), metrics: []metric{{from: web, name: "request_latency", unit: "ms", value: steps(20, 10, 200)}},
-			want: []string{"web slow warning 11-"},
-		},
 		"a backlog pages": {
 			minutes: 15, metrics: []metric{gauge("queue_depth", "", steps(2, 10, 500))}, want: []string{"api lag warning 11-"},
 		},

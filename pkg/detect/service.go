@@ -38,6 +38,7 @@ type service struct {
 	Deployed int64
 
 	Traffic  traffic
+	Coverage coverage
 	Replicas []*replica
 
 	// Logs counts the windows with each warning or error, by its hash, and LogWindows the windows with any that was rare.

@@ -70,16 +70,17 @@ func hasSignal(windows map[int64]*detect.Window, signal entity.Signal) bool {
 	return false
 }
 
-// tracedServices returns the sorted names under which only services with spans send telemetry.
-func tracedServices(profile *detect.Profile) (names []string) {
+// tracedServices returns the sorted names under which only services with spans send telemetry. It omits the services whose
+// metrics detection needs nevertheless.
+func tracedServices(d *detect.Detector) (names []string) {
 	isTraced := map[entity.Service]bool{}
-	for s := range profile.Senders {
+	for s := range d.Profile.Senders {
 		isTraced[s.Service] = isTraced[s.Service] || s.Signal == entity.Traces
 	}
 
 	hasOthers := map[string]bool{}
 	for service, hasSpans := range isTraced {
-		hasOthers[service.Name] = hasOthers[service.Name] || !hasSpans
+		hasOthers[service.Name] = hasOthers[service.Name] || !hasSpans || d.Profile.NeedsMetrics(service.ID(), d.Latest)
 	}
 
 	for name, isShared := range hasOthers {

@@ -258,7 +258,7 @@ func (l *tenantLoop) advanceWindows(ctx context.Context, p progress) error {
 		return err
 	}
 
-	traced := tracedServices(&s.Loop.Detector.Profile)
+	traced := tracedServices(&s.Loop.Detector)
 
 	if err := l.addPoints(ctx, windows, period, p, traced); err != nil {
 		return err
