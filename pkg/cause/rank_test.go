@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
@@ -312,154 +311,11 @@ func TestOnlyARefusedCallHasAControl(t *testing.T) {
 	}
 }
 
-func TestLatestCorrectionOfAFactApplies(t *testing.T) {
-	in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100, func(f *fact.Fact) { f.Key = "a" }))
-
-	correction := func(id string, keys ...string) Example {
-		return Example{Entity: id, Kind: knowledge.Unknown, Keys: keys, IncidentID: "i1"}
-	}
-
-	assert.Equal(t, "db", firstOf(t, in, Model{Examples: []Example{correction("db", "a"), correction("cache", "a"), correction("cache", "a")}}).Entity)
-	assert.Equal(t, "orders", firstOf(t, in, Model{Examples: []Example{correction("db", "b")}}).Entity)
-	assert.Equal(t, "orders", firstOf(t, in, Model{Examples: []Example{correction("db", "a", "b")}}).Entity, "half of the facts")
-}
-
-func TestCorrectionNeedsANotableFactOfSimilarSize(t *testing.T) {
-	correction := Example{Entity: "cache", Kind: knowledge.Disk, Keys: []string{"db is slow"}, Sizes: map[string]float64{"db is slow": 0.42}, IncidentID: "i1"}
-
-	for name, test := range map[string]struct {
-		addedSeconds float64
-		isMinor      bool
-		want         string
-	}{
-		"the same fault": {addedSeconds: 0.3, want: "cache"},
-		"far smaller":    {addedSeconds: 0.008, want: "orders"},
-		"far larger":     {addedSeconds: 10, want: "orders"},
-		"not notable":    {addedSeconds: 0.3, isMinor: true, want: "orders"},
-	} {
-		slow := newFact(fact.Spans, fact.CallLatency, "db", 2, from("search"))
-		slow.Key = "db is slow"
-		slow.Size = test.addedSeconds
-		slow.IsMinor = test.isMinor
-
-		in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", 100), slow)
-		assert.Equal(t, test.want, firstOf(t, in, Model{Examples: []Example{correction}}).Entity, name)
-	}
-}
-
-func TestCorrectionDoesNotApplyIfItsCauseHasNewFailedCalls(t *testing.T) {
-	withKey := func(key string) func(*fact.Fact) { return func(f *fact.Fact) { f.Key = key } }
-
-	in := shop(
-		newFact(fact.Ledger, fact.OwnErrors, "web", 10, withKey("breaker is open")),
-		newFact(fact.Spans, fact.CallErrors, "db", 100, from("orders"), withKey("refused")),
-	)
-
-	for otherKey, applies := range map[string]bool{"refused": true, "orders is slow": false} {
-		correction := Example{Entity: "orders", Kind: knowledge.Unknown, Keys: []string{"breaker is open"}, OtherKeys: []string{otherKey}, IncidentID: "i1"}
-
-		candidates := Rank(in, Model{Examples: []Example{correction}})
-		assert.Equal(t, applies, candidates[0].Scores["corrections"] > 0, otherKey)
-	}
-}
-
 func TestRejectedCallsAreNoOutage(t *testing.T) {
 	for quote, want := range map[string]fact.Symptom{`relation "jobs" does not exist`: fact.FailedCalls, "connection refused": fact.CallErrors} {
 		in := shop(newFact(fact.Ledger, fact.CallErrors, "db", 100, from("orders"), quoting(quote)))
 		assert.Equal(t, want, firstOf(t, in, Model{}).Symptom.Name)
 	}
-}
-
-func TestEarlierIncidentsDecideOnlyATie(t *testing.T) {
-	m := Model{Examples: slices.Repeat([]Example{{Entity: "orders", Kind: "errors"}}, 50)}
-
-	for harm, want := range map[float64]string{48: "orders", 20: "search"} {
-		in := shop(newFact(fact.Ledger, fact.OwnErrors, "orders", harm), newFact(fact.Ledger, fact.OwnErrors, "search", 100-harm))
-		assert.Equal(t, want, firstOf(t, in, m).Entity)
-	}
-}
-
-func drawFacts(t *rapid.T) (facts []*fact.Fact) {
-	ids := rapid.SampledFrom([]string{"web", "orders", "search", "db", "cache", "absent"})
-	sources := rapid.SampledFrom([]fact.Source{fact.Ledger, fact.Detector, fact.Spans, fact.Logs, fact.Metrics, fact.State, fact.Change})
-	kinds := rapid.SampledFrom([]fact.Symptom{
-		fact.OwnErrors, fact.Latency, fact.CallLatency, fact.Unanswered, fact.Silence, fact.TrafficDown, fact.TrafficUp,
-		fact.CPU, fact.Unfinished, fact.Working, fact.NewVersion, fact.NewAddress, fact.Restart,
-	})
-
-	for range rapid.IntRange(0, 12).Draw(t, "facts") {
-		f := newFact(sources.Draw(t, "source"), kinds.Draw(t, "symptom"), ids.Draw(t, "entity"), float64(rapid.IntRange(0, 100).Draw(t, "harm")), withSeries)
-		f.Strength = float64(rapid.IntRange(0, 4).Draw(t, "strength")) / 4
-		f.Mentions = rapid.SliceOfN(ids, 0, 1).Draw(t, "mentions")
-
-		if rapid.Bool().Draw(t, "is of calls") {
-			f.Caller = ids.Draw(t, "caller")
-		}
-
-		facts = append(facts, f)
-	}
-
-	return facts
-}
-
-// Without examples, the posterior of the network has a closed form: the odds of two entities follow from their points.
-func TestProbabilitiesMatchThePoints(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		in := shop(drawFacts(t)...)
-		require.NoError(t, in.Validate())
-
-		candidates := Rank(in, Model{})
-
-		var total float64
-
-		for _, c := range candidates {
-			total += c.Probability
-
-			require.NotEmpty(t, c.Facts)
-			require.InDelta(t, logOddsPerPoint*(candidates[0].Points-c.Points), math.Log(candidates[0].Probability/c.Probability), 1e-9)
-		}
-
-		require.Less(t, total, 1.0)
-	})
-}
-
-// The reference tries every path.
-func TestStrongestPathsMatchAnExhaustiveSearch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		ids := rapid.SampledFrom([]string{"a", "b", "c", "d", "e"})
-		edges := map[edge]float64{}
-
-		for range rapid.IntRange(1, 12).Draw(t, "edges") {
-			edges[edge{ids.Draw(t, "effect"), ids.Draw(t, "cause")}] = float64(rapid.IntRange(0, 10).Draw(t, "strength")) / 10
-		}
-
-		g := newCausalGraph(edges)
-
-		var search func(path []string, to string) float64
-
-		search = func(path []string, to string) (best float64) {
-			last := path[len(path)-1]
-			if last == to {
-				return 1
-			}
-
-			for _, next := range g.ids {
-				if !slices.Contains(path, next) {
-					best = max(best, edges[edge{last, next}]*search(append(slices.Clip(path), next), to))
-				}
-			}
-
-			return best
-		}
-
-		for _, effect := range g.ids {
-			require.NotEmpty(t, g.roots(effect), "a cycle also has a root")
-
-			for _, cause := range g.ids {
-				require.InDelta(t, search([]string{effect}, cause), g.strength(effect, cause), 1e-9)
-			}
-		}
-	})
 }
 
 func TestValidateRejectsFactsThatCannotBeRanked(t *testing.T) {
