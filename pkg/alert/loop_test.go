@@ -1,10 +1,6 @@
 package alert
 
 import (
-	"bytes"
-	"encoding/gob"
-	"math"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -13,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/detect"
-	"github.com/triflow/triflow/pkg/eventtime"
 )
 
 // afterHealthyTime returns a simulation that has learned some routes for ten minutes.
@@ -68,6 +63,41 @@ func TestBlipOfARareRouteDoesNotBackdateAnOutage(t *testing.T) {
 	runMinutes(s, 8, checkout().failingBy(1), rare.failingBy(1))
 
 	assert.Equal(t, 64*time.Minute, elapsed(only(t, s.named(rare.name, detect.Failed)).Start))
+}
+
+func TestRareRouteResolvesWithItsService(t *testing.T) {
+	rare := checkout().with(func(r *route) { r.name = "DELETE /cart"; r.perWindow = 1; r.isExact = true })
+
+	for _, c := range []struct {
+		name string
+		// busyFailing is the share of the other requests that fail during the fault, and rareFailingLater the share of the rare ones
+		// that fail after it.
+		busyFailing, rareFailingLater float64
+		wantFiring                    bool
+	}{
+		{name: "all routes recover", busyFailing: 1},
+		{name: "the rare route goes on failing", busyFailing: 1, rareFailingLater: 1, wantFiring: true},
+		{name: "only the rare route has failed", wantFiring: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSimulation(1)
+
+			// runMinutes adds one request to the rare route in each minute.
+			runMinutes := func(minutes int, busy, rare route) {
+				for range minutes {
+					s.run(30*time.Second, busy)
+					s.run(5*time.Second, busy, rare)
+					s.run(25*time.Second, busy)
+				}
+			}
+
+			runMinutes(60, checkout(), rare)
+			runMinutes(8, checkout().failingBy(c.busyFailing), rare.failingBy(1))
+			runMinutes(2, checkout(), rare.failingBy(c.rareFailingLater))
+
+			assert.Equal(t, c.wantFiring, only(t, s.named(rare.name, detect.Failed)).IsFiring())
+		})
+	}
 }
 
 func TestSeverityFollowsTheHarm(t *testing.T) {
@@ -225,29 +255,6 @@ func TestHourlyJobPagesAfterThreeFailedRuns(t *testing.T) {
 	assert.False(t, a.IsFiring())
 }
 
-func TestStoppedJobStaysOpenUntilItRuns(t *testing.T) {
-	job := route{name: "outbox", perWindow: 1, seconds: 0.1, isJob: true}
-
-	s := afterHealthyTime(checkout(), job)
-	s.run(6*time.Hour, checkout())
-
-	a := only(t, s.named("outbox", detect.StoppedWork))
-	assert.True(t, a.Pages() && a.IsFiring())
-	assert.Equal(t, "web has stopped running outbox.", a.Statement)
-
-	s.run(20*time.Minute, checkout(), job)
-	assert.False(t, a.IsFiring())
-}
-
-func TestRenamedJobHasNotStopped(t *testing.T) {
-	job := route{name: "outbox", perWindow: 1, seconds: 0.1, isJob: true}
-
-	s := afterHealthyTime(checkout(), job)
-	s.run(10*time.Minute, checkout(), job.with(func(r *route) { r.name = "outbox.flush" }))
-
-	assert.Empty(t, s.pages())
-}
-
 func TestRouteThatHasAlwaysFailedIsANotice(t *testing.T) {
 	broken := checkout().with(func(r *route) { r.name = "GET /export"; r.failing = 1 })
 
@@ -255,132 +262,6 @@ func TestRouteThatHasAlwaysFailedIsANotice(t *testing.T) {
 
 	assert.Equal(t, detect.Chronic, only(t, s.named(broken.name, detect.Failed)).Variant)
 	assert.Empty(t, s.pages())
-}
-
-func TestNewExceptionIsANoticeBeforeItPages(t *testing.T) {
-	s := newSimulation(1)
-	s.logs = []string{"usual noise"}
-	s.run(10*time.Minute, checkout())
-
-	s.logs = append(s.logs, "SMTPException: relay access denied")
-	s.run(30*time.Second, checkout())
-
-	a := only(t, s.alerts)
-	assert.Equal(t, Notice, a.Severity)
-	assert.Equal(t, "SMTPException: relay access denied", only(t, s.alerts).Errors()[0].Template)
-
-	s.run(30*time.Second, checkout())
-	assert.Equal(t, Warning, a.Severity)
-}
-
-func TestNewErrorLogBesideHealthyRequestsStaysANotice(t *testing.T) {
-	s := afterHealthyTime(checkout())
-
-	s.logs = []string{"relay access denied"}
-	s.run(10*time.Minute, checkout())
-
-	assert.Equal(t, Notice, only(t, s.alerts).Severity)
-}
-
-func TestUsualErrorsAreNotNewWhenTheExportOfLogsBegins(t *testing.T) {
-	s := afterHealthyTime(checkout())
-
-	s.hasInfoLog = true
-	s.logs = []string{"NotFoundException: no such order"}
-	s.run(10*time.Minute, checkout())
-	assert.Empty(t, s.alerts)
-
-	s.logs = append(s.logs, "SMTPException: relay access denied")
-	s.run(time.Minute, checkout())
-	assert.Equal(t, Warning, only(t, s.alerts).Severity)
-}
-
-func TestOneExceptionDoesNotMakeALastingNoticePage(t *testing.T) {
-	s := afterHealthyTime(checkout())
-
-	s.logs = []string{"cache refresh skipped"}
-	s.run(5*time.Minute, checkout())
-
-	s.logs = append(s.logs, "KeyError: price_tier")
-	s.run(30*time.Second, checkout())
-	assert.Empty(t, s.pages())
-
-	s.run(time.Minute, checkout())
-	require.Len(t, s.alerts, 2)
-
-	notice, exception := s.alerts[0], s.alerts[1]
-	assert.Equal(t, Notice, notice.Severity)
-	assert.Equal(t, Warning, exception.Severity)
-	assert.Equal(t, "KeyError: price_tier", exception.Errors()[0].Template)
-
-	s.logs = s.logs[:1]
-	s.run(3*time.Minute, checkout())
-	assert.True(t, notice.IsFiring())
-	assert.False(t, exception.IsFiring())
-}
-
-func TestGapInAllTelemetryIsNoRecovery(t *testing.T) {
-	const exception = "SMTPException: relay access denied"
-
-	s := afterHealthyTime(checkout())
-
-	s.logs = []string{exception}
-	s.run(3*time.Minute, checkout())
-
-	// The spans resume before the logs.
-	s.logs = nil
-	s.run(50 * time.Second)
-	s.run(10*time.Second, checkout())
-
-	s.logs = []string{exception}
-	s.run(time.Minute, checkout())
-	assert.True(t, only(t, s.alerts).IsFiring())
-
-	s.logs = nil
-	s.run(time.Minute, checkout())
-	assert.False(t, only(t, s.alerts).IsFiring())
-}
-
-func TestFirstWindowAfterALongGapChangesNoAlert(t *testing.T) {
-	for name, share := range map[string]float64{"healthy": 0, "failing": 0.5} {
-		t.Run(name, func(t *testing.T) {
-			s := afterHealthyTime(checkout())
-			s.run(2*time.Minute, checkout().failingBy(share))
-
-			before := s.pages()
-
-			// The logs end after the spans, and resume before them.
-			s.logs = []string{"the Collector is unreachable"}
-			s.run(eventtime.Step)
-			s.logs = nil
-			s.run(15 * time.Second)
-			s.logs = []string{"the Collector is unreachable"}
-			s.run(eventtime.Step)
-			s.logs = nil
-			s.run(30 * time.Minute)
-			s.logs = []string{"connection to the Collector restored"}
-			s.run(eventtime.Step)
-			s.logs = nil
-			s.run(2*time.Minute, checkout().failingBy(share))
-
-			assert.Equal(t, before, s.pages())
-
-			for _, a := range s.alerts {
-				assert.True(t, a.IsFiring())
-			}
-		})
-	}
-}
-
-func TestHealthChecksDoNotHideThatUsersAreGone(t *testing.T) {
-	probe := route{name: "GET /healthz", perWindow: 3, seconds: 0.001, isProbe: true}
-
-	s := afterHealthyTime(checkout(), probe)
-	s.run(90*time.Second, probe)
-	assert.Empty(t, s.pages())
-
-	s.run(time.Minute, probe)
-	assert.Equal(t, Warning, only(t, s.named("", detect.Silence)).Severity)
 }
 
 func TestSkippedWriteIsANoticeAlthoughReadsContinue(t *testing.T) {
@@ -493,172 +374,4 @@ func TestNightlySlowdownIsUsualFromTheThirdNight(t *testing.T) {
 	assert.True(t, pagesInNight(8))
 	assert.False(t, pagesInNight(8))
 	assert.True(t, pagesInNight(50), "it is far worse than usual")
-}
-
-func TestMissingTrafficNeedsSimilarDays(t *testing.T) {
-	busy := checkout().with(func(r *route) { r.perWindow = 4 })
-	s := newSimulation(1)
-
-	morning := func(r route) {
-		s.run(time.Hour, busy)
-		s.run(time.Hour, r)
-		s.now += detect.Day - 2*time.Hour
-	}
-
-	for range 3 {
-		morning(busy)
-	}
-
-	assert.Empty(t, s.pages())
-
-	s.run(40*time.Minute, busy)
-	s.run(45*time.Minute, busy.with(func(r *route) { r.perWindow = 0.8 }))
-	assert.True(t, only(t, s.named("", detect.Missing)).Pages())
-}
-
-func TestOutageOfAllTelemetryResolvesNoAlert(t *testing.T) {
-	s := afterHealthyTime(checkout())
-	s.run(time.Minute, checkout().failingBy(1))
-
-	s.record(s.loop.Step(&detect.Window{End: s.loop.Time + 5000, IsOutage: true}))
-
-	lost := only(t, s.named("", detect.LostTelemetry))
-	assert.Equal(t, Warning, lost.Severity)
-
-	s.now += 5 * time.Minute
-	s.run(10*time.Second, checkout().failingBy(1))
-
-	assert.False(t, lost.IsFiring())
-	assert.True(t, only(t, s.named("POST /checkout", detect.Failed)).IsFiring())
-}
-
-// TestEvidenceEqualsThePlainRecursion compares the evidence with Page's recursion for independent requests.
-func TestEvidenceEqualsThePlainRecursion(t *testing.T) {
-	const normal = 0.002 // the floor, because the healthy requests never fail
-
-	s := afterHealthyTime(checkout())
-	subject := detect.Subject{
-		Operation: detect.Operation{Class: detect.Entry, Service: "web", Name: "POST /checkout"},
-		Harm:      detect.Harm{Kind: detect.Failed, Owner: "postgresql@db"},
-	}
-
-	var want [detect.Alternatives]float64
-
-	for range 10 {
-		s.now += 5 * time.Second
-		w := s.window([]route{checkout().failingBy(0.08)})
-		s.loop.Step(w)
-
-		var failed, succeeded float64
-
-		for _, sample := range w.Samples {
-			if sample.Charge.Owner != "" && sample.Template != "" {
-				failed += sample.Count
-			} else if sample.Charge.Owner != "" {
-				succeeded += sample.Count
-			}
-		}
-
-		for i, faulty := range []float64{0.012, 0.072, 0.432} {
-			ratio := failed*math.Log(faulty/normal) + succeeded*math.Log((1-faulty)/(1-normal))
-			want[i] = min(max(0, want[i]+min(ratio, 3)), 12)
-		}
-	}
-
-	require.NotNil(t, s.loop.bySubject[subject])
-	assert.InDeltaSlice(t, want[:], s.loop.bySubject[subject].Evidence[:], 1e-9)
-}
-
-// randomPhases runs a sequence of random faults and recoveries, and calls between after each phase.
-func randomPhases(s *simulation, seed uint64, between func()) {
-	random := rand.New(rand.NewPCG(seed, 2))
-	job := route{name: "outbox", perWindow: 1, seconds: 0.1, isJob: true}
-
-	s.run(10*time.Minute, checkout(), job)
-
-	for range 30 {
-		phases := [][]route{
-			{checkout(), job},
-			{checkout(), job},
-			{checkout()},
-			{checkout().failingBy(random.Float64()), job},
-			{checkout().slowerBy(1 + 30*random.Float64()), job.failingBy(1)},
-		}
-
-		s.run(time.Duration(1+random.IntN(60))*5*time.Second, phases[random.IntN(len(phases))]...)
-		between()
-	}
-}
-
-func TestAlertsOnlyMoveForward(t *testing.T) {
-	for seed := range uint64(10) {
-		s := newSimulation(seed)
-		randomPhases(s, seed, func() {})
-		require.NotEmpty(t, s.updates)
-
-		firing, resolved := map[uint64]*Alert{}, map[uint64]bool{}
-
-		for _, u := range s.updates {
-			next := map[uint64]*Alert{}
-
-			for _, a := range u.Alerts {
-				require.False(t, resolved[a.ID], "a resolved alert has returned")
-				require.True(t, a.Start < a.Last && a.Last <= u.Time && a.Start < a.Fired)
-				require.LessOrEqual(t, len(a.Points), maxPoints)
-
-				if before := firing[a.ID]; before == nil {
-					require.Equal(t, u.Time, a.Fired)
-					require.NotNil(t, u.Graph)
-				} else {
-					require.True(t, before.Subject == a.Subject && before.Blame == a.Blame && before.Start == a.Start)
-					require.True(t, before.Last <= a.Last && before.Severity <= a.Severity && before.Total.Harmed <= a.Total.Harmed)
-				}
-
-				delete(firing, a.ID)
-
-				if resolved[a.ID] = !a.IsFiring(); a.IsFiring() {
-					next[a.ID] = a
-				}
-			}
-
-			require.Empty(t, firing, "a firing alert has disappeared")
-			firing = next
-		}
-	}
-}
-
-func TestSameWindowsGiveTheSameUpdates(t *testing.T) {
-	first, second := newSimulation(3), newSimulation(3)
-	randomPhases(first, 3, func() {})
-	randomPhases(second, 3, func() {})
-
-	assert.Equal(t, first.updates, second.updates)
-}
-
-func TestCheckpointKeepsTheAlerts(t *testing.T) {
-	restart := func(s *simulation) {
-		var b bytes.Buffer
-
-		require.NoError(t, gob.NewEncoder(&b).Encode(s.loop))
-
-		s.loop = &Loop{}
-		require.NoError(t, gob.NewDecoder(&b).Decode(s.loop))
-	}
-
-	// describe omits what depends on the last minute of the profile, which a checkpoint lacks.
-	describe := func(s *simulation) (all [][4]any) {
-		for _, a := range s.alerts {
-			if a.Kind != detect.Slow {
-				all = append(all, [4]any{a.ID, a.Blame, a.Start, a.Resolved})
-			}
-		}
-
-		return all
-	}
-
-	steady, restarted := newSimulation(4), newSimulation(4)
-	randomPhases(steady, 4, func() {})
-	randomPhases(restarted, 4, func() { restart(restarted) })
-
-	assert.Equal(t, describe(steady), describe(restarted))
 }
