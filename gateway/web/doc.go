@@ -19,6 +19,6 @@
 // assets/ have content-hashed names and are immutable; all others must be revalidated. The UI works
 // under this Content Security Policy:
 //
-//	default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self';
-//	base-uri 'none'; form-action 'self'; frame-ancestors 'none'
+//	default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self';
+//	connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'
 package web

@@ -5,6 +5,8 @@ import { startKeys } from "./keys";
 import { startLive } from "./live";
 import { startNow } from "./now";
 import { startRouter } from "./router";
+import "@fontsource-variable/inter/opsz.css";
+import "@fontsource-variable/jetbrains-mono/wght.css";
 import "./theme.css";
 import "./components/layout.css";
 import "./components/controls.css";

@@ -223,7 +223,7 @@ function selectByDragging(u: uPlot, onSelect: (selected: Bounds, e: PointerEvent
   over.addEventListener("pointercancel", clear);
 }
 
-const font = "11px system-ui, sans-serif";
+const font = '11px "Inter Variable", system-ui, sans-serif';
 
 /** Centers each value in its interval. */
 function barData({ times, values }: Samples, width: number): [number[], number[]] {
