@@ -9,7 +9,7 @@
 //	npm run build          build dist/
 //	npm test               run the unit tests
 //	npm run e2e:mock       run browser tests against a mock gateway
-//	npm run e2e            wait up to 120 s for an incident at TRIFLOW_URL and approve its plan
+//	npm run e2e            wait for an incident at TRIFLOW_URL and approve its plan
 //	npm run e2e:ingestion  test the Ingestion page at TRIFLOW_URL; the first test needs an empty
 //	                       instance and the others need telemetry from the demo shop
 //

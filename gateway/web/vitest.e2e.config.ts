@@ -1,6 +1,6 @@
 import { defineConfig } from "vitest/config";
 
-// Run one browser at a time. The timeout allows for incident detection in the live tests.
+// Run one browser at a time. The timeout allows for a busy machine.
 export default defineConfig({
   test: {
     include: ["e2e/*.test.ts"],

@@ -44,8 +44,11 @@ export async function waitForData(page: Page): Promise<void> {
 /** Drags the mouse from the middle of a time chart to its end. */
 export async function dragSecondHalf(chart: Locator): Promise<void> {
   const page = chart.page();
-  await chart.locator(".u-over").hover();
-  const { x, y, width } = (await chart.locator(".u-over").boundingBox())!;
+  const isBarChart = await chart.evaluate((e) => e instanceof SVGElement);
+  const plot = isBarChart ? chart : chart.locator(".u-over");
+
+  await plot.hover();
+  const { x, y, width } = (await plot.boundingBox())!;
   await page.mouse.move(x + width / 2, y + 20);
   await page.mouse.down();
   await page.mouse.move(x + width - 2, y + 20, { steps: 3 });
@@ -53,7 +56,7 @@ export async function dragSecondHalf(chart: Locator): Promise<void> {
 }
 
 /**
- * Checks the current page against WCAG 2 A and AA and axe's best practices, and its contrast in the dark
+ * Checks the current page against WCAG 2.1 A and AA and axe's best practices, and its contrast in the dark
  * theme too. It calls inspect in each theme.
  */
 export async function expectAccessible(page: Page, inspect?: (theme: string) => unknown): Promise<void> {

@@ -1,4 +1,4 @@
-// API fixtures for an incident with two tied causes.
+// API fixtures for an incident that a deploy has caused.
 
 import {
   CauseKind,
@@ -16,48 +16,18 @@ import {
 } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
 import { timestamp } from "../src/model/time";
 import type { Handlers } from "./server";
+import { deployView } from "./view-fixtures";
 
 /** at converts seconds since the start of the fixtures to a timestamp. */
 export function incidentHandlers(at: (seconds: number) => object, traceId: string, anomaly: object): Handlers {
-  const points = Array.from({ length: 13 }, (_, i) => ({ time: at(5 * i), value: i < 4 ? 0.02 : 0.2 }));
-
-  const latency = {
-    statement: "Latency rose from 20 ms to 200 ms.",
-    serviceId: "cart",
-    series: anomaly,
-    trace: { traceId },
-    chart: { title: "cart: Latency", unit: "s", points },
-  };
-
   const cause = {
     serviceId: "cart",
     kind: CauseKind.BAD_DEPLOY,
     faultType: "bad_deploy",
-    version: "2.0",
-    confidence: 0.45,
-    tied: true,
-    explanation: `Only version 2.0 of cart is slow. ${latency.statement}`,
-    harmShare: "cart is charged for 96% of the added time.",
-    cohort: {
-      key: "customer.id",
-      value: "acme",
-      serviceId: "cart",
-      statement: "40 of 40 requests with customer.id=acme were slow, compared with 0 of 160 other requests.",
-    },
-    errorText: `lock wait timeout${"\n    at query (db.js:10)".repeat(40)}`,
-    evidence: [
-      latency,
-      { statement: "A new log template appeared.", logTemplate: { templateId: "t1", template: "lock wait <*>" } },
-    ],
-    whyChain: [
-      { question: "Why is frontend slow?", answer: "It waits for cart.", evidence: latency },
-      { question: "Why is cart slow?", answer: "Its new version is." },
-    ],
+    confidence: 0.6,
+    cohort: { key: "customer.id", value: "acme", serviceId: "cart" },
+    evidence: [{ serviceId: "cart", trace: { traceId } }],
     propagationPath: ["cart", "frontend"],
-    steps: [
-      { text: "Roll back cart to 1.9.", view: "signals" },
-      { text: "Look for lock contention.", view: "flame_graph" },
-    ],
   };
 
   const diagnosis = {
@@ -66,8 +36,9 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     lastTime: at(60),
     services: ["cart", "frontend"],
     serviceIds: ["cart", "frontend"],
-    verdict: Verdict.INCONCLUSIVE,
-    causes: [cause, { serviceId: "cart-db", kind: CauseKind.SLOW_DEPENDENCY, confidence: 0.44, tied: true }],
+    verdict: Verdict.LIKELY,
+    view: deployView(at),
+    causes: [cause, { serviceId: "cart-db", kind: CauseKind.SLOW_DEPENDENCY, confidence: 0.2 }],
     rejectedCauses: [{ serviceId: "frontend", kind: CauseKind.RETRY_STORM, reason: "Calls per request did not rise." }],
     changes: [
       ...[1, 2, 3, 4, 5].map((s) => ({ time: at(s), kind: ChangeKind.RESTART, serviceId: "frontend" })),
@@ -96,13 +67,6 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
       operation: "GET /cart",
       harm: "slow",
       delay: { nanos: 180_000_000 },
-      chart: {
-        title: "frontend: latency",
-        unit: "s",
-        points: points.map((p) => ({ ...p, owners: { cart: p.value - 0.01, frontend: 0.01 } })),
-        baseline: 0.02,
-        usualRange: { low: 0.012, high: 0.035 },
-      },
     },
     history: {
       count: 2,
@@ -126,7 +90,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     timeline: [{ time: at(20), description: "The incident started." }],
     messages: [
       { time: at(30), kind: IncidentMessageKind.OPENED, severity: Severity.INFO, title: "cart is slow" },
-      { time: at(55), kind: IncidentMessageKind.ESCALATED, severity: Severity.WARNING, title: "cart is slow" },
+      { time: at(55), kind: IncidentMessageKind.ESCALATED, severity: Severity.WARNING, text: "Text of the page" },
     ],
     anomalies: [anomaly],
   };
@@ -185,7 +149,11 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
       diagnosis: {
         ...diagnosis,
         endTime: at(60),
-        ...((request as DiagnoseRequest).service === "ads" && { title: "No symptoms found", causes: [] }),
+        ...((request as DiagnoseRequest).service === "ads" && {
+          title: "No symptoms found",
+          causes: [],
+          view: undefined,
+        }),
       },
     }),
     "DiagnosisService/SubmitFeedback": (request) => {
@@ -197,7 +165,6 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
         kind: kind || cause.kind,
         comment,
         actor: "ann",
-        steps: [{ text: "Enlarge the volume.", view: "signals" }],
       };
       return {};
     },

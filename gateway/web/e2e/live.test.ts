@@ -8,7 +8,11 @@ import { openPage, startBrowser } from "./browser";
 import { approvePlan, handleIncident, openIncident } from "./incident-workflow";
 
 const url = process.env.TRIFLOW_URL;
-const timeout = 120_000;
+
+// A plan is verified about a minute after its approval, and the incident resolves after about 2.5 minutes.
+const timeout = 360_000;
+const testTimeout = 3 * timeout;
+
 let browser: Browser;
 
 beforeAll(async () => {
@@ -18,29 +22,32 @@ beforeAll(async () => {
 
 afterAll(() => browser?.close());
 
-test("bad-deploy: an approved rollback resolves the incident", () =>
+test("bad-deploy: an approved rollback resolves the incident", { timeout: testTimeout }, () =>
   withPage(async (page) => {
-    await handleIncident(page, timeout, "Requests fail in checkout since version 3.3.0");
+    await handleIncident(page, timeout, "3.3.0");
     await expectInPlan(page, "Roll back checkout from 3.3.0 to 3.2.1");
-    await expectInPlan(page, "Recovered");
-    await page.getByText("Resolved", { exact: true }).first().waitFor({ timeout });
+    await expectInPlan(page, "Fix: recovered");
+    await page.getByText(/^Resolved after/).waitFor({ timeout });
     await page
-      .getByRole("region", { name: "Who is harmed?" })
-      .getByText(/^Fix: Roll back checkout/)
+      .getByRole("region", { name: "Activity" })
+      .getByText(/^Recovery verified: Roll back checkout/)
       .waitFor({ timeout });
-  }));
+  }),
+);
 
-test("slow-leaf: scaling does not help and is undone", () =>
+test("slow-leaf: scaling does not help and is undone", { timeout: testTimeout }, () =>
   withPage(async (page) => {
     await openIncident(page, timeout, "stock-db");
     await expectInPlan(page, "Scale stock-db from 1 to 4 replicas");
     await approvePlan(page, timeout);
-    await expectInPlan(page, "Not recovered");
+    await expectInPlan(page, "Fix: not recovered");
     await expectInPlan(page, "Undone");
-  }));
+  }),
+);
 
 async function expectInPlan(page: Page, text: string): Promise<void> {
-  await page.getByRole("region", { name: "Plan" }).getByText(text, { exact: true }).first().waitFor({ timeout });
+  const plan = page.getByRole("region", { name: "Plan", exact: true });
+  await plan.getByText(text, { exact: true }).first().waitFor({ timeout });
 }
 
 /** Runs steps on a new page, which must report no errors. It saves a screenshot if a step fails. */

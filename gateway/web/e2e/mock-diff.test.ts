@@ -21,19 +21,21 @@ async function open(path: string, handlers: Handlers = {}): Promise<Page> {
 const period = { from: "2026-01-02T10:00:00Z", to: "2026-01-02T10:01:00Z" };
 const servicePath = `/services/cart?${new URLSearchParams(period)}`;
 const parameters = (page: Page) => Object.fromEntries(new URL(page.url()).searchParams);
-const facts = (page: Page) => page.locator(".fact-text").allTextContents();
-const texts = difference.facts.map((f) => f.text);
+const facts = (page: Page) =>
+  page.locator(".fact-signal").evaluateAll((all) => all.map((e) => e.textContent.trim().replace(/ +/g, " ")));
+const texts = difference.facts.map(({ row, text }) => (row ? `${row.signal} ${row.quote}` : text));
 
-test("lists facts as plain text, loads more, and links them to their period", async () => {
+test("lists facts as rows of plain text, loads more, and links them to their period", async () => {
   const page = await open("/diff");
   await page.getByText(difference.warnings[0]!).waitFor();
   expect(await facts(page)).toEqual(texts.slice(0, 3));
-  expect(await page.locator(".is-notable").count()).toBe(2);
+  expect(await page.locator(".fact .figure").allTextContents()).toEqual(["12", "12"]);
+  expect(await page.locator(".fact-sparkline").count()).toBe(1);
 
   await page.getByRole("button", { name: "Show more" }).click();
   await expect.poll(() => facts(page)).toEqual(texts);
 
-  await page.getByRole("region", { name: "Facts" }).getByRole("link", { name: "Traces" }).click();
+  await page.getByRole("region", { name: "Facts" }).getByRole("link", { name: "Failed requests" }).click();
   await expect.poll(() => parameters(page)).toEqual({ q: "service=cart operation=cart.Get", ...period });
 });
 
@@ -142,22 +144,6 @@ test("a chart opens the view by keyboard and by touch", async () => {
   await page.getByText(difference.summary).waitFor();
 });
 
-test("an incident shows three facts, expands them and leads to their period", async () => {
-  const { incident } = shopHandlers()["DiagnosisService/GetIncident"]!({} as never) as { incident: object };
-
-  const page = await open("/incidents/i1", {
-    "DiagnosisService/GetIncident": () => ({ incident: { ...incident, difference } }),
-  });
-
-  await expect.poll(() => facts(page)).toEqual(texts.slice(0, 3));
-  await page.getByRole("button", { name: "Show 1 more fact" }).click();
-  expect(await facts(page)).toEqual(texts);
-  await expectAccessible(page);
-
-  await page.getByRole("link", { name: "Explore this period" }).click();
-  await expect.poll(() => parameters(page)).toEqual(period);
-});
-
 test("an alert shows its facts, or only a summary if it has no period", async () => {
   const alerts = [
     {
@@ -172,6 +158,8 @@ test("an alert shows its facts, or only a summary if it has no period", async ()
   const page = await open("/alerts", { "AlertService/ListAlerts": () => ({ alerts }) });
   await page.getByText("There is no telemetry.").waitFor();
   expect(await facts(page)).toEqual(texts.slice(0, 3));
+  await page.getByRole("button", { name: "1 more fact" }).click();
+  await expect.poll(() => facts(page)).toEqual(texts);
   await expectAccessible(page);
 
   await page.getByRole("link", { name: "Explore this period" }).click();

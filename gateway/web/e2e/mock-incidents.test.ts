@@ -2,11 +2,11 @@ import { readFile } from "node:fs/promises";
 import type { Page } from "playwright-core";
 import { expect, test, vi } from "vitest";
 import { NodeKind } from "../src/gen/triflow/assembly/v1/assembly_pb";
-import { type Incident, WitnessKind } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Incident } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
 import { RemediationState, StepState } from "../src/gen/triflow/remediation/v1/remediation_pb";
 import { expectAccessible, openPage } from "./browser";
 import { shopHandlers } from "./fixtures";
-import { handleIncident } from "./incident-workflow";
+import { handleIncident, selectAction } from "./incident-workflow";
 import { browser, mock, startSuite } from "./mock-suite";
 import { remediationHandlers, rollbackPlan } from "./remediation-fixtures";
 
@@ -31,45 +31,6 @@ test("investigates an incident and approves its plan", async () => {
   const { page, errors } = await openPage(browser, mock.url);
   await handleIncident(page, 30_000);
   expect(errors).toEqual([]);
-});
-
-test("summarizes an incident on the first screen", async () => {
-  mock.handlers = { ...shopHandlers(), ...remediationHandlers([]) };
-  const { page } = await openPage(browser, mock.url);
-  await page.setViewportSize({ width: 1440, height: 900 });
-  await page.goto("/incidents/i1");
-  await page.getByText("No plan: No playbook matches.").waitFor();
-
-  const answers = {
-    "Who is harmed?":
-      /750 requests.*frontend: latency, by owner:cartfrontendUsual range 12 ms to 35 ms.*Deploy: cart 2.0/s,
-    "Where?":
-      /Possible cause.*cartbad deploy · version 2.0.*frontend.*charged for 96%.*Tied with cart-db, slow dependency/s,
-    "How?": /Only version 2.0.*lock wait timeout.*Example trace/s,
-    "Which requests?": /customer.id=acme.*0 of 160 other/s,
-    "What changed?": /1.9 → 2.0/,
-    "Next steps": /Roll back cart/,
-  };
-
-  for (const [name, text] of Object.entries(answers)) {
-    const region = page.getByRole("region", { name });
-    expect(await region.textContent()).toMatch(text);
-    expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(900);
-  }
-
-  expect(await page.locator(".incident-facts").textContent()).toMatch(/Warning.*Inconclusive/s);
-  expect(await page.locator(".propagation .is-cause").count()).toBe(0);
-  expect(await page.getByRole("link", { name: "Commit" }).getAttribute("href")).toBe(
-    "https://git.example/cart/commit/4f2a",
-  );
-
-  for (const summary of await page.locator(".fold > summary").all()) await summary.click();
-  expect(await page.locator(".edge.is-bad").textContent()).toContain("frontend → cart:");
-  await page.getByText("The incident started.").waitFor();
-  await page.getByText("Opened after 10 s · Info · cart is slow").waitFor();
-  await page.getByText("Escalated after 35 s · Warning", { exact: true }).waitFor();
-  expect(await page.getByText("Latency rose from 20 ms to 200 ms.").count()).toBe(1);
-  await expectAccessible(page);
 });
 
 test("shows a release as one change", async () => {
@@ -113,43 +74,12 @@ test("shows a release as one change", async () => {
   const { page } = await openPage(browser, mock.url);
   await page.goto("/incidents/i1");
 
-  const changed = page.getByRole("region", { name: "What changed?" });
+  const changed = page.getByRole("region", { name: "Cause", exact: true });
   await changed.getByText("data.app.yaml line 120").waitFor();
 
   const text = await changed.textContent();
-  expect(text).toMatch(/Helm release shop\/cart, 1.9 → 2.0 · Undid the revert.*\+ +retries.*Deployment.*candidates/s);
+  expect(text).toMatch(/Helm release shop\/cart, 1.9 → 2.0 · Undid the revert.*\+ +retries.*Deployment.*these fields/s);
   expect(await changed.getByText(chart.path).first().isVisible()).toBe(false);
-  await expectAccessible(page);
-});
-
-test("shows the witnesses and the statement of a cause", async () => {
-  const statement = "SELECT id FROM carts WHERE owner = ?";
-  const handlers = { ...shopHandlers(), ...remediationHandlers([]) };
-  const { incident } = (handlers["DiagnosisService/GetIncident"]?.({} as never) ?? {}) as { incident: Incident };
-
-  const cause = {
-    ...incident.causes[0],
-    hotspot: { name: statement, description: `A call spends 2 s instead of 4 ms in the statement ${statement}.` },
-    frame: "load (/app/cart.js:12)",
-    witnesses: [{ kind: WitnessKind.CONTROL, statement: "All 412 calls from billing were normal." }],
-    missingWitness: "Send the metrics of cart.",
-  };
-
-  mock.handlers = {
-    ...handlers,
-    "DiagnosisService/GetIncident": () => ({ incident: { ...incident, causes: [cause] } }),
-  };
-
-  const { page } = await openPage(browser, mock.url);
-  await page.goto("/incidents/i1");
-
-  const how = page.getByRole("region", { name: "How?" });
-  await how.getByText(statement, { exact: true }).waitFor();
-  await how.getByText(cause.frame).waitFor();
-
-  expect(await page.getByRole("region", { name: "Where?" }).textContent()).toMatch(
-    /Still works: All 412 calls.*To confirm: Send the metrics/s,
-  );
   await expectAccessible(page);
 });
 
@@ -162,43 +92,20 @@ test("lists the statements of a database", async () => {
   await page.getByRole("row", { name: /SELECT id FROM carts.*150.ms/ }).waitFor();
 });
 
-test("has the action on the first screen of a phone", async () => {
-  const page = await open("/incidents/i1");
-  await page.setViewportSize({ width: 390, height: 664 });
-
-  const approve = page.getByRole("button", { name: "Approve plan" });
-  expect(await approve.evaluate((e) => e.getBoundingClientRect().bottom)).toBeLessThan(664);
-});
-
-test("links each step to a prepared view", async () => {
-  const page = await open("/incidents/i1");
-  const steps = page.getByRole("region", { name: "Next steps" });
-
-  const flame = new URL((await steps.getByRole("link", { name: "Flame graph" }).getAttribute("href"))!, mock.url);
-  expect(flame.pathname).toBe("/diff");
-  expect(Object.fromEntries(flame.searchParams)).toMatchObject({ service: "cart", section: "flame" });
-
-  await steps.getByRole("link", { name: "What is different?" }).click();
-  await page.getByText("2 notable differences.").waitFor();
-
-  await page.goBack();
-  await page.getByRole("link", { name: "Compare the requests with the baseline" }).click();
-  await page.getByText("host.name=db-3").waitFor();
-  expect(await page.getByLabel("Route").inputValue()).toBe("GET /cart");
-});
-
 test("shows earlier incidents, and records a note and a false alarm", async () => {
   const page = await open("/incidents/i1");
   expect(await page.getByRole("region", { name: "Seen twice before" }).textContent()).toMatch(
     /Corrected to cart-db, disk pressure by bo.*Fixed by: Roll back cart.*bo: Check the volume first/s,
   );
 
-  await page.getByRole("button", { name: "Add note" }).click();
+  await page.getByRole("button", { name: "Add a note" }).click();
   await page.getByLabel("Note", { exact: true }).fill("Asked the team");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText(/Note by ada.*Asked the team/).waitFor();
 
-  await submitComment(page, "False alarm", "Load test");
+  await selectAction(page, "Mark as a false alarm");
+  await page.getByLabel("Comment").fill("Load test");
+  await page.getByRole("button", { name: "Save" }).click();
   const mark = page.getByText("False alarm, marked by ada");
   await mark.waitFor();
   await expectAccessible(page);
@@ -218,7 +125,7 @@ test("mutes the namespace of an incident and ends the mute", async () => {
   await page.getByText(/Namespace shop, by ada: Load test.*Ends in 4 h/).waitFor();
 
   await page.goto("/incidents");
-  const muted = page.getByRole("link", { name: /cart is slow.*Muted/ });
+  const muted = page.getByRole("link", { name: /frontend fail.*Muted/ });
   await muted.waitFor();
   await page.getByRole("link", { name: "Mutes" }).click();
   await page.getByRole("table", { name: "Mutes" }).getByRole("button", { name: "End mute" }).click();
@@ -236,7 +143,7 @@ test("mutes the namespace of an incident and ends the mute", async () => {
 test("previews, adds and removes a rule", async () => {
   const page = await open("/incidents/i1");
   const dialog = page.getByRole("dialog");
-  await page.getByRole("button", { name: "Add rule" }).click();
+  await selectAction(page, "Add rule");
   const service = await dialog.getByLabel("Service").inputValue();
   expect(service).not.toBe("");
 
@@ -256,7 +163,7 @@ test("copies and downloads the report", async () => {
   const report = "# cart is slow\n\n100 % → café\n";
   const page = await open("/incidents/i1");
   await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
-  await page.getByRole("button", { name: "Export" }).click();
+  await selectAction(page, "Export");
   await page.getByRole("button", { name: "Copy report" }).click();
   await page.getByText("Copied.").waitFor();
   expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(report);
@@ -275,12 +182,12 @@ test("confirms and corrects a cause", async () => {
   const submit = vi.spyOn(mock.handlers, "DiagnosisService/SubmitFeedback");
   const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/incidents/i1");
-  await page.getByRole("button", { name: "Confirm cause" }).click();
+  await page.getByRole("button", { name: "Yes" }).click();
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Confirmed by ann").waitFor();
   expect(submit.mock.lastCall).toMatchObject([{ id: "i1", service: "cart", faultType: "bad_deploy" }]);
 
-  await page.getByRole("button", { name: "Correct cause" }).click();
+  await selectAction(page, "Correct cause");
   const dialog = page.getByRole("dialog");
   await dialog.getByLabel("Service").fill("cart-db");
   await dialog.getByLabel("Fault type").selectOption("disk pressure");
@@ -288,10 +195,6 @@ test("confirms and corrects a cause", async () => {
   await expectAccessible(page);
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByText(/Corrected by ann.*cart-db, disk pressure.*Volume full/).waitFor();
-  await page.getByRole("region", { name: "Where?" }).getByText("Original diagnosis").waitFor();
-  expect(await page.getByRole("region", { name: "Next steps" }).textContent()).toMatch(
-    /^Next stepsEnlarge the volume. What is different\?$/,
-  );
   expect(errors).toEqual([]);
 });
 
@@ -302,7 +205,7 @@ test("diagnoses a service and time range on demand", async () => {
   await page.goto("/services/cart");
   await page.getByText("80 % failing, 20 % degraded").waitFor();
   await page.getByRole("link", { name: "Diagnose" }).click();
-  await page.getByRole("region", { name: "Where?" }).waitFor();
+  await page.getByRole("region", { name: "Cause", exact: true }).waitFor();
   expect(diagnose.mock.lastCall).toMatchObject([{ service: "cart" }]);
 
   const from = "2026-01-02T10:00:20";
@@ -322,7 +225,7 @@ test("acknowledges and resolves an incident", async () => {
   await submitComment(page, "Acknowledge", "Investigating");
   await page.getByText(/Acknowledged by ada.*Investigating/).waitFor();
   await page.goto("/incidents");
-  await page.getByRole("link", { name: /cart is slow.*Acknowledged.*Awaiting approval/ }).click();
+  await page.getByRole("link", { name: /frontend fail.*Acknowledged.*Awaiting approval/ }).click();
   await submitComment(page, "Resolve", "Load test");
   await page.getByText(/Resolved by ada.*Load test/).waitFor();
   expect(await page.getByRole("button", { name: /Acknowledge|Resolve/ }).count()).toBe(0);
@@ -333,9 +236,16 @@ test("shows a plan on the first screen and follows its progress", async () => {
   const page = await open("/incidents/i1", [plan]);
   const region = page.getByRole("region", { name: "Plan", exact: true });
   expect(await region.textContent()).toMatch(
-    /Expires in.*- cart:2.0\+ cart:1.9.*4 replicas affected.*40 % of traffic.*Restore revision 4.*Baseline 20 ms/s,
+    /awaits your approval.*Expires in.*Roll back cart.*4 replicas, with 40.% of traffic.*undone if.*Argo CD/s,
   );
-  expect(await page.locator(".diff").evaluate((e) => e.getBoundingClientRect().bottom)).toBeLessThan(900);
+  expect(await page.getByRole("region", { name: "Next step" }).count()).toBe(0);
+
+  await region.getByRole("link", { name: "Details" }).click();
+  await page.getByRole("table", { name: "Audit trail" }).waitFor();
+  expect(await region.textContent()).toMatch(
+    /roll-back.*ab12.*- cart:2.0\+ cart:1.9.*Restore revision 4.*Baseline 20 ms/s,
+  );
+  await page.goBack();
 
   Object.assign(plan.guards[0]!, { passed: false, detail: "Changed 1 min ago." });
   mock.resync();
@@ -344,9 +254,10 @@ test("shows a plan on the first screen and follows its progress", async () => {
 
   plan.state = RemediationState.NOT_RECOVERED;
   plan.steps[0]!.state = StepState.UNDONE;
-  plan.verification!.signals[0]!.current = 0.19;
+  plan.reason = "Latency is still high.";
   mock.resync();
-  await expect.poll(() => region.textContent()).toMatch(/Not recovered.*Undone.*latest 190 ms/s);
+  await expect.poll(() => region.textContent()).toMatch(/not recovered.*Latency is still high.*Undone/s);
+  await page.getByRole("region", { name: "Next step" }).waitFor();
 });
 
 test("overrides a failed guard with a reason", async () => {
@@ -411,10 +322,11 @@ test("hides incident actions from the read role", async () => {
   };
   const { page } = await openPage(browser, mock.url);
   await page.goto("/incidents/i1");
+  await page.getByRole("button", { name: "More actions" }).click();
   await page.getByRole("button", { name: "Export" }).waitFor();
   await expect
     .poll(() =>
-      page.getByRole("button", { name: /Acknowledge|Resolve|Mute|Co\w+ cause|note|False alarm|Duplicate/ }).count(),
+      page.getByRole("button", { name: /Acknowledge|Resolve|Mute|Co\w+ cause|Yes|note|Mark as|rule|plan/ }).count(),
     )
     .toBe(0);
 });

@@ -84,7 +84,7 @@ test("a service has its incidents and the changes of every source", async () => 
     "LogsService/SearchLogs": () => ({ logs: [edit] }),
   });
 
-  await page.getByRole("table", { name: "Incidents" }).getByText("cart is slow").waitFor();
+  await page.getByRole("list", { name: "Incidents" }).getByText("of requests to frontend fail").waitFor();
   const changes = page.getByRole("region", { name: "Changes" });
   const rows = changes.locator("tbody td:first-child");
   await rows.first().waitFor();

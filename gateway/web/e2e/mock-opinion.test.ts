@@ -4,6 +4,7 @@ import { Agreement } from "../src/gen/triflow/diagnosis/v1/diff_pb";
 import { expectAccessible, openPage, waitForData } from "./browser";
 import { difference } from "./diff-fixtures";
 import { shopHandlers } from "./fixtures";
+import { selectAction } from "./incident-workflow";
 import { browser, mock, startSuite } from "./mock-suite";
 import type { Handlers } from "./server";
 
@@ -30,9 +31,9 @@ const section = (page: Page) => page.getByRole("region", { name: "Second opinion
 
 test("offers only the prompt without a model", async () => {
   const page = await open();
-  expect(await section(page).getByRole("button").allTextContents()).toEqual(["Copy for an assistant"]);
+  expect(await section(page).count()).toBe(0);
 
-  await section(page).getByRole("button").click();
+  await selectAction(page, "Copy for an assistant");
   await expect.poll(() => page.getByLabel("Prompt").inputValue()).toBe("Why does cart fail?");
 });
 
@@ -51,7 +52,7 @@ test("shows an answer as text with its facts, and accepts it in one click", asyn
   const page = await open({ model: "small", answer }, { "DiagnosisService/SubmitFeedback": submit });
 
   expect(await section(page).textContent()).toMatch(/small.*cart-db.*Differs.*<b>Locks<\/b> pile up.*12 of 40/s);
-  expect(await section(page).getByRole("link", { name: "Traces" }).count()).toBe(1);
+  expect(await section(page).getByRole("link", { name: "Failed requests" }).count()).toBe(1);
   await expectAccessible(page);
 
   await section(page).getByRole("button", { name: "Accept as the cause" }).click();

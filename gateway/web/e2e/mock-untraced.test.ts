@@ -1,5 +1,5 @@
 import type { Page } from "playwright-core";
-import { expect, test } from "vitest";
+import { test } from "vitest";
 import { NodeKind } from "../src/gen/triflow/assembly/v1/assembly_pb";
 import { EntityKind } from "../src/gen/triflow/assembly/v1/entity_pb";
 import { timestamp } from "../src/model/time";
@@ -13,19 +13,9 @@ const id = "web,environment=prod";
 const service = { id, name: "web", kind: NodeKind.SERVICE };
 const at = (seconds: number) => timestamp(Date.parse("2026-01-02T10:00:00Z") + 1000 * seconds);
 
-function chart(title: string, values: number[]) {
-  return { title, unit: "1", points: values.map((value, i) => ({ time: at(10 * i), value })) };
-}
-
 /** Returns the handlers of a service that sends one signal. */
 function handlers(signal: string): Handlers {
-  const cause = {
-    serviceId: id,
-    steps: [{ text: "Read the error message.", view: "traces" }],
-    evidence: [{ serviceId: id, chart: chart("web: error ratio from requests", [0, 0.5]) }],
-  };
-
-  const impact = { serviceId: id, harm: "failed", chart: chart("web: errors", [0, 0.5]) };
+  const view = { impact: { title: "web fails" }, step: { title: "Read the error message", view: "traces" } };
 
   const incident = {
     id: "i1",
@@ -33,8 +23,8 @@ function handlers(signal: string): Handlers {
     startTime: at(0),
     lastTime: at(10),
     serviceIds: [id],
-    causes: [cause],
-    impact,
+    causes: [{ serviceId: id }],
+    view,
   };
 
   return {
@@ -57,13 +47,12 @@ async function open(path: string, served: Handlers): Promise<Page> {
 }
 
 test.each([
-  ["logs", "Logs", ["Logs", "Diff"]],
-  ["metrics", "What is different?", ["Diff"]],
-])("an incident with only %s does not link to traces", async (signal, step, chartLinks) => {
+  ["logs", "Open the logs"],
+  ["metrics", "See what is different"],
+])("an incident with only %s does not link to traces", async (signal, step) => {
   const page = await open("/incidents/i1", handlers(signal));
 
-  await page.getByRole("region", { name: "Next steps" }).getByRole("link", { name: step }).waitFor();
-  await expect.poll(() => page.locator(".impact-chart a").allTextContents(), { timeout: 30_000 }).toEqual(chartLinks);
+  await page.getByRole("region", { name: "Next step" }).getByRole("link", { name: step }).waitFor();
 });
 
 test("lists a service without spans and shows its page", async () => {
@@ -71,7 +60,7 @@ test("lists a service without spans and shows its page", async () => {
   await page.getByRole("table", { name: "Services" }).getByRole("link", { name: "web" }).click();
 
   await page.getByText("Request statistics need traces.").waitFor();
-  await page.getByRole("table", { name: "Incidents" }).getByText("web fails").waitFor();
+  await page.getByRole("list", { name: "Incidents" }).getByText("web fails").waitFor();
   await page.getByRole("table", { name: "Instances" }).getByText("web-0").waitFor();
 
   mock.handlers["AssemblyService/GetService"] = () => {
@@ -80,5 +69,5 @@ test("lists a service without spans and shows its page", async () => {
 
   await page.reload();
   await page.getByText("No service with this name sent telemetry").waitFor();
-  await page.getByRole("table", { name: "Incidents" }).getByText("web fails").waitFor();
+  await page.getByRole("list", { name: "Incidents" }).getByText("web fails").waitFor();
 });

@@ -190,10 +190,10 @@ test("execution order links violations to their spans", async () => {
 test("charts show values on hover and follow the theme", async () => {
   mock.handlers = shopHandlers();
   const { page, errors } = await openPage(browser, mock.url);
-  await page.goto("/incidents/i1");
-  const chart = page.getByRole("img", { name: "frontend: latency" });
+  await page.goto("/explore?expr=up&from=2026-01-02T10:00:00Z&to=2026-01-02T10:00:20Z");
+  const chart = page.locator(".chart-plot");
   await chart.locator(".u-over").hover();
-  await page.getByText(/^190 ms of 200 ms at /).waitFor();
+  await page.getByText(/^10 at /).waitFor();
   const pixels = () => chart.locator("canvas").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
   const light = await pixels();
   await page.keyboard.press("d");
@@ -436,10 +436,10 @@ test("supports keyboard-only navigation", async () => {
   await page.getByRole("table", { name: "Services" }).waitFor();
   await page.keyboard.press("g");
   await page.keyboard.press("i");
-  await page.getByRole("table", { name: "Incidents" }).waitFor();
+  await page.getByRole("list", { name: "Pages" }).waitFor();
   await page.keyboard.press("j");
   await page.keyboard.press("Enter");
-  await page.getByRole("region", { name: "Where?" }).waitFor();
+  await page.getByRole("region", { name: "Cause", exact: true }).waitFor();
   await page.getByRole("button", { name: "Approve plan" }).waitFor();
   await page.keyboard.press("a");
   await page.getByRole("dialog", { name: "Approve this plan?" }).waitFor();
@@ -457,7 +457,7 @@ test("polls when live updates are unavailable", async () => {
   await page.getByText("No incidents").waitFor();
   await page.getByRole("status").getByText("Polling").waitFor();
   mock.handlers = shopHandlers();
-  await page.getByRole("table", { name: "Incidents" }).waitFor();
+  await page.getByRole("list", { name: "Pages" }).waitFor();
   mock.streams = true;
 });
 

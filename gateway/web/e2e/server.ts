@@ -49,6 +49,7 @@ const services: DescService[] = [
 ];
 
 const dist = join(import.meta.dirname, "../dist");
+
 const types: Record<string, string> = {
   ".js": "text/javascript",
   ".css": "text/css",

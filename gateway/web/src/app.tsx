@@ -15,7 +15,7 @@ import { moveRow, useKeys } from "./keys";
 import { incidentsPlace, locate, places } from "./navigation";
 import { AnomaliesPage } from "./pages/anomalies";
 import { ChangesPage } from "./pages/changes";
-import { IncidentsPage } from "./pages/incidents";
+import { IncidentsPage } from "./pages/incidents/page";
 import { LogsPage } from "./pages/logs";
 import { MapPage } from "./pages/map";
 import { MutesPage } from "./pages/mutes";

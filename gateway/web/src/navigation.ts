@@ -25,7 +25,7 @@ export const incidentsPlace: Place = {
   icon: "incident",
   key: "i",
   pages: [
-    { path: "/incidents", label: "Incidents" },
+    { path: "/incidents", label: "Overview" },
     { path: "/alerts", label: "Alerts" },
     { path: "/remediations", label: "Plans" },
     { path: "/mutes", label: "Mutes" },

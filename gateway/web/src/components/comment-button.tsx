@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { FormDialog } from "./form-dialog";
+import { FormDialog, formText } from "./form-dialog";
 
 /** A button that asks for confirmation and an optional comment. children describe the effect. */
 export function CommentButton({
@@ -24,19 +24,42 @@ export function CommentButton({
         {label}
       </button>
       {open && (
-        <FormDialog
-          title={title}
-          label={label}
-          onSubmit={(form) => onSubmit(String(form.get("comment")).trim())}
-          onClose={() => setOpen(false)}
-        >
-          <p>{children}</p>
-          <label class="field">
-            Comment (optional)
-            <textarea name="comment" maxLength={1024} />
-          </label>
-        </FormDialog>
+        <CommentDialog title={title} label={label} onSubmit={onSubmit} onClose={() => setOpen(false)}>
+          {children}
+        </CommentDialog>
       )}
     </>
+  );
+}
+
+/** A dialog that asks for confirmation and an optional comment. children describe the effect. */
+export function CommentDialog({
+  label,
+  title,
+  onSubmit,
+  onClose,
+  children,
+}: {
+  label: string;
+  title: string;
+  onSubmit: (comment: string) => Promise<void>;
+  onClose: () => void;
+  children: ComponentChildren;
+}) {
+  return (
+    <FormDialog title={title} label={label} onSubmit={(form) => onSubmit(formText(form, "comment"))} onClose={onClose}>
+      <p>{children}</p>
+      <CommentField />
+    </FormDialog>
+  );
+}
+
+/** The optional form field "comment". */
+export function CommentField() {
+  return (
+    <label class="field">
+      Comment (optional)
+      <textarea name="comment" maxLength={1024} />
+    </label>
   );
 }

@@ -1,52 +1,108 @@
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Difference, Fact } from "../gen/triflow/diagnosis/v1/diff_pb";
-import { factKindLabels, factLinks, periodBounds, storedScope } from "../model/difference";
+import { periodBounds, storedScope } from "../model/difference";
+import { type Frame, frameOf } from "../model/frame";
 import { pluralize } from "../model/labels";
-import { absolute, type Bounds, rangeLabel } from "../model/range";
-import { millis } from "../model/time";
+import { absolute, rangeLabel } from "../model/range";
 import { diffHref } from "../range";
-import { href } from "../router";
-import { TimeOfDay } from "./page";
-import { StatusIcon, Warnings } from "./status";
+import { FactRows } from "./fact-row";
+import { Icon } from "./icons";
+import { Warnings } from "./status";
 import "./facts.css";
 
-/** Ranked facts, each with links to its data in the period. */
-export function FactList({ facts, period }: { facts: Fact[]; period: Bounds }) {
-  if (facts.length === 0) return null;
-
+/** The columns in which rows of facts are aligned, below an optional heading. */
+export function FactTable({
+  heading,
+  periodName = "Now",
+  children,
+}: {
+  heading?: ComponentChildren;
+  /** The title of the column with the values of the period. */
+  periodName?: string;
+  children: ComponentChildren;
+}) {
   return (
-    <ol class="fact-list">
-      {facts.map((fact, i) => (
-        <li key={i} class={fact.notable ? "is-notable" : undefined}>
-          <p class="fact-text">{fact.text}</p>
-          <p class="fact-details">
-            <strong>
-              {fact.notable && <StatusIcon tone="warn" />}
-              {fact.notable && <span class="sr-only">Notable:</span>} {factKindLabels[fact.kind]}
-            </strong>
-            {fact.onsetTime && (
-              <span>
-                since <TimeOfDay ms={millis(fact.onsetTime)} />
-              </span>
-            )}
-            {factLinks(fact).map(({ label, path, query }) => (
-              <a key={path} href={href(path, { ...query, ...absolute(period) })}>
-                {label}
-              </a>
-            ))}
-          </p>
-        </li>
-      ))}
-    </ol>
+    <div class="fact-box">
+      <div class="fact-table">
+        <div class="fact-head">
+          <div class="heading">{heading}</div>
+          <span class="fact-before" aria-hidden="true">
+            Before
+          </span>
+          <span class="fact-now" aria-hidden="true">
+            {periodName}
+          </span>
+          <span class="fact-since" aria-hidden="true">
+            Since
+          </span>
+        </div>
+        {children}
+      </div>
+    </div>
   );
 }
 
-/** The number of stored facts that are shown at first, as in a notification. */
+/** Some rows of a FactTable, with an optional label in the first column. */
+export function RowGroup({ label, children }: { label?: ComponentChildren; children: ComponentChildren }) {
+  return (
+    <div class="fact-group">
+      {label && <h3>{label}</h3>}
+      <div class="fact-rows">{children}</div>
+    </div>
+  );
+}
+
+/** Rows of which the first shown are visible. The others fold behind their count and a summary. */
+export function FoldedRows({
+  facts,
+  shown,
+  summary = "",
+  frame,
+}: {
+  facts: Fact[];
+  shown: number;
+  summary?: string;
+  frame: Frame;
+}) {
+  const [expanded, setExpanded] = useState(false);
+  const folded = facts.slice(shown);
+
+  return (
+    <>
+      <FactRows facts={facts.slice(0, shown)} frame={frame} />
+      {folded.length > 0 && (
+        <button type="button" class="fact-fold" aria-expanded={expanded} onClick={() => setExpanded(!expanded)}>
+          <span class="fact-count">
+            {pluralize(folded.length, shown > 0 ? "more fact" : "fact")}
+            <Icon name="chevron" />
+          </span>{" "}
+          <span class="fact-summary">{summary}</span>
+        </button>
+      )}
+      {expanded && <FactRows facts={folded} frame={frame} />}
+    </>
+  );
+}
+
+/** A table of ranked facts. By default, all are shown. */
+export function FactList({ facts, shown = facts.length, frame }: { facts: Fact[]; shown?: number; frame: Frame }) {
+  if (facts.length === 0) return null;
+
+  return (
+    <FactTable>
+      <RowGroup>
+        <FoldedRows facts={facts} shown={shown} frame={frame} />
+      </RowGroup>
+    </FactTable>
+  );
+}
+
+/** The number of stored facts that are shown at first. */
 const leadingFacts = 3;
 
-/** The facts that an incident or alert stores, with a link to the full view of their period and scope. */
+/** The facts that an alert stores, with a link to the full view of their period and scope. */
 export function StoredFacts({ difference }: { difference: Difference }) {
-  const [expanded, setExpanded] = useState(false);
   const { summary, facts, warnings } = difference;
   if (!difference.period) return <p class="muted name">{summary}</p>;
 
@@ -58,13 +114,8 @@ export function StoredFacts({ difference }: { difference: Difference }) {
         {summary} <span class="muted">{rangeLabel(absolute(period))}</span>
       </p>
       <Warnings warnings={warnings} />
-      <FactList facts={expanded ? facts : facts.slice(0, leadingFacts)} period={period} />
-      <p class="links">
-        {facts.length > leadingFacts && (
-          <button type="button" class="button is-small" aria-expanded={expanded} onClick={() => setExpanded(!expanded)}>
-            {expanded ? "Show fewer facts" : `Show ${pluralize(facts.length - leadingFacts, "more fact")}`}
-          </button>
-        )}
+      <FactList facts={facts} shown={leadingFacts} frame={frameOf(difference, period)} />
+      <p>
         <a href={diffHref(storedScope(difference), period)}>Explore this period</a>
       </p>
     </div>

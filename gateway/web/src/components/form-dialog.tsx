@@ -4,6 +4,11 @@ import { type ApiError, toApiError } from "../api";
 import { Dialog } from "./dialog";
 import { ErrorAlert } from "./states";
 
+/** Returns the trimmed value of a form field, or "". */
+export function formText(form: FormData, name: string): string {
+  return String(form.get(name) ?? "").trim();
+}
+
 /** A form in a dialog. Closes on success and shows the error on failure. */
 export function FormDialog({
   title,

@@ -8,7 +8,7 @@ import { Icon } from "./icons";
 import { PlaceNav } from "./place-nav";
 
 /**
- * Page layout with a breadcrumb, title and actions. It links to the other pages of its place: with tabs below
+ * Page layout with a breadcrumb, title and actions. It links to the other pages of its place: with tabs beside
  * the name of the place or, because the pages of Settings have tabs of their own, with a menu.
  */
 export function Page({
@@ -28,9 +28,7 @@ export function Page({
   fill?: boolean;
   children: ComponentChildren;
 }) {
-  useEffect(() => {
-    document.title = `${title} · Triflow`;
-  }, [title]);
+  useDocumentTitle(title);
 
   const { parts } = useRoute();
   const { place, page } = locate(parts);
@@ -40,7 +38,6 @@ export function Page({
 
   return (
     <div class={["page", fill && "is-fill", hasMenu && "has-menu"].filter(Boolean).join(" ")}>
-      {hasMenu && nav}
       <div class="page-head">
         <div class="page-title">
           {breadcrumb && (
@@ -55,12 +52,20 @@ export function Page({
           )}
           <h1>{hasTabs ? place.label : (heading ?? title)}</h1>
         </div>
+        {hasTabs && nav}
         {actions && <div class="page-actions">{actions}</div>}
       </div>
-      {hasTabs && nav}
+      {hasMenu && nav}
       <div class="page-body">{children}</div>
     </div>
   );
+}
+
+/** Names the tab of the browser. */
+export function useDocumentTitle(title: string): void {
+  useEffect(() => {
+    document.title = `${title} · Triflow`;
+  }, [title]);
 }
 
 /** A titled panel. */

@@ -4,7 +4,7 @@ import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import type { Scope } from "../model/difference";
 import { absolute, type Bounds } from "../model/range";
-import { chartData, type Line, type Samples, stack, valueRange } from "../model/series";
+import { chartData, type Line, type Samples, valueRange } from "../model/series";
 import { formatTime, formatTimeMillis, formatTimestamp, tickStep } from "../model/time";
 import { diffHref, zoomTo } from "../range";
 import { href, navigate } from "../router";
@@ -54,16 +54,12 @@ export interface ChartProps {
   bounds?: Bounds;
   /** If set, each sample is a bar of this width in milliseconds. Later lines cover earlier ones. */
   barMillis?: number;
-  /** Draws the lines as areas on top of each other, the first at the bottom. They must have the same times. */
-  stacked?: boolean;
   /** Periods to shade as anomalous. */
   periods?: Bounds[];
   /** Periods to shade as the baseline. A chart with this prop is part of the view "What is different?". */
   baseline?: Bounds[];
   /** The part of the system that the view "What is different?" compares for this chart. */
   scope: Scope;
-  /** The range in which the values, or the totals of a stacked chart, usually lie. */
-  usualRange?: { low: number; high: number };
   /** Events such as deploys. */
   markers?: { time: number; label: string }[];
   /** The searches for the data behind the chart, and its PromQL query. */
@@ -78,7 +74,7 @@ const minDrag = 5;
  * "What is different?", and dragging with Shift zooms.
  */
 export function Chart(props: ChartProps) {
-  const { label, lines, bounds, barMillis, stacked, periods, baseline, scope, usualRange, markers, related } = props;
+  const { label, lines, bounds, barMillis, periods, baseline, scope, markers, related } = props;
   const [readout, setReadout] = useState("");
   const [zoom, setZoom] = useState<Bounds>();
   // The plot outlives renders, so its callbacks read the latest props.
@@ -93,21 +89,13 @@ export function Chart(props: ChartProps) {
 
   const drawClipped = (u: uPlot, draw: typeof drawMarkers) => clipped(u, () => draw(u, latest.current));
   const axis: uPlot.Axis = { stroke: (u) => cssValue(u, "--text-muted"), font, ticks: { show: false } };
-  const drawn = stacked ? stack(lines) : lines;
-  const columns = drawn.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
+  const columns = lines.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
   const data = columns.length > 0 ? uPlot.join(columns) : ([[]] as uPlot.AlignedData);
 
   const ref = usePlot(
     data,
     {
-      series: [
-        {},
-        ...lines.map((_, i) =>
-          stacked
-            ? areaStyle(() => latest.current.lines.at(-1 - i))
-            : seriesStyle(() => latest.current.lines[i], barMillis),
-        ),
-      ],
+      series: [{}, ...lines.map((_, i) => seriesStyle(() => latest.current.lines[i], barMillis))],
       axes: [
         {
           ...axis,
@@ -136,14 +124,13 @@ export function Chart(props: ChartProps) {
       },
       cursor: { y: false, points: { show: false }, bind: { mousedown: () => null } },
       hooks: {
-        setCursor: [(u) => setReadout((stacked ? stackedValue : nearestValue)(u, latest.current))],
+        setCursor: [(u) => setReadout(nearestValue(u, latest.current))],
         init: [(u) => selectByDragging(u, onSelect)],
         drawAxes: [(u) => drawClipped(u, drawBackground), (u) => drawClipped(u, drawMarkers)],
-        draw: [(u) => drawClipped(u, drawUsualRange)],
       },
     },
-    `${lines.length} ${barMillis} ${stacked}`,
-    [lines, bounds, zoom, periods, baseline, usualRange, markers],
+    `${lines.length} ${barMillis}`,
+    [lines, bounds, zoom, periods, baseline, markers],
   );
 
   const times = data[0];
@@ -240,30 +227,6 @@ function seriesStyle(line: () => Line | undefined, barMillis: number | undefined
   return { fill: color, width: 0, points: { show: false }, paths };
 }
 
-function areaStyle(line: () => Line | undefined): uPlot.Series {
-  const color = (u: uPlot) => cssValue(u, line()?.color ?? "color");
-  return { fill: color, width: 0, points: { size: 4, fill: color, show: false, filter: isolated } };
-}
-
-/** Describes the part of a stacked chart that is under the cursor, or the total if there is none. */
-function stackedValue(u: uPlot, { lines, format }: ChartProps): string {
-  const index = u.cursor.idx ?? -1;
-  const total = u.data[1]?.[index];
-  if (total == null) return "";
-
-  const time = formatTimestamp(u.data[0][index]!).slice(5, 19);
-  const pointed = u.posToVal(u.cursor.top ?? 0, "y");
-  let bottom = 0;
-
-  for (const [i, line] of lines.entries()) {
-    const top = u.data[lines.length - i]?.[index] ?? bottom;
-    if (pointed <= top) return `${format(top - bottom)} of ${format(total)} at ${time}, ${line.label}`;
-    bottom = top;
-  }
-
-  return `${format(total)} at ${time}`;
-}
-
 /** Returns the indexes of the values without neighbors, which a line would not show. */
 function isolated(u: uPlot, series: number): number[] {
   const present = Array.from(u.data[series]!, (value, index) => ({ value, index })).filter(
@@ -333,10 +296,8 @@ function timeLabels(ticks: number[]): string[] {
 }
 
 /** Returns a y-axis range for the values and baselines. With a baseline, it omits zero if that would hide a small change. */
-function yRange(min: number, max: number, { lines, usualRange }: ChartProps): [number, number] {
+function yRange(min: number, max: number, { lines }: ChartProps): [number, number] {
   const expected = lines.flatMap((line) => line.band?.map((b) => b.expected) ?? []);
-  if (usualRange) expected.push(0, usualRange.high);
-
   const [low, high] = [Math.min(min, ...expected), Math.max(max, ...expected)];
   const margin = (high - low) / 4;
   return expected.length > 0 && margin > 0 && low > high / 2 ? [low - margin, high + margin] : valueRange(low, high);
@@ -392,28 +353,6 @@ function drawBackground(u: uPlot, { lines, periods = [], baseline = [] }: ChartP
     for (const b of band) ctx.lineTo(x(b.time), y(b.expected));
     ctx.stroke();
   }
-}
-
-/** Draws the usual range in front of the series, because stacked areas are opaque. */
-function drawUsualRange(u: uPlot, { usualRange }: ChartProps): void {
-  if (!usualRange) return;
-
-  const { ctx, bbox } = u;
-  const top = u.valToPos(usualRange.high, "y", true);
-  const bottom = u.valToPos(usualRange.low, "y", true);
-
-  ctx.fillStyle = ctx.strokeStyle = cssValue(u, "--text");
-  ctx.globalAlpha = 0.14;
-  ctx.fillRect(bbox.left, top, bbox.width, bottom - top);
-
-  ctx.globalAlpha = 0.7;
-  ctx.beginPath();
-  for (const y of [top, bottom]) {
-    ctx.moveTo(bbox.left, y);
-    ctx.lineTo(bbox.left + bbox.width, y);
-  }
-
-  ctx.stroke();
 }
 
 /** The number of rows of marker labels. */

@@ -23,7 +23,8 @@ export function PromptButton(props: PromptProps) {
   );
 }
 
-function PromptDialog({ label, queryKey, load, onClose }: PromptProps & { onClose: () => void }) {
+/** Shows the text for a language model, and offers to copy it. */
+export function PromptDialog({ label, queryKey, load, onClose }: PromptProps & { onClose: () => void }) {
   const prompt = useQuery(queryKey, async (signal) => (await load(signal)).prompt);
 
   return (

@@ -5,7 +5,7 @@ import { DifferenceSchema, FactSchema } from "../gen/triflow/diagnosis/v1/diff_p
 import {
   chartBounds,
   chartQueries,
-  factLinks,
+  factLink,
   incidentPeriod,
   labelScope,
   longestBaseline,
@@ -62,14 +62,15 @@ test("a route is matched literally, with or without a method", () => {
 });
 
 test("links a fact to the data that its source names", () => {
-  const links = (source: MessageInitShape<typeof FactSchema>["source"]) => factLinks(create(FactSchema, { source }));
+  const link = (source: MessageInitShape<typeof FactSchema>["source"]) => factLink(create(FactSchema, { source }));
 
-  expect(links(undefined)).toEqual([]);
-  expect(links({ templateId: "0e" })).toEqual([{ label: "Logs", path: "/logs", query: { q: "template=0e" } }]);
-  expect(links({ metric: "db.locks" })).toMatchObject([{ path: "/explore", query: { filter: "db.locks" } }]);
-  expect(links({ serviceId: "cart", spanName: "GET /", traceIds: ["ab"] })).toEqual([
-    { label: "Traces", path: "/traces", query: { q: 'service=cart operation="GET /"' } },
-    { label: "Example 1", path: "/traces/ab" },
-    { label: "cart", path: "/services/cart" },
-  ]);
+  expect(link(undefined)).toBeUndefined();
+  expect(link({ templateId: "0e" })).toEqual({ path: "/logs", query: { q: "template=0e" } });
+  expect(link({ metric: "db.locks" })).toMatchObject({ path: "/explore", query: { filter: "db.locks" } });
+  expect(link({ serviceId: "cart", spanName: "GET /", traceIds: ["ab"] })).toEqual({
+    path: "/traces",
+    query: { q: 'service=cart operation="GET /"' },
+  });
+  expect(link({ serviceId: "cart", traceIds: ["ab"] })).toEqual({ path: "/traces/ab" });
+  expect(link({ serviceId: "cart" })).toEqual({ path: "/services/cart" });
 });

@@ -5,7 +5,7 @@ import { type Difference, type Fact, FactKind, type Period } from "../gen/triflo
 import { escapeRegex, serviceOf } from "./promql";
 import type { Bounds } from "./range";
 import { condition, selectedService } from "./search";
-import { parseServiceId, serviceHref, serviceLabel } from "./service";
+import { parseServiceId, serviceHref } from "./service";
 import { millis } from "./time";
 
 /** A part of the system, with the names of DiffRequest and of the URL parameters. An empty field selects everything. */
@@ -44,8 +44,9 @@ export function periodBounds({ startTime, endTime }: Period): Bounds {
 const incidentPeriodMillis = 5 * 60_000;
 
 /** Returns the period of the stored facts of an incident, or else the first minutes of the incident. */
-export function incidentPeriod({ difference, startTime, endTime, lastTime }: Incident): Bounds {
-  if (difference?.period) return periodBounds(difference.period);
+export function incidentPeriod({ view, difference, startTime, endTime, lastTime }: Incident): Bounds {
+  const period = view?.period ?? difference?.period;
+  if (period) return periodBounds(period);
 
   const from = millis(startTime);
   return { from, to: Math.min(from + incidentPeriodMillis, millis(endTime ?? lastTime ?? startTime)) };
@@ -125,6 +126,9 @@ export function chartQueries(scope: Scope, windowMillis: number) {
 
   return {
     requests,
+    failures,
+    /** A histogram of the durations of the requests that do not fail. */
+    successDurations: requestRate("latency", "client_seconds", 'status_code!="STATUS_CODE_ERROR"'),
     errors: `(${failures} or 0 * ${requests}) / ${requests}`,
     latency: `histogram_quantile(0.9, ${requestRate("latency", "client_seconds")})`,
     logs,
@@ -132,44 +136,27 @@ export function chartQueries(scope: Scope, windowMillis: number) {
   };
 }
 
-export const factKindLabels: Record<FactKind, string> = {
-  [FactKind.UNSPECIFIED]: "Other",
-  [FactKind.ENTRY]: "Entry requests",
-  [FactKind.FAILURE]: "Failure",
-  [FactKind.TIME]: "Latency",
-  [FactKind.UNFINISHED]: "Unfinished",
-  [FactKind.COUNT]: "Traffic",
-  [FactKind.LOG]: "Log",
-  [FactKind.REPLICA]: "Replica",
-  [FactKind.CHANGE]: "Change",
-  [FactKind.METRIC]: "Metric",
-  [FactKind.UNCHANGED]: "Unchanged",
-};
-
 /** A link from a fact to its data, without the time range. */
 export interface FactLink {
-  label: string;
   path: string;
   query?: Record<string, string>;
 }
 
-export function factLinks({ kind, source, entityIds }: Fact): FactLink[] {
+/** Returns the link to the logs, metric or traces of a fact, or else to its service. */
+export function factLink({ kind, source, entityIds }: Fact): FactLink | undefined {
   const { serviceId = "", spanName = "", traceIds = [], templateId = "", metric = "" } = source ?? {};
-  const links: FactLink[] = [];
 
   const search = (field: string, value: string) => ({
     q: `${serviceId && condition("service", serviceId)} ${condition(field, value)}`.trim(),
   });
 
-  if (spanName) links.push({ label: "Traces", path: "/traces", query: search("operation", spanName) });
-  if (templateId) links.push({ label: "Logs", path: "/logs", query: search("template", templateId) });
-  if (metric) links.push({ label: "Metric", path: "/explore", query: { service: serviceId, filter: metric } });
+  if (templateId) return { path: "/logs", query: search("template", templateId) };
+  if (metric) return { path: "/explore", query: { service: serviceId, filter: metric } };
+  if (spanName) return { path: "/traces", query: search("operation", spanName) };
+  if (traceIds.length > 0) return { path: `/traces/${traceIds[0]}` };
 
-  for (const [i, id] of traceIds.entries()) links.push({ label: `Example ${i + 1}`, path: `/traces/${id}` });
-
-  // An unchanged fact lists several entities, so it is not about one service.
-  const service = kind === FactKind.UNCHANGED ? "" : serviceId || entityIds[0];
-  if (service) links.push({ label: serviceLabel(service), path: serviceHref(service) });
-
-  return links;
+  // An unchanged fact may list several entities.
+  const isList = kind === FactKind.UNCHANGED && entityIds.length > 1 && !serviceId;
+  const service = isList ? "" : serviceId || entityIds[0];
+  return service ? { path: serviceHref(service) } : undefined;
 }

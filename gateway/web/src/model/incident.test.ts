@@ -2,27 +2,11 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import {
   CauseKind,
-  CauseSchema,
-  ChangeKind,
   ChangeSchema,
   IncidentSchema,
-  IncidentState,
   StatePosteriorSchema,
-  TimelineEventKind,
 } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import {
-  causeLabel,
-  changeDetails,
-  commitUrl,
-  formatOffset,
-  formatPosterior,
-  impactChart,
-  incidentMarkers,
-  isOnPath,
-  mapServices,
-  nextStepsTitle,
-  rankChanges,
-} from "./incident";
+import { causeLabel, changeDetails, commitUrl, formatOffset, formatPosterior, isOnPath, rankChanges } from "./incident";
 import { timestamp } from "./time";
 
 const call = (client: string, server: string) => ({ client, server });
@@ -72,55 +56,6 @@ test("gives no probability for a state that was not assessed", () => {
 test("highlights only consecutive services of a path", () => {
   const calls = [call("api", "db"), call("api", "web"), call("web", "db"), call("job", "db")];
   expect(calls.map((c) => isOnPath(["db", "api", "web"], c))).toEqual([true, true, false, false]);
-});
-
-test("omits unrelated services from the map", () => {
-  const cause = create(CauseSchema, { serviceId: "api", propagationPath: ["api", "web"] });
-  expect(mapServices(cause, [call("api", "db"), call("web", "ads")])).toEqual(new Set(["api", "web", "db"]));
-});
-
-test("marks implicated changes, later deploys of the cause and the start of fixes", () => {
-  const at = (seconds: number) => ({ seconds: BigInt(seconds) });
-  const deploy = { kind: ChangeKind.DEPLOY, serviceId: "cart,namespace=shop" };
-
-  const incident = create(IncidentSchema, {
-    startTime: at(100),
-    causes: [{ serviceId: deploy.serviceId }],
-    changes: [
-      { ...deploy, time: at(10), version: "1" },
-      { ...deploy, time: at(99), version: "2", implicated: true },
-      { ...deploy, time: at(150), version: "3" },
-      { ...deploy, time: at(160), serviceId: "ads" },
-    ],
-    timeline: [
-      { time: at(200), kind: TimelineEventKind.REMEDIATION, description: "Remediation started: Roll back" },
-      { time: at(230), kind: TimelineEventKind.REMEDIATION, description: "Recovery verified: Roll back" },
-    ],
-  });
-
-  expect(incidentMarkers(incident)).toEqual([
-    { time: 99_000, label: "Deploy: cart 2" },
-    { time: 150_000, label: "Deploy: cart 3" },
-    { time: 200_000, label: "Fix: Roll back" },
-  ]);
-});
-
-test("the next steps do not ask for the fix again after a verified recovery", () => {
-  const title = (state: IncidentState, description: string) =>
-    nextStepsTitle(create(IncidentSchema, { state, timeline: [{ kind: TimelineEventKind.REMEDIATION, description }] }));
-
-  expect(title(IncidentState.RESOLVED, "Recovery verified: Roll back")).toBe("If it returns");
-  expect(title(IncidentState.OPEN, "Recovery verified: Roll back")).toBe("Next steps");
-  expect(title(IncidentState.RESOLVED, "Remediation did not help: Roll back")).toBe("Next steps");
-});
-
-test("an incident without a chart of its impact shows that of its evidence", () => {
-  const incident = create(IncidentSchema, {
-    impact: {},
-    causes: [{ evidence: [{}, { chart: { title: "latency" } }] }],
-  });
-
-  expect(impactChart(incident)?.title).toBe("latency");
 });
 
 test("links only to commits over HTTP", () => {

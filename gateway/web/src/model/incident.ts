@@ -4,23 +4,20 @@ import {
   type Cause,
   CauseKind,
   type Change,
-  ChangeKind,
-  type Chart,
   type Disposition,
   DispositionKind,
   type Incident,
   IncidentState,
   type Mute,
-  type NextStep,
+  Severity,
   type StatePosterior,
-  TimelineEventKind,
   Verdict,
 } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { Link } from "./graph";
-import { causeLabels, changeLabels } from "./labels";
+import { causeLabels } from "./labels";
 import { formatPercent } from "./number";
-import { colorCount, type Line, toLine } from "./series";
-import { parseServiceId, serviceLabel } from "./service";
+import type { Bounds } from "./range";
+import { serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
 
 /** Returns the label of a built-in fault type, or the name of a user-defined one. */
@@ -40,101 +37,6 @@ export function causeHeading({ feedback, verdict, causes }: Incident): string {
   return verdict === Verdict.INCONCLUSIVE ? "Possible cause" : "Root cause";
 }
 
-/** Reports whether the first cause is corrected, or inconclusive and not confirmed by a user. */
-export function isDoubtful({ feedback, verdict }: Incident): boolean {
-  return feedback ? !feedback.confirmed : verdict === Verdict.INCONCLUSIVE;
-}
-
-/** Returns the explanation of a cause without the sentences that its title, hotspot and evidence have. */
-export function causeSummary({ title, explanation, evidence, hotspot }: Cause): string {
-  if (explanation === title) return "";
-
-  const rest = hotspot ? explanation.replace(` ${hotspot.description}`, "") : explanation;
-  return evidence.reduce((text, e) => text.replace(` ${e.statement}`, ""), rest);
-}
-
-/** Returns the chart of the harm. Diagnoses and incidents of older versions have only those of their evidence. */
-export function impactChart({ impact, causes }: Incident): Chart | undefined {
-  return impact?.chart ?? causes[0]?.evidence.find((e) => e.chart)?.chart;
-}
-
-/** Returns the line of a chart with its baseline. A series that stops before end has a gap up to that time. */
-export function impactLine({ points, baseline }: Chart, end: number): Line {
-  let { times, values } = toLine(points).samples;
-  if (end > times.at(-1)!) {
-    times = Float64Array.of(...times, end);
-    values = Float64Array.of(...values, Number.NaN);
-  }
-
-  if (baseline === undefined) return { samples: { times, values } };
-
-  const band = [times[0]!, times.at(-1)!].map((time) => ({
-    time,
-    expected: baseline,
-    lower: baseline,
-    upper: baseline,
-  }));
-
-  return { samples: { times, values }, band };
-}
-
-/** The share of a chart below which the owners that it does not list are not drawn. */
-const minOtherShare = 0.01;
-
-/** Returns the parts of a chart by owner, largest first, followed by the rest. It returns none without traces. */
-export function ownerLines({ points }: Chart): Line[] {
-  const sums = new Map<string, number>();
-  for (const { owners } of points) {
-    for (const [id, value] of Object.entries(owners)) sums.set(id, (sums.get(id) ?? 0) + value);
-  }
-
-  const lines: Line[] = [...sums]
-    .sort((a, b) => b[1] - a[1])
-    .map(([id], i) => ({
-      ...toLine(points.map((p) => ({ time: p.time, value: p.owners[id] ?? 0 }))),
-      label: parseServiceId(id).name,
-      color: `--series-${i % colorCount}`,
-    }));
-
-  const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
-  const rest = points.map((p) => ({ time: p.time, value: Math.max(0, p.value - sum(Object.values(p.owners))) }));
-  const hasRest = sum(rest.map((p) => p.value)) > minOtherShare * sum(points.map((p) => p.value));
-  if (lines.length > 0 && hasRest) lines.push({ ...toLine(rest), label: "others", color: "--line-strong" });
-
-  return lines;
-}
-
-/** Returns the answer to the first question in one sentence. */
-export function harmSummary({ impact, telemetryLost, causes: [cause] }: Incident): string {
-  // The summary of lost telemetry is advice, which is shown as the next step.
-  if (telemetryLost) return "Unknown. No failed requests were observed.";
-  return impact?.summary || (cause?.whyChain[0]?.evidence?.statement ?? cause?.evidence[0]?.statement ?? "Unknown.");
-}
-
-/** The share of the errors of an incident from which a group of them is shown. */
-const frequentErrorShare = 0.1;
-
-/** Returns the patterns of the frequent errors to which the typical error does not belong. */
-export function otherErrors({ impact }: Incident): string[] {
-  return impact?.errors.filter((e) => !e.typical && e.share >= frequentErrorShare).map((e) => e.pattern) ?? [];
-}
-
-/** Returns the steps for the cause that a user stated, or else for the first cause. Older incidents have no views. */
-export function nextSteps({ feedback, causes: [cause] }: Incident): Pick<NextStep, "text" | "view">[] {
-  if (feedback && !feedback.confirmed) return feedback.steps;
-  if (cause?.steps.length) return cause.steps;
-  return cause?.nextSteps.map((text) => ({ text, view: "service" })) ?? [];
-}
-
-/** Returns the heading of the next steps. After a verified recovery, they must not ask for the fix again. */
-export function nextStepsTitle({ state, timeline }: Incident): string {
-  const hasRecovered = timeline.some(
-    (e) => e.kind === TimelineEventKind.REMEDIATION && e.description.startsWith("Recovery verified: "),
-  );
-
-  return state === IncidentState.RESOLVED && hasRecovered ? "If it returns" : "Next steps";
-}
-
 /** Returns the environment, cluster and namespace of an incident, as far as they are known. */
 export function incidentPlace({ environment, cluster, namespace }: Incident): string {
   return [environment, cluster && `cluster ${cluster}`, namespace && `namespace ${namespace}`]
@@ -146,33 +48,43 @@ export function dispositionLabel({ kind }: Disposition): string {
   return kind === DispositionKind.FALSE_ALARM ? "False alarm" : "Duplicate";
 }
 
-const fixPrefix = "Remediation started: ";
+/** Returns short labels for what users, rules and mutes have decided about an incident. */
+export function incidentTags({
+  state,
+  acknowledgement,
+  mute,
+  disposition,
+  downgrade,
+  importance,
+  team,
+}: Incident): string[] {
+  const tags: string[] = [];
 
-/** Returns the events to mark in a chart: implicated changes, later deliberate changes of the cause, and fixes. */
-export function incidentMarkers(incident: Incident): { time: number; label: string }[] {
-  const cause = incident.causes[0]?.serviceId;
-  const deliberate = [ChangeKind.DEPLOY, ChangeKind.CONFIG, ChangeKind.FLAG, ChangeKind.SCALE];
+  if (acknowledgement && state === IncidentState.OPEN) tags.push("Acknowledged");
+  if (mute) tags.push("Muted");
+  if (disposition) tags.push(dispositionLabel(disposition));
+  if (downgrade) tags.push("Lowered");
+  if (importance === "low") tags.push("Low importance");
+  if (team) tags.push(`Team ${team}`);
 
-  const isAttempt = (c: Change) =>
-    c.serviceId === cause && deliberate.includes(c.kind) && millis(c.time) > millis(incident.startTime);
-
-  const changes = rankChanges(incident).filter((c) => c.implicated || isAttempt(c));
-  return [...changes.map(changeMarker), ...fixMarkers(incident)];
+  return tags;
 }
 
-/** Returns the marker of a change in a chart. */
-function changeMarker(c: Change): { time: number; label: string } {
-  return {
-    time: millis(c.time),
-    label: `${changeLabels[c.kind]}: ${parseServiceId(c.serviceId).name} ${c.version || c.reason}`.trim(),
-  };
+/** Reports whether an incident has, or had, a severity that pages. */
+export function isPaging({ severity, messages }: Incident): boolean {
+  return severity > Severity.INFO || messages.some((m) => m.severity > Severity.INFO);
 }
 
-/** Returns the markers of the remediations of an incident. */
-function fixMarkers({ timeline }: Incident): { time: number; label: string }[] {
-  return timeline
-    .filter((e) => e.kind === TimelineEventKind.REMEDIATION && e.description.startsWith(fixPrefix))
-    .map((e) => ({ time: millis(e.time), label: `Fix: ${e.description.slice(fixPrefix.length)}` }));
+/** Returns the time range of an incident. An open incident lasts until now, unless it is from a recording. */
+export function incidentBounds({ startTime, endTime, lastTime, live }: Incident, now: number): Bounds {
+  const from = millis(startTime);
+  const to = !endTime && live ? now : millis(endTime ?? lastTime ?? startTime);
+  return { from, to: Math.max(from, to) };
+}
+
+/** Formats the length of a time range, to the second. */
+export function formatLength({ from, to }: Bounds): string {
+  return formatDuration(Math.max(1, Math.round((to - from) / 1000)) * 1000);
 }
 
 /** Returns the URL of the commit of a change, or "". It comes from telemetry, so other schemes are dropped. */
@@ -209,22 +121,6 @@ export function muteLabel({ service, namespace, environment }: MuteScope): strin
     .join(" in ");
 
   return label.charAt(0).toUpperCase() + label.slice(1);
-}
-
-/** Describes the cluster, version, node and instances to which a fault is confined, or returns "". */
-export function causeScope({ cluster, version, node, instances }: Cause): string {
-  return [
-    cluster && `cluster ${cluster}`,
-    version && `version ${version}`,
-    node && `node ${node}`,
-    instances.length > 0 && `${instances.length === 1 ? "instance" : "instances"} ${instances.join(", ")}`,
-  ]
-    .filter(Boolean)
-    .join(" · ");
-}
-
-export function incidentDuration({ startTime, endTime }: Pick<Incident, "startTime" | "endTime">): string {
-  return endTime ? formatDuration(millis(endTime) - millis(startTime)) : "Ongoing";
 }
 
 /** Merges the equally assessed deploys of one version to several instances into the first one. */
@@ -279,10 +175,4 @@ export function formatPosterior({ healthy, degraded, failing, unknown }: StatePo
 export function isOnPath(path: readonly string[], { client, server }: Link): boolean {
   const [from, to] = [path.indexOf(client), path.indexOf(server)];
   return from >= 0 && to >= 0 && Math.abs(from - to) === 1;
-}
-
-/** Returns the services to show on the map: the affected ones and the neighbors of the cause. */
-export function mapServices(cause: Cause, calls: readonly Link[]): Set<string> {
-  const neighbors = calls.map((c) => [c.client, c.server]).filter((ends) => ends.includes(cause.serviceId));
-  return new Set([...cause.propagationPath, ...cause.affectedServiceIds, ...neighbors.flat()]);
 }

@@ -1,6 +1,8 @@
 // The searches and spans from which the investigation of an incident starts.
 
 import type { Cohort, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Fact } from "../gen/triflow/diagnosis/v1/diff_pb";
+import { FactGroupKind, type ViewStep } from "../gen/triflow/diagnosis/v1/view_pb";
 import { attribute } from "./attributes";
 import type { Scope } from "./difference";
 import { anySpan, attributeCondition, condition } from "./search";
@@ -91,7 +93,7 @@ export interface Telemetry {
   hasLogs: boolean;
 }
 
-/** Returns a view of NextStep, or the closest one that has data. */
+/** Returns a view of ViewStep, or the closest one that has data. */
 export function availableView(view: string, { hasTraces, hasLogs }: Telemetry): string {
   const logs = hasLogs ? "logs" : "signals";
 
@@ -107,6 +109,17 @@ export function availableView(view: string, { hasTraces, hasLogs }: Telemetry): 
     default:
       return view;
   }
+}
+
+/** Returns the first fact of the entity of a step that has the logs or the traces that the step needs. */
+export function stepFact({ view }: Incident, step: ViewStep): Fact | undefined {
+  const groups = view?.groups.filter((g) => g.kind === FactGroupKind.ORIGIN) ?? [];
+  const facts = groups.flatMap((g) => g.facts).filter((fact) => fact.entityIds[0] === step.entityId);
+
+  if (step.view === "logs") return facts.find(({ source }) => source?.templateId);
+  if (step.view === "traces")
+    return facts.find(({ source }) => source?.spanName && !source.templateId && !source.metric);
+  return undefined;
 }
 
 /** Returns the ID of the example trace of the first cause, or "". */

@@ -92,6 +92,27 @@ export function planLabel(plan: PlanState): [Tone, string] {
   return stateLabels[plan.state];
 }
 
+/** Returns two sentences about a plan that has not started: what it affects, and whether it can be undone. */
+export function describeRisk({ steps, verification }: Remediation): string {
+  // A plan without a verification only collects evidence.
+  if (!verification) return "";
+
+  const sentences: string[] = [];
+  const radii = steps.flatMap((step) => step.blastRadius ?? []);
+  const widest = radii.sort((a, b) => b.affectedReplicas - a.affectedReplicas)[0];
+
+  if (widest?.affectedReplicas) {
+    const traffic = widest.trafficShare === undefined ? "" : `, with ${formatPercent(widest.trafficShare)} of traffic`;
+    sentences.push(`Affects ${pluralize(widest.affectedReplicas, "replica")}${traffic}.`);
+  }
+
+  if (steps.length > 0 && steps.every((step) => step.undoable)) sentences.push("It is undone if it does not help.");
+  else if (steps.some((step) => step.undoable)) sentences.push("Only some steps can be undone.");
+  else sentences.push("It cannot be undone.");
+
+  return sentences.join(" ");
+}
+
 /** Formats a blast radius: "2 replicas affected (now 3 of 4 ready, at least 2 during the step), 50 % of traffic". */
 export function formatBlastRadius(b: BlastRadius): string {
   const traffic =

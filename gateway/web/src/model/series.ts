@@ -41,19 +41,6 @@ export function toLine(points: (Pick<ChartPoint, "time" | "value"> & Partial<Pic
   };
 }
 
-/** Returns the running sums of lines with the same times, largest first, so that each area covers the previous one. */
-export function stack(lines: Line[]): Line[] {
-  const stacked: Line[] = [];
-
-  for (const line of lines) {
-    const below = stacked[0]?.samples.values;
-    const values = line.samples.values.map((value, i) => value + (below?.[i] ?? 0));
-    stacked.unshift({ ...line, samples: { times: line.samples.times, values } });
-  }
-
-  return stacked;
-}
-
 const unitMillis = new Map(Object.entries({ ns: 1e-6, us: 1e-3, ms: 1, s: 1000, min: 60_000, h: 3_600_000 }));
 
 /** Formats a value with a UCUM unit. A dimensionless value is a percentage if its name indicates a fraction. */

@@ -59,6 +59,21 @@ export function formatTime(ms: number): string {
   return `${pad2(d.getHours())}:${pad2(d.getMinutes())}:${pad2(d.getSeconds())}`;
 }
 
+/** Formats the local date: "Jan 2". */
+export function formatDay(ms: number): string {
+  return new Date(ms).toLocaleDateString("en", { month: "short", day: "numeric" });
+}
+
+export function isSameDay(a: number, b: number): boolean {
+  return new Date(a).toDateString() === new Date(b).toDateString();
+}
+
+/** Returns the short name of the local time zone, such as "UTC" or "GMT+1". */
+export function zoneName(ms: number): string {
+  const parts = new Intl.DateTimeFormat("en", { timeZoneName: "short" }).formatToParts(ms);
+  return parts.find((part) => part.type === "timeZoneName")?.value ?? "";
+}
+
 export function formatTimeMillis(ms: number): string {
   if (!Number.isFinite(ms)) return "–";
   return `${formatTime(ms)}.${String(new Date(ms).getMilliseconds()).padStart(3, "0")}`;

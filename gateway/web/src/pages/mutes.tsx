@@ -9,30 +9,29 @@ import { Table } from "../components/table";
 import { type Incident, IncidentState, type Mute } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../live";
-import { type MuteScope, muteLabel, muteScopes } from "../model/incident";
+import { type MuteScope, muteLabel } from "../model/incident";
 import { millis, timestamp } from "../model/time";
 import { useQuery } from "../query";
 import { ServiceInput } from "./incident/service-input";
 
 const durationHours = { "1 hour": 1, "4 hours": 4, "1 day": 24, "3 days": 72, "1 week": 168, "4 weeks": 672 };
 
-/** A button that creates a mute. With an incident, it offers the scopes that match it. */
-export function MuteButton({ incident }: { incident?: Incident }) {
-  // The dialog keeps the scopes that the user saw, even if the diagnosis is revised meanwhile.
-  const [scopes, setScopes] = useState<MuteScope[]>();
+function MuteButton() {
+  const [open, setOpen] = useState(false);
   if (useReadOnly()) return null;
 
   return (
     <>
-      <button type="button" class="button" onClick={() => setScopes(incident ? muteScopes(incident) : [])}>
+      <button type="button" class="button" onClick={() => setOpen(true)}>
         Mute
       </button>
-      {scopes && <MuteDialog scopes={scopes} onClose={() => setScopes(undefined)} />}
+      {open && <MuteDialog scopes={[]} onClose={() => setOpen(false)} />}
     </>
   );
 }
 
-function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => void }) {
+/** Creates a mute for one of the scopes or, without any, for a scope that the user enters. */
+export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => void }) {
   const submit = async (form: FormData) => {
     const field = (name: string) => String(form.get(name) ?? "").trim();
     const entered = { service: field("service"), namespace: field("namespace"), environment: field("environment") };

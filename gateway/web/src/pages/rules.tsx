@@ -27,7 +27,7 @@ const patterns = [
 const importances = {
   "": "Not set",
   critical: "Critical: every page is critical",
-  high: "High: the harm decides",
+  high: "High: the impact decides",
   medium: "Medium: at most a warning",
   low: "Low: never pages",
 };
@@ -52,27 +52,23 @@ function effectLabel({ importance, team }: Rule): string {
   return [importance && `${importance} importance`, team && `team ${team}`].filter(Boolean).join(", ");
 }
 
-/** A button that adds a rule before all others. With an incident, the rule initially matches it. */
-export function AddRuleButton({ incident }: { incident?: Incident }) {
-  // The dialog keeps the rule that the user saw, even if the diagnosis is revised meanwhile.
-  const [initial, setInitial] = useState<Rule>();
+function AddRuleButton() {
+  const [open, setOpen] = useState(false);
   if (useReadOnly()) return null;
 
   return (
     <>
-      <button
-        type="button"
-        class={incident ? "button is-small" : "button"}
-        onClick={() => setInitial(ruleFor(incident))}
-      >
+      <button type="button" class="button" onClick={() => setOpen(true)}>
         Add rule
       </button>
-      {initial && <AddRuleDialog initial={initial} onClose={() => setInitial(undefined)} />}
+      {open && <AddRuleDialog onClose={() => setOpen(false)} />}
     </>
   );
 }
 
-function AddRuleDialog({ initial, onClose }: { initial: Rule; onClose: () => void }) {
+/** Adds a rule before all others. With an incident, the rule initially matches it. */
+export function AddRuleDialog({ incident, onClose }: { incident?: Incident; onClose: () => void }) {
+  const [initial] = useState(() => ruleFor(incident));
   const [rule, setRule] = useState(initial);
   const current = useQuery("rules", (signal) => diagnosis.getRules({}, { signal }));
   const proposed = [rule, ...(current.data?.rules ?? [])];

@@ -36,7 +36,7 @@ import { type ChangeList, useChanges } from "./change-sources";
 import { ChangeTable } from "./changes";
 import { Charges } from "./charges";
 import { ServiceGaps } from "./gaps";
-import { IncidentTable } from "./incidents";
+import { IncidentList } from "./incidents/list";
 import { Infrastructure } from "./infrastructure";
 import { useMetricChart } from "./metric-chart";
 import { Statements } from "./statements";
@@ -386,7 +386,7 @@ function Incidents({ id, query, range }: { id: string; query: QueryResult<Incide
             <Empty title={range.selected ? "No incidents in this time range" : "No incidents"} />
           ) : (
             <IncrementalList rows={incidents} step={5}>
-              {(rows) => <IncidentTable rows={rows} />}
+              {(rows) => <IncidentList label="Incidents" incidents={rows} />}
             </IncrementalList>
           )
         }

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { anomaly, assembly, diagnosis, ingestion } from "../api";
 import { Sparkline } from "../components/chart";
+import { Tags } from "../components/incident-marks";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
@@ -11,7 +12,7 @@ import { TimeRangePicker } from "../components/time-range";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { causeHeading, faultLabel, formatPosterior } from "../model/incident";
+import { causeHeading, faultLabel, formatPosterior, incidentTags } from "../model/incident";
 import { incidentSeverityLabels, nodeLabels, pluralize, type Tone } from "../model/labels";
 import { formatPercent, formatRate } from "../model/number";
 import { absolute, type Bounds, closedBounds, last, refreshMillis, statisticsTimes } from "../model/range";
@@ -23,7 +24,6 @@ import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
 import { Undetected } from "./gaps";
 import { GettingStarted } from "./getting-started";
-import { IncidentBadges } from "./incidents";
 import { Infrastructure } from "./infrastructure";
 import { byImportance, Causes, Graph, stateOf, useMap } from "./map";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
@@ -247,7 +247,7 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
             Started <RelativeTime ms={millis(incident.startTime)} /> · {pluralize(incident.services.length, "service")}{" "}
             affected
           </span>
-          <IncidentBadges incident={incident} />
+          <Tags labels={incidentTags(incident)} />
         </p>
       </div>
       {cause && (

@@ -9,6 +9,7 @@ import { LoadMore } from "../../components/table";
 import { TimeRangePicker } from "../../components/time-range";
 import type { Difference } from "../../gen/triflow/diagnosis/v1/diff_pb";
 import { longestBaseline, periodBounds, type Scope } from "../../model/difference";
+import { frameOf } from "../../model/frame";
 import { pluralize } from "../../model/labels";
 import { absolute, type Bounds, closedBounds, last, requestTimes } from "../../model/range";
 import { useQuery } from "../../query";
@@ -93,7 +94,8 @@ function Facts({ scope, period, first }: { scope: Scope; period: Bounds; first: 
     diagnosis.diff({ ...scope, ...requestTimes(period), limit: maxFacts }, { signal }),
   );
 
-  const { summary, warnings, facts, omittedFacts } = more.data?.difference ?? first;
+  const shown = more.data?.difference ?? first;
+  const { summary, warnings, facts, omittedFacts } = shown;
 
   return (
     <Section title="Facts" note={facts.length > 1 && "Most important first"}>
@@ -102,7 +104,7 @@ function Facts({ scope, period, first }: { scope: Scope; period: Bounds; first: 
           <strong>{summary}</strong>
         </p>
         <Warnings warnings={warnings} />
-        <FactList facts={facts} period={period} />
+        <FactList facts={facts} frame={frameOf(shown, period)} />
         <LoadMore token={omittedFacts > 0 && !expanded ? "more" : ""} onMore={() => setExpanded(true)} busy={false} />
         <QueryView query={more} rows={2}>
           {() =>

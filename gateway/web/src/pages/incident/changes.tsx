@@ -1,16 +1,57 @@
 import { Fragment } from "preact";
 import { Diff } from "../../components/diff";
-import { TimeOfDay } from "../../components/page";
+import { Fold, TimeOfDay } from "../../components/page";
 import { StatusIcon } from "../../components/status";
 import type { Change, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { candidateLabel, type ObjectDiff, objectLabel, releaseLabel, splitFields } from "../../model/edits";
-import { changeDetails, commitUrl, compareUrl, formatOffset } from "../../model/incident";
+import { changeDetails, commitUrl, compareUrl, formatOffset, rankChanges } from "../../model/incident";
 import { changeLabels } from "../../model/labels";
 import { parseServiceId, serviceLabel } from "../../model/service";
 import { millis } from "../../model/time";
 
+/** Returns the implicated change if it has more to show than its fact: a diff or a link to its commit. */
+function detailedChange(incident: Incident): Change | undefined {
+  const [change] = rankChanges(incident);
+  if (!change?.implicated || incident.feedback?.confirmed === false) return undefined;
+
+  return change.object || commitUrl(change) || compareUrl(change) ? change : undefined;
+}
+
+/** The details of the change that is the cause. */
+export function ImplicatedChange({ incident }: { incident: Incident }) {
+  const change = detailedChange(incident);
+  if (!change) return null;
+
+  return (
+    <div class="answer-change incident-stack">
+      <ChangeLine change={change} incident={incident} />
+      <Candidates incident={incident} />
+    </div>
+  );
+}
+
+/** The folded changes near the start, without the one below the cause. */
+export function OtherChanges({ incident }: { incident: Incident }) {
+  const isDetailed = detailedChange(incident) !== undefined;
+  const changes = rankChanges(incident).slice(isDetailed ? 1 : 0);
+  if (changes.length === 0) return null;
+
+  return (
+    <Fold title={isDetailed ? "Other changes" : "Changes"} count={changes.length}>
+      <ul class="incident-stack">
+        {changes.map((change, i) => (
+          <li key={i}>
+            <ChangeLine change={change} incident={incident} />
+            <p class="muted">{change.assessment}</p>
+          </li>
+        ))}
+      </ul>
+    </Fold>
+  );
+}
+
 /** A change near an incident. An implicated edit of a Kubernetes object, or release, has its diff. */
-export function ChangeLine({ change, incident }: { change: Change; incident: Incident }) {
+function ChangeLine({ change, incident }: { change: Change; incident: Incident }) {
   const hasDiff = change.fields.length > 0 || change.otherEdits.length > 0;
   if (!change.object || !change.implicated || !hasDiff) return <ChangeText change={change} incident={incident} />;
 
@@ -45,14 +86,14 @@ function ObjectDiffs({ diffs, named }: { diffs: ObjectDiff[]; named: string }) {
 }
 
 /** The fields that the evidence does not distinguish. */
-export function Candidates({ incident }: { incident: Incident }) {
+function Candidates({ incident }: { incident: Incident }) {
   const candidates = (incident.causes[0]?.candidates ?? []).map(candidateLabel);
   if (candidates.length === 0) return null;
 
   return (
     <div>
       <p>
-        <StatusIcon tone="warn" /> The evidence does not distinguish these candidates:
+        <StatusIcon tone="warn" /> The evidence does not distinguish these fields:
       </p>
       {candidates.map((label) => (
         <p key={label} class="name">

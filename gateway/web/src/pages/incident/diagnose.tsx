@@ -9,9 +9,11 @@ import { formatTimestamp, millis, timestamp } from "../../model/time";
 import { useQuery } from "../../query";
 import { useTimeRange } from "../../range";
 import { setQuery, useRoute, withQuery } from "../../router";
-import { Reasoning } from "./reasoning";
+import { Alternatives } from "./alternatives";
+import { OtherChanges } from "./changes";
+import { Report } from "./report";
 import { ServiceInput } from "./service-input";
-import { NextSteps, Summary } from "./summary";
+import { Step } from "./step";
 
 const localTime = (ms: number) => formatTimestamp(ms).slice(0, 19);
 
@@ -59,32 +61,30 @@ export function DiagnosePage() {
 }
 
 function Result({ incident }: { incident: Incident }) {
+  const analyzed = `Analyzed ${localTime(millis(incident.startTime))} to ${localTime(millis(incident.endTime))}.`;
+
   if (incident.causes.length === 0) {
     return (
       <Empty title={incident.title}>
-        <p>
-          Analyzed {localTime(millis(incident.startTime))} to {localTime(millis(incident.endTime))}.
-        </p>
+        <p>{analyzed}</p>
         <Warnings warnings={incident.warnings} />
       </Empty>
     );
   }
 
   return (
-    <>
-      <h2 class="diagnosis-title">{incident.title}</h2>
-      <Summary
-        incident={incident}
-        action={
-          <Section title="Next steps">
-            <NextSteps incident={incident} />
-          </Section>
-        }
-      />
-      <div class="folds">
-        <Reasoning incident={incident} />
+    <div class="incident">
+      <Report incident={incident} next={<Step incident={incident} />}>
+        <p class="muted">{analyzed}</p>
+        <Warnings warnings={incident.warnings} />
+      </Report>
+      <div class="incident-parts">
+        <div class="incident-folds">
+          <OtherChanges incident={incident} />
+          <Alternatives incident={incident} />
+        </div>
       </div>
-    </>
+    </div>
   );
 }
 

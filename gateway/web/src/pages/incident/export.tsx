@@ -1,25 +1,11 @@
-import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
 import { openWithTenant } from "../../auth";
 import { TextDialog } from "../../components/text-dialog";
 import { useQuery } from "../../query";
 import { href } from "../../router";
 
-/** A button that offers the Markdown report and the evidence bundle of an incident. */
-export function ExportButton({ id }: { id: string }) {
-  const [open, setOpen] = useState(false);
-
-  return (
-    <>
-      <button type="button" class="button" onClick={() => setOpen(true)}>
-        Export
-      </button>
-      {open && <ExportDialog id={id} onClose={() => setOpen(false)} />}
-    </>
-  );
-}
-
-function ExportDialog({ id, onClose }: { id: string; onClose: () => void }) {
+/** Offers the Markdown report and the evidence bundle of an incident. */
+export function ExportDialog({ id, onClose }: { id: string; onClose: () => void }) {
   const report = useQuery(
     `report ${id}`,
     async (signal) => (await diagnosis.getIncidentReport({ id }, { signal })).markdown,

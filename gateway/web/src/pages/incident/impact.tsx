@@ -1,73 +1,103 @@
-import { Chart } from "../../components/chart";
-import type { Chart as ChartData, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { harmSummary, impactChart, impactLine, incidentMarkers, ownerLines } from "../../model/incident";
-import { entryId, harmedQuery, logQuery, operationScope } from "../../model/investigation";
-import { chartFormat } from "../../model/series";
-import { formatTime, millis } from "../../model/time";
-import { incidentRange } from "./links";
-import { useTelemetry } from "./telemetry";
+import { useState } from "preact/hooks";
+import { Row } from "../../components/fact-row";
+import { FactTable, RowGroup } from "../../components/facts";
+import { Icon } from "../../components/icons";
+import { Emphasized } from "../../components/incident-marks";
+import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { FactRow } from "../../gen/triflow/diagnosis/v1/diff_pb";
+import type { Frame } from "../../model/frame";
+import { cohortQuery } from "../../model/investigation";
+import { impactOf, markOf } from "../../model/view";
+import { diffHref } from "../../range";
+import { hrefDuring } from "./links";
 
-/** The harm of an incident as a sentence and a chart. */
-export function Impact({ incident }: { incident: Incident }) {
-  const chart = impactChart(incident);
+/** Who is affected: the title, its figures, and the folded routes. */
+export function Impact({ incident, frame, periodName }: { incident: Incident; frame: Frame; periodName: string }) {
+  const [showsRoutes, setShowsRoutes] = useState(false);
+  const { title, figure, tone, detail, figures, routes } = impactOf(incident);
+
+  // The page of a diagnosis has a title of its own.
+  const Heading = incident.id ? "h1" : "h2";
 
   return (
-    <>
-      <p class="impact-summary">{harmSummary(incident)}</p>
-      {chart && <ImpactChart chart={chart} incident={incident} />}
-    </>
+    <section class="impact" aria-label="Impact">
+      <div>
+        <Heading class="impact-title">
+          <Emphasized text={title} part={figure} mark={markOf(tone)} />
+        </Heading>
+        {(detail || routes.length > 0) && (
+          <p>
+            {detail}{" "}
+            {routes.length > 0 && (
+              <button
+                type="button"
+                class="text-action"
+                aria-expanded={showsRoutes}
+                onClick={() => setShowsRoutes(!showsRoutes)}
+              >
+                {showsRoutes ? "Hide routes" : "Show routes"}
+              </button>
+            )}
+          </p>
+        )}
+        <Cohort incident={incident} />
+      </div>
+      {figures.length > 0 && (
+        <dl class="impact-figures">
+          {figures.map((row) => (
+            <Figure key={row.signal} row={row} />
+          ))}
+        </dl>
+      )}
+      {showsRoutes && (
+        <FactTable periodName={periodName}>
+          <RowGroup>
+            {routes.map((row, i) => (
+              <Row
+                key={i}
+                row={row}
+                href={diffHref({ route: row.signal, environment: incident.environment }, frame.period)}
+                frame={frame}
+              />
+            ))}
+          </RowGroup>
+        </FactTable>
+      )}
+    </section>
   );
 }
 
-function ImpactChart({ chart, incident }: { chart: ChartData; incident: Incident }) {
-  const format = chartFormat(chart);
-  const markers = incidentMarkers(incident);
-  const period = { from: millis(incident.startTime), to: incidentRange(incident).to };
-  const owners = ownerLines(chart);
-  const isStacked = owners.length > 0;
-  const { usualRange } = chart;
-  const usualText = usualRange && `Usual range ${format(usualRange.low)} to ${format(usualRange.high)}`;
-  const { hasTraces, hasLogs } = useTelemetry(incident);
+function Figure({ row: { signal, before, now } }: { row: FactRow }) {
+  return (
+    <div>
+      <dt>{signal}</dt>
+      <dd>
+        {before && (
+          <>
+            <span class="sr-only">before </span>
+            {before} <Icon name="arrow" />
+            <span class="sr-only">now </span>
+          </>
+        )}
+        <b>{now}</b>
+      </dd>
+    </div>
+  );
+}
 
-  const related = {
-    traces: hasTraces ? harmedQuery(incident) : undefined,
-    logs: hasLogs ? logQuery(incident) : undefined,
-  };
+/** The requests to which the fault is confined. */
+function Cohort({ incident }: { incident: Incident }) {
+  const cohort = incident.causes[0]?.cohort;
+  if (!incident.view?.cohort) return null;
 
   return (
-    <figure class="impact-chart">
-      <figcaption class="impact-legend">
-        <span class={isStacked ? undefined : "is-series"}>
-          {chart.title}
-          {isStacked && ", by owner:"}
-        </span>
-        {owners.map((line) => (
-          <span key={line.label} class="is-owner" style={{ "--owner": `var(${line.color})` }}>
-            {line.label}
-          </span>
-        ))}
-        {!isStacked && chart.baseline !== undefined && (
-          <span class="is-baseline">Baseline {format(chart.baseline)}</span>
-        )}
-        {usualText && <span class="is-usual">{usualText}</span>}
-        <span class="is-period">{incident.id ? "Incident" : "Analyzed range"}</span>
-        {markers.map((m) => (
-          <span key={`${m.time} ${m.label}`} class="sr-only">
-            {m.label} at {formatTime(m.time)}
-          </span>
-        ))}
-      </figcaption>
-      <Chart
-        label={chart.title}
-        lines={isStacked ? owners : [impactLine(chart, period.to)]}
-        stacked={isStacked}
-        format={format}
-        periods={[period]}
-        usualRange={usualRange}
-        markers={markers}
-        scope={hasTraces ? operationScope(incident) : { service: entryId(incident) }}
-        related={related}
-      />
-    </figure>
+    <p class="impact-cohort">
+      {incident.view.cohort}{" "}
+      {cohort && (
+        <a class="text-action" href={hrefDuring(incident, "/traces", { q: cohortQuery(incident, cohort) })}>
+          Their traces
+        </a>
+      )}
+    </p>
   );
 }

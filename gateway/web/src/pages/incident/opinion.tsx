@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type ApiError, diagnosis, toApiError } from "../../api";
 import { useReadOnly } from "../../components/auth";
 import { FactList } from "../../components/facts";
-import { Section, TimeOfDay } from "../../components/page";
+import { TimeOfDay } from "../../components/page";
 import { PromptButton } from "../../components/prompt";
 import { ErrorAlert } from "../../components/states";
 import { Status, StatusIcon } from "../../components/status";
@@ -12,6 +12,7 @@ import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
 import { periodBounds } from "../../model/difference";
 import { millis } from "../../model/time";
+import { Part } from "./part";
 
 /** The limit of the API. */
 const maxRequests = 3;
@@ -19,7 +20,7 @@ const maxRequests = 3;
 /** Notifications link to this anchor. */
 const anchor = "second-opinion";
 
-/** The answer of the language model, and the prompt for another one. All text of the model is plain. */
+/** The answer of the language model, if one is enabled. All text of the model is plain. */
 export function SecondOpinion({ incident }: { incident: Incident }) {
   const { id, secondOpinion: opinion, feedback } = incident;
   const readOnly = useReadOnly();
@@ -32,7 +33,7 @@ export function SecondOpinion({ incident }: { incident: Incident }) {
   }, []);
 
   const hasFacts = Boolean(incident.difference?.facts.length);
-  if (!hasFacts && !opinion?.answer && !opinion?.error) return null;
+  if (!opinion || !(hasFacts || opinion.answer || opinion.error)) return null;
 
   const act = (request: () => Promise<unknown>) => async () => {
     setBusy(true);
@@ -48,9 +49,9 @@ export function SecondOpinion({ incident }: { incident: Incident }) {
     setBusy(false);
   };
 
-  const answer = opinion?.answer;
-  const requests = opinion?.requestTimes.length ?? 0;
-  const canAsk = !readOnly && hasFacts && opinion && !opinion.pending && requests < maxRequests;
+  const answer = opinion.answer;
+  const requests = opinion.requestTimes.length;
+  const canAsk = !readOnly && hasFacts && !opinion.pending && requests < maxRequests;
   const canAccept = !readOnly && answer?.entity && answer.agreement !== Agreement.SAME_ENTITY && !feedback;
 
   const ask = act(() => diagnosis.requestSecondOpinion({ id }));
@@ -66,45 +67,36 @@ export function SecondOpinion({ incident }: { incident: Incident }) {
 
   return (
     <div id={anchor} ref={element}>
-      <Section title="Second opinion" note={opinion && `Language model ${answer?.model ?? opinion.model}`}>
-        <div class="incident-stack">
-          {!opinion && <p class="muted">No language model is enabled. You can give the facts to one yourself.</p>}
-          {answer && <Answer answer={answer} />}
-          {opinion?.pending && (
-            <p class="muted" role="status">
-              Waiting for the model.
-            </p>
+      <Part title="Second opinion">
+        <p class="muted">Language model {answer?.model ?? opinion.model}</p>
+        {answer && <Answer answer={answer} />}
+        {opinion.pending && (
+          <p class="muted" role="status">
+            Waiting for the model.
+          </p>
+        )}
+        {opinion.error && (
+          <p role="status">
+            <StatusIcon tone="warn" /> {opinion.error}
+          </p>
+        )}
+        {error && <ErrorAlert error={error} />}
+        <div class="incident-buttons">
+          {canAccept && (
+            <button type="button" class="button is-small" disabled={isBusy} onClick={accept}>
+              Accept as the cause
+            </button>
           )}
-          {opinion?.error && (
-            <p role="status">
-              <StatusIcon tone="warn" /> {opinion.error}
-            </p>
+          {canAsk && (
+            <button type="button" class="button is-small" disabled={isBusy} onClick={ask}>
+              {requests === 0 ? "Ask the model" : `Ask again (${maxRequests - requests} left)`}
+            </button>
           )}
-          {error && <ErrorAlert error={error} />}
-          <div class="incident-buttons">
-            {canAccept && (
-              <button type="button" class="button is-small" disabled={isBusy} onClick={accept}>
-                Accept as the cause
-              </button>
-            )}
-            {canAsk && (
-              <button type="button" class="button is-small" disabled={isBusy} onClick={ask}>
-                {requests === 0 ? "Ask the model" : `Ask again (${maxRequests - requests} left)`}
-              </button>
-            )}
-            {opinion?.prompt && (
-              <PromptButton label="What was sent" queryKey={`sent ${id} ${requests}`} load={async () => opinion} />
-            )}
-            {hasFacts && (
-              <PromptButton
-                label="Copy for an assistant"
-                queryKey={`prompt ${id}`}
-                load={(signal) => diagnosis.getPrompt({ incidentId: id }, { signal })}
-              />
-            )}
-          </div>
+          {opinion.prompt && (
+            <PromptButton label="What was sent" queryKey={`sent ${id} ${requests}`} load={async () => opinion} />
+          )}
         </div>
-      </Section>
+      </Part>
     </div>
   );
 }
@@ -133,7 +125,7 @@ function Answer({ answer }: { answer: ModelAnswer }) {
         A model can be wrong, and telemetry can mislead it. It cites these facts, as they were at{" "}
         <TimeOfDay ms={millis(period?.endTime)} />:
       </p>
-      {period && <FactList facts={facts} period={periodBounds(period)} />}
+      {period && <FactList facts={facts} frame={{ period: periodBounds(period), baseline: [] }} />}
     </>
   );
 }

@@ -1,50 +1,42 @@
-import { useState } from "preact/hooks";
 import { remediation } from "../../api";
-import { useReadOnly } from "../../components/auth";
 import { CopyButton, RelativeTime, Section, TimeOfDay } from "../../components/page";
 import { QueryView } from "../../components/states";
 import { Table } from "../../components/table";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
-import {
-  type AuditEntry,
-  Mode,
-  type Remediation,
-  RemediationState,
-} from "../../gen/triflow/remediation/v1/remediation_pb";
-import { useKeys } from "../../keys";
-import { awaitsApproval, blockingGuards, canOverride, isPending } from "../../model/plan";
+import type { AuditEntry, Remediation } from "../../gen/triflow/remediation/v1/remediation_pb";
+import { isPending } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
-import { GuardList, Guards, Verification } from "./checks";
+import { Guards, Verification } from "./checks";
+import { DecisionButtons, decisionNote } from "./decision";
 import { PlanStatus, planCause, planHref } from "./list";
-import { type Review, ReviewDialog } from "./review-dialog";
 import { Steps } from "./steps";
 import "./plan.css";
 
-/**
- * A remediation plan with its approval controls, progress and audit trail. The compact form is for the
- * page of its incident, and omits what is not needed for a decision.
- */
-export function Plan({ id, compact = false }: { id: string; compact?: boolean }) {
+/** Follows a plan and its audit trail. */
+export function usePlan(id: string) {
   // Guards and signals change without a change of state.
-  const result = useQuery(`plan ${id}`, (signal) => remediation.getRemediation({ id }, { signal }), {
+  return useQuery(`plan ${id}`, (signal) => remediation.getRemediation({ id }, { signal }), {
     refreshOn: ChangeKind.REMEDIATION,
     intervalMillis: 5000,
   });
+}
 
+/** A remediation plan with its approval controls, progress and audit trail. */
+export function Plan({ id }: { id: string }) {
   return (
-    <QueryView query={result} rows={4}>
+    <QueryView query={usePlan(id)} rows={4}>
       {({ remediation: plan, audit }) =>
         plan && (
           <Section
             title="Plan"
-            note={compact ? plan.playbook : <Origin plan={plan} />}
+            note={<Origin plan={plan} />}
             actions={<CopyButton label="plan hash" value={plan.planHash} text={plan.planHash.slice(0, 12)} />}
           >
-            <div class={compact ? "plan is-compact" : "plan"}>
+            <div class="plan">
               <Decision plan={plan} />
               {plan.reason && <p>{plan.reason}</p>}
-              {compact ? <CompactDetails plan={plan} /> : <Details plan={plan} audit={audit} />}
+              <Details plan={plan} audit={audit} />
             </div>
           </Section>
         )
@@ -70,26 +62,6 @@ function Details({ plan, audit }: { plan: Remediation; audit: AuditEntry[] }) {
   );
 }
 
-function CompactDetails({ plan }: { plan: Remediation }) {
-  const failed = plan.guards.filter((g) => !g.passed);
-
-  return (
-    <>
-      {failed.length > 0 && <GuardList guards={failed} overridden={plan.overriddenGuards} />}
-      <Steps steps={plan.steps} title={plan.title} compact />
-      <div class="plan-foot">
-        {plan.verification && (
-          <details>
-            <summary>Verification</summary>
-            <Verification plan={plan} />
-          </details>
-        )}
-        <a href={planHref(plan)}>Parameters, guards and audit trail</a>
-      </div>
-    </>
-  );
-}
-
 function Origin({ plan }: { plan: Remediation }) {
   return (
     <>
@@ -100,14 +72,6 @@ function Origin({ plan }: { plan: Remediation }) {
 }
 
 function Decision({ plan }: { plan: Remediation }) {
-  const [review, setReview] = useState<Review>();
-  const readOnly = useReadOnly();
-  const blocked = blockingGuards(plan).length > 0;
-  const canApprove = () => !readOnly && awaitsApproval(plan) && !blocked;
-  const approve = () => canApprove() && setReview({ action: "approve", plan });
-  const reject = () => !readOnly && isPending(plan) && setReview({ action: "reject", plan });
-  useKeys({ a: approve, x: reject });
-
   return (
     <div class="state-line">
       <strong class="plan-title">{plan.title}</strong>
@@ -115,33 +79,14 @@ function Decision({ plan }: { plan: Remediation }) {
         <PlanStatus plan={plan} />
       </span>
       <span class="muted plan-note">
-        {plan.decidedBy &&
-          `${plan.state === RemediationState.REJECTED ? "Rejected" : "Approved"} by ${plan.decidedBy}. `}
-        {plan.mode === Mode.RECOMMEND && "Triflow does not execute recommendations. "}
+        {decisionNote(plan)}{" "}
         {isPending(plan) && (
           <>
-            {blocked && "Blocked by a guard. "}Expires <RelativeTime ms={millis(plan.expireTime)} />.
+            Expires <RelativeTime ms={millis(plan.expireTime)} />.
           </>
         )}
       </span>
-      <span class="plan-buttons">
-        {!readOnly && awaitsApproval(plan) && (
-          <button type="button" class="button is-primary" disabled={blocked} onClick={approve}>
-            Approve plan
-          </button>
-        )}
-        {!readOnly && canOverride(plan) && (
-          <button type="button" class="button" onClick={() => setReview({ action: "approve", plan })}>
-            Override guards
-          </button>
-        )}
-        {!readOnly && isPending(plan) && (
-          <button type="button" class="button" onClick={reject}>
-            Reject plan
-          </button>
-        )}
-      </span>
-      {review && <ReviewDialog {...review} onClose={() => setReview(undefined)} />}
+      <DecisionButtons plan={plan} class="plan-buttons" />
     </div>
   );
 }

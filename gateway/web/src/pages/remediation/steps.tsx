@@ -5,22 +5,22 @@ import { formatBlastRadius, stepLabels } from "../../model/plan";
 
 /**
  * The steps of a plan, each with its diff, blast radius, undo and result. A step does not repeat the
- * title of the plan, if that is given. The compact form omits the parameters.
+ * title of the plan, if that is given.
  */
-export function Steps({ steps, title, compact = false }: { steps: Step[]; title?: string; compact?: boolean }) {
+export function Steps({ steps, title }: { steps: Step[]; title?: string }) {
   return (
     <ol class="steps">
       {steps.map((s, i) => (
-        <StepItem key={i} step={s} title={title} compact={compact} />
+        <StepItem key={i} step={s} title={title} />
       ))}
     </ol>
   );
 }
 
-function StepItem({ step, title, compact }: { step: Step; title: string | undefined; compact: boolean }) {
+function StepItem({ step, title }: { step: Step; title: string | undefined }) {
   const [tone, label] = stepLabels[step.state];
   const { target, blastRadius } = step;
-  const parameters = compact ? [] : Object.entries(step.parameters).sort();
+  const parameters = Object.entries(step.parameters).sort();
   const heading = step.dryRun === title ? "" : step.dryRun || step.dryRunError;
   const showState = heading !== "" || step.state > StepState.PENDING;
 

@@ -1,4 +1,3 @@
-import { ServiceName } from "../../components/service";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { incidentPeriod } from "../../model/difference";
 import { causeId, harmedQuery, logQuery, operationScope, senderId } from "../../model/investigation";
@@ -26,18 +25,7 @@ export function incidentHref(id: string): string {
   return `/incidents/${encodeURIComponent(id)}`;
 }
 
-/** The names of the views of NextStep. */
-export const viewLabels: Record<string, string> = {
-  service: "Service",
-  traces: "Harmed requests",
-  comparison: "Trace attributes",
-  flame_graph: "Flame graph",
-  logs: "Logs",
-  signals: "What is different?",
-  map: "Service map",
-};
-
-/** Returns the URL of a view of NextStep, prepared for an incident. */
+/** Returns the URL of a view of ViewStep, prepared for an incident. */
 export function viewHref(incident: Incident, view: string): string {
   const period = incidentPeriod(incident);
 
@@ -60,13 +48,4 @@ export function viewHref(incident: Incident, view: string): string {
         serviceHref(incident.feedback?.withoutTelemetry ? senderId(incident) : causeId(incident)),
       );
   }
-}
-
-/** Links to a service during an incident. */
-export function ServiceLinkDuring({ id, incident }: { id: string; incident: Incident }) {
-  return (
-    <a href={hrefDuring(incident, serviceHref(id))}>
-      <ServiceName id={id} />
-    </a>
-  );
 }

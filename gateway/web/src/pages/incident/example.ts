@@ -7,30 +7,15 @@ import { buildTrace } from "../../model/trace";
 import { useQuery } from "../../query";
 import { href } from "../../router";
 
-/** The stack trace of the example request, and a link to its span. The link remains if the trace cannot be read. */
-export function Example({ incident }: { incident: Incident }) {
+/** Returns the link to the faulty span of an example trace, and its stack trace. The link remains if the trace cannot be read. */
+export function useExample(incident: Incident): { href: string; stackTrace: string } | undefined {
   const traceId = exampleTraceId(incident);
   const service = parseServiceId(senderId(incident)).name;
   const example = useQuery(traceId && `example ${traceId} ${service}`, (signal) => read(traceId, service, signal));
-  if (!traceId) return null;
+  if (!traceId) return undefined;
 
   const { span = "", stack = "" } = example.data ?? {};
-  const isShown = incident.causes[0]?.errorText.includes(stack.trim());
-
-  return (
-    <>
-      {!isShown && (
-        <details class="stack-trace" open>
-          <summary>Stack trace</summary>
-          {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it */}
-          <pre tabIndex={0}>{stack.trim()}</pre>
-        </details>
-      )}
-      <p class="links">
-        <a href={href(`/traces/${traceId}`, { span })}>Example trace {traceId.slice(0, 8)}</a>
-      </p>
-    </>
-  );
+  return { href: href(`/traces/${traceId}`, { span }), stackTrace: stack };
 }
 
 /** Returns the key of the span that shows the fault of a service, and its stack trace from the span or the logs. */

@@ -1,0 +1,99 @@
+// The dialogs that confirm or correct the cause of an incident.
+
+import { useState } from "preact/hooks";
+import { diagnosis } from "../../api";
+import { CommentDialog, CommentField } from "../../components/comment-button";
+import { FormDialog, formText } from "../../components/form-dialog";
+import { CauseKind } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Fact } from "../../gen/triflow/diagnosis/v1/diff_pb";
+import type { Candidate } from "../../gen/triflow/diagnosis/v1/view_pb";
+import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
+import { notifyChange } from "../../live";
+import { causeLabels } from "../../model/labels";
+import { ServiceInput } from "./service-input";
+
+const effect = "Feedback is used to rank the causes of later incidents.";
+
+export function ConfirmDialog({ id, candidate, onClose }: { id: string; candidate: Candidate; onClose: () => void }) {
+  const submit = async (comment: string) => {
+    await diagnosis.submitFeedback({ id, service: candidate.entityId, faultType: candidate.faultType, comment });
+    notifyChange(ChangeKind.INCIDENT, id);
+  };
+
+  return (
+    <CommentDialog title="Confirm the cause" label="Save" onSubmit={submit} onClose={onClose}>
+      <strong class="name">{candidate.title}.</strong> {effect}
+    </CommentDialog>
+  );
+}
+
+export function CorrectDialog({ id, facts, onClose }: { id: string; facts: Fact[]; onClose: () => void }) {
+  const submit = async (form: FormData) => {
+    const type = form.has("type") ? { faultType: formText(form, "type") } : { kind: Number(formText(form, "kind")) };
+    const service = formText(form, "service");
+
+    await diagnosis.submitFeedback({ id, service, ...type, ...tieOf(form), comment: formText(form, "comment") });
+    notifyChange(ChangeKind.INCIDENT, id);
+  };
+
+  return (
+    <FormDialog title="Correct the cause" label="Save" onSubmit={submit} onClose={onClose}>
+      <CauseFields facts={facts} />
+      <CommentField />
+      <p class="muted">{effect}</p>
+    </FormDialog>
+  );
+}
+
+const faultTypes = Object.entries(causeLabels)
+  .filter(([kind]) => Number(kind) !== CauseKind.UNSPECIFIED)
+  .sort((a, b) => a[1].localeCompare(b[1]));
+
+/** The optional fields of a correction. Empty ones are omitted, so that the server applies its defaults. */
+function tieOf(form: FormData) {
+  const [key, dependent] = [formText(form, "fact"), formText(form, "dependent")];
+  return { ...(key && { factKeys: [key] }), ...(dependent && { dependent }) };
+}
+
+function CauseFields({ facts }: { facts: Fact[] }) {
+  const [kind, setKind] = useState(CauseKind.UNKNOWN);
+  const choices = facts.filter((fact) => fact.key);
+
+  return (
+    <>
+      <ServiceInput required defaultValue="" placeholder="Service or dependency at fault" />
+      <label class="field">
+        Fault type
+        <select name="kind" value={kind} onChange={(e) => setKind(Number(e.currentTarget.value))}>
+          {faultTypes.map(([value, label]) => (
+            <option key={value} value={value}>
+              {label}
+            </option>
+          ))}
+        </select>
+      </label>
+      {kind === CauseKind.CUSTOM && (
+        <label class="field">
+          Name in the knowledge base
+          <input name="type" required />
+        </label>
+      )}
+      {choices.length > 0 && (
+        <label class="field">
+          Later incidents with this fact have this cause
+          <select name="fact" class="feedback-fact">
+            {choices.map(({ key, text }) => (
+              <option key={key} value={key}>
+                {text}
+              </option>
+            ))}
+          </select>
+        </label>
+      )}
+      <label class="field">
+        Used without spans by (optional)
+        <input name="dependent" placeholder="Name of the affected service" />
+      </label>
+    </>
+  );
+}

@@ -1,0 +1,31 @@
+import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Remediation, RemediationState } from "../../gen/triflow/remediation/v1/remediation_pb";
+import { isPending, isRunning } from "../../model/plan";
+import { PlanSummary } from "../remediation/summary";
+import { Step } from "./step";
+
+/** What to do. A plan takes the place of the step, unless it has ended without a recovery or was undone. */
+export function Next({
+  incident,
+  plan,
+  onAcknowledge,
+}: {
+  incident: Incident;
+  plan: Remediation | undefined;
+  onAcknowledge: (() => void) | undefined;
+}) {
+  const step = <Step incident={incident} onAcknowledge={onAcknowledge} />;
+  if (!plan) return step;
+
+  const wasUndone = incident.changes.some((c) => c.undoneRevertTime);
+  const hasFixed = plan.state === RemediationState.RECOVERED && !wasUndone;
+  const replacesStep = isPending(plan) || isRunning(plan) || hasFixed;
+
+  // The key closes the approval dialog of a plan that is replaced.
+  return (
+    <>
+      {!replacesStep && step}
+      <PlanSummary key={plan.id} listed={plan} />
+    </>
+  );
+}

@@ -1,0 +1,89 @@
+import { Icon, type IconName } from "../../components/icons";
+import { Letter } from "../../components/incident-marks";
+import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { PathNode } from "../../gen/triflow/diagnosis/v1/view_pb";
+import { pluralize } from "../../model/labels";
+import { serviceHref } from "../../model/service";
+import { candidateLetter, markOf, viewOf } from "../../model/view";
+import { hrefDuring } from "./links";
+
+const icons: Record<string, IconName> = {
+  clients: "clients",
+  database: "database",
+  queue: "queue",
+  external: "external",
+};
+
+/** The entities from the affected requests to the cause, with the calls between them. */
+export function Path({ incident }: { incident: Incident }) {
+  const { path, candidates } = viewOf(incident);
+  if (path.length === 0) return null;
+
+  const title = candidates.length > 1 ? "Path to the candidates" : "Path to the cause";
+
+  return (
+    <section class="path" aria-label={title}>
+      <div class="heading">
+        <h2>{title}</h2>
+        <a class="text-action is-end" href={hrefDuring(incident, "/map")}>
+          Map
+        </a>
+      </div>
+      <ol>
+        {path.map((node, i) => (
+          <li key={i}>
+            {i > 0 && <Calls node={node} />}
+            <Entity node={node} incident={incident} />
+          </li>
+        ))}
+      </ol>
+    </section>
+  );
+}
+
+function Calls({ node: { figure, caption, tone, omitted } }: { node: PathNode }) {
+  return (
+    <p class={`path-calls mark-${markOf(tone)}`}>
+      <span>
+        {omitted > 0 && `via ${pluralize(omitted, "service")}${figure || caption ? ": " : ""}`}
+        <b class="figure num">{figure}</b> {caption}
+      </span>
+    </p>
+  );
+}
+
+function Entity({
+  node: { entity, entityId, kind, candidate, working },
+  incident,
+}: {
+  node: PathNode;
+  incident: Incident;
+}) {
+  const { candidates, certaintyLabel } = viewOf(incident);
+  const isTie = candidates.length > 1;
+  const role = isTie ? "is-candidate" : "is-cause";
+  const names = working.join(", ");
+
+  return (
+    <div class={candidate > 0 ? `path-node ${role}` : "path-node"}>
+      <span class="path-tile">
+        <Icon name={icons[kind] ?? "service"} />
+      </span>
+      <a class="path-name" title={entity} href={entityId ? hrefDuring(incident, serviceHref(entityId)) : undefined}>
+        {entity}
+      </a>{" "}
+      {candidate > 0 &&
+        (isTie ? (
+          <Letter>{candidateLetter(candidate - 1)}</Letter>
+        ) : (
+          <span class="path-role">{certaintyLabel}</span>
+        ))}{" "}
+      {names && (
+        <span class="path-working" title={`Still works: ${names}`}>
+          <span>{names}</span> {working.length > 1 ? "work" : "works"}
+          <Icon name="check" />
+        </span>
+      )}
+    </div>
+  );
+}

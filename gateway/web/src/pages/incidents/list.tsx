@@ -1,0 +1,126 @@
+import { CertaintyMeter, Emphasized, SeverityMark, Tags } from "../../components/incident-marks";
+import { TimeOfDay } from "../../components/page";
+import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Candidate } from "../../gen/triflow/diagnosis/v1/view_pb";
+import { formatLength, incidentBounds, incidentTags } from "../../model/incident";
+import { incidentSeverityLabels } from "../../model/labels";
+import { formatDay, isSameDay, millis } from "../../model/time";
+import { certaintyLabels, impactOf, markOf, rowOf, viewOf } from "../../model/view";
+import { incidentHref } from "../incident/links";
+import { usePlansAwaitingApproval } from "../remediation/awaiting";
+import "./incidents.css";
+
+/** Incidents, one in each line. With a note, the list has a heading. */
+export function IncidentList({ label, note, incidents }: { label: string; note?: string; incidents: Incident[] }) {
+  const awaiting = new Set(usePlansAwaitingApproval().map((p) => p.incidentId));
+  if (incidents.length === 0) return null;
+
+  const now = Date.now();
+  const hasEnvironments = new Set(incidents.map((incident) => incident.environment)).size > 1;
+
+  const tagsOf = (incident: Incident) =>
+    [
+      hasEnvironments ? incident.environment : "",
+      ...incidentTags(incident),
+      awaiting.has(incident.id) ? "Awaiting approval" : "",
+    ].filter(Boolean);
+
+  return (
+    <div class="incident-list">
+      {note !== undefined && (
+        <div class="incident-list-head">
+          <div class="heading">
+            <h2>{label}</h2>
+            <p>{note}</p>
+          </div>
+          <span aria-hidden="true">Cause</span>
+          <span aria-hidden="true">Certainty</span>
+          <span aria-hidden="true">Lasted</span>
+        </div>
+      )}
+      <ul aria-label={label}>
+        {incidents.map((incident, i) => {
+          const start = millis(incident.startTime);
+          const previousStart = i > 0 ? millis(incidents[i - 1]!.startTime) : now;
+          const day = isSameDay(start, previousStart) ? "" : formatDay(start);
+
+          return (
+            <li key={incident.id}>
+              <IncidentRow incident={incident} day={day} tags={tagsOf(incident)} />
+            </li>
+          );
+        })}
+      </ul>
+    </div>
+  );
+}
+
+/** day is empty if the incident started on the same day as the one above it. */
+function IncidentRow({ incident, day, tags }: { incident: Incident; day: string; tags: string[] }) {
+  const { title, figure, caption, tone } = impactOf(incident);
+  const { certainty, candidates } = viewOf(incident);
+  const [severityTone, severityLabel] = incidentSeverityLabels[incident.severity];
+  const isOpen = incident.state === IncidentState.OPEN;
+
+  return (
+    <a
+      class={isOpen ? `incident-row is-open is-${severityTone}` : "incident-row"}
+      href={incidentHref(incident.id)}
+      data-row
+    >
+      <span class="incident-row-severity" title={severityLabel}>
+        <SeverityMark severity={incident.severity} />
+        <span class="sr-only">{severityLabel}</span>
+      </span>{" "}
+      <span class="incident-row-start">
+        {day && <b>{day}</b>} <TimeOfDay ms={millis(incident.startTime)} />
+      </span>{" "}
+      <span class="incident-row-impact" title={title}>
+        {figure && <b class={`figure num mark-${markOf(tone)}`}>{figure}</b>} {caption || title}
+      </span>{" "}
+      <span class="incident-row-cause">
+        <span title={candidates.map((c) => `${c.title}\n${c.error}`.trim()).join("\n")}>
+          <Causes candidates={candidates} />
+        </span>{" "}
+        <Tags labels={tags} />
+      </span>{" "}
+      <span class="incident-row-certainty">
+        <CertaintyMeter certainty={certainty} />
+        {certaintyLabels[certainty]?.[1]}
+      </span>{" "}
+      <span class="incident-row-length">{isOpen ? "Open" : formatLength(incidentBounds(incident, Date.now()))}</span>
+    </a>
+  );
+}
+
+/** Both candidates, or one with its error or first fact. */
+function Causes({ candidates: [first, second] }: { candidates: Candidate[] }) {
+  if (!first) return null;
+
+  return (
+    <>
+      <Emphasized text={first.title} part={first.entity} />{" "}
+      {second ? (
+        <>
+          <span class="muted">or</span> <Emphasized text={second.title} part={second.entity} />
+        </>
+      ) : (
+        <Support candidate={first} />
+      )}
+    </>
+  );
+}
+
+function Support({ candidate: { error, fact } }: { candidate: Candidate }) {
+  if (error) return <code class="incident-row-support">{error}</code>;
+
+  const row = fact && rowOf(fact);
+  if (!row?.now) return null;
+
+  return (
+    <span class="incident-row-support">
+      {row.signal}: {row.now}
+      {row.before && `, before ${row.before}`}
+    </span>
+  );
+}

@@ -1,0 +1,62 @@
+// The requests that the timeline of the incidents shows.
+
+import type { BarSeries } from "../../components/bar-chart";
+import { chartQueries } from "../../model/difference";
+import { slowThresholdSeconds } from "../../model/overview";
+import { type Bounds, stepOf } from "../../model/range";
+import { formatDuration, millis } from "../../model/time";
+import { fetchChart, minStepMillis } from "../metric-chart";
+
+const maxBars = 220;
+
+/** Loads the failed, slow and other requests to a service. The axis is extended to whole steps. */
+export async function fetchRequestCounts(
+  service: string,
+  bounds: Bounds,
+  signal: AbortSignal,
+): Promise<{ axis: Bounds; series: BarSeries[] }> {
+  const step = Math.max(minStepMillis, stepOf(bounds, maxBars));
+  const to = Math.floor(bounds.to / minStepMillis) * minStepMillis;
+  const steps = Math.max(1, Math.ceil((to - bounds.from) / step));
+  const axis = { from: to - steps * step, to };
+
+  // A range excludes its start, and a rate needs the sample there.
+  const queries = chartQueries({ service }, step + minStepMillis);
+
+  const load = async (query: string) => {
+    const { series } = await fetchChart(() => query, bounds, maxBars, false, signal);
+    const values = new Array<number>(steps).fill(0);
+
+    for (const { time, value } of series[0]?.points ?? []) {
+      const i = Math.round((millis(time) - axis.from) / step) - 1;
+      if (i >= 0 && i < steps && value > 0) values[i] = value;
+    }
+
+    return values;
+  };
+
+  const [requests, failures, latencies] = await Promise.all([
+    load(queries.requests),
+    load(queries.failures),
+    load(queries.latency),
+  ]);
+
+  if (!requests.some((rate) => rate > 0)) return { axis, series: [] };
+
+  const threshold = slowThresholdSeconds(latencies);
+  const slowShares = await load(`1 - histogram_fraction(-Inf, ${threshold}, ${queries.successDurations})`);
+
+  const count = (perSecond: number) => Math.round((perSecond * step) / 1000);
+  const failed = failures.map(count);
+  const succeeded = requests.map((rate, i) => Math.max(0, count(rate) - failed[i]!));
+  const slow = succeeded.map((total, i) => Math.round(total * Math.min(1, slowShares[i]!)));
+
+  return {
+    axis,
+    series: [
+      { label: "Failed", mark: "failed", values: failed },
+      { label: `Over ${formatDuration(1000 * threshold)}`, mark: "slow", values: slow },
+      { label: "Succeeded", mark: "usual", values: succeeded.map((total, i) => total - slow[i]!) },
+    ],
+  };
+}
