@@ -38,7 +38,10 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     serviceIds: ["cart", "frontend"],
     verdict: Verdict.LIKELY,
     view: deployView(at),
-    causes: [cause, { serviceId: "cart-db", kind: CauseKind.SLOW_DEPENDENCY, confidence: 0.2 }],
+    causes: [
+      cause,
+      { serviceId: "cart-db", kind: CauseKind.SLOW_DEPENDENCY, faultType: "slow_dependency", confidence: 0.2 },
+    ],
     rejectedCauses: [{ serviceId: "frontend", kind: CauseKind.RETRY_STORM, reason: "Calls per request did not rise." }],
     changes: [
       ...[1, 2, 3, 4, 5].map((s) => ({ time: at(s), kind: ChangeKind.RESTART, serviceId: "frontend" })),

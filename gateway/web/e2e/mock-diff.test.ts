@@ -21,8 +21,10 @@ async function open(path: string, handlers: Handlers = {}): Promise<Page> {
 const period = { from: "2026-01-02T10:00:00Z", to: "2026-01-02T10:01:00Z" };
 const servicePath = `/services/cart?${new URLSearchParams(period)}`;
 const parameters = (page: Page) => Object.fromEntries(new URL(page.url()).searchParams);
+
 const facts = (page: Page) =>
   page.locator(".fact-signal").evaluateAll((all) => all.map((e) => e.textContent.trim().replace(/ +/g, " ")));
+
 const texts = difference.facts.map(({ row, text }) => (row ? `${row.signal} ${row.quote}` : text));
 
 test("lists facts as rows of plain text, loads more, and links them to their period", async () => {
@@ -30,6 +32,7 @@ test("lists facts as rows of plain text, loads more, and links them to their per
   await page.getByText(difference.warnings[0]!).waitFor();
   expect(await facts(page)).toEqual(texts.slice(0, 3));
   expect(await page.locator(".fact .figure").allTextContents()).toEqual(["12", "12"]);
+  expect(await page.locator(".is-notable").count()).toBe(2);
   expect(await page.locator(".fact-sparkline").count()).toBe(1);
 
   await page.getByRole("button", { name: "Show more" }).click();

@@ -67,6 +67,7 @@ test("shows the impact, the cause, the step, the chart and the path on the first
 
 test("loads the shipped fonts", async () => {
   const page = await open("/incidents/i1");
+
   const loaded = () =>
     page.evaluate(() => [...document.fonts].filter((f) => f.status === "loaded").map((f) => f.family));
 

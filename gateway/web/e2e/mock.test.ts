@@ -214,7 +214,7 @@ test("the map of 300 services draws the root cause and can focus on any service"
   };
   const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/map");
-  await page.locator(".graph a", { hasText: /^cart,.*Possible cause/ }).waitFor();
+  await page.locator(".graph a", { hasText: /^cart,.*Root cause/ }).waitFor();
   expect(await page.locator(".graph a").count()).toBeLessThanOrEqual(30);
   expect(await page.getByRole("region", { name: "All services" }).getByRole("button").count()).toBe(300);
   await page.getByLabel("Focus on a service").fill("ice-296");

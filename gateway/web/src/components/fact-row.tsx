@@ -18,18 +18,27 @@ export function factHref(fact: Fact, period: Bounds): string | undefined {
 /** Facts as the rows of a FactTable. A whole row opens the data of its fact. */
 export function FactRows({ facts, frame }: { facts: Fact[]; frame: Frame }) {
   return facts.map((fact, i) => (
-    <Row key={i} row={rowOf(fact)} onset={millis(fact.onsetTime)} href={factHref(fact, frame.period)} frame={frame} />
+    <Row
+      key={i}
+      row={rowOf(fact)}
+      isNotable={fact.notable}
+      onset={millis(fact.onsetTime)}
+      href={factHref(fact, frame.period)}
+      frame={frame}
+    />
   ));
 }
 
 /** One row of a FactTable: entity, signal, the values before and now, sparkline and onset. */
 export function Row({
   row,
+  isNotable = false,
   onset = Number.NaN,
   href,
   frame,
 }: {
   row: FactRow;
+  isNotable?: boolean;
   onset?: number;
   href: string | undefined;
   frame: Frame;
@@ -56,7 +65,9 @@ export function Row({
     </>
   );
 
-  const classes = ["fact", isSentence && "is-sentence", !entity && "has-no-entity"].filter(Boolean).join(" ");
+  const classes = ["fact", isNotable && "is-notable", isSentence && "is-sentence", !entity && "has-no-entity"]
+    .filter(Boolean)
+    .join(" ");
   if (!href) return <div class={classes}>{cells}</div>;
 
   return (

@@ -85,16 +85,18 @@ export function FoldedRows({
   );
 }
 
-/** A table of ranked facts. By default, all are shown. */
+/** A table of ranked facts, in which the notable ones are marked. By default, all are shown. */
 export function FactList({ facts, shown = facts.length, frame }: { facts: Fact[]; shown?: number; frame: Frame }) {
   if (facts.length === 0) return null;
 
   return (
-    <FactTable>
-      <RowGroup>
-        <FoldedRows facts={facts} shown={shown} frame={frame} />
-      </RowGroup>
-    </FactTable>
+    <div class="fact-list">
+      <FactTable>
+        <RowGroup>
+          <FoldedRows facts={facts} shown={shown} frame={frame} />
+        </RowGroup>
+      </FactTable>
+    </div>
   );
 }
 

@@ -3,6 +3,7 @@ import { gridStep, type Marker, placeFlags, timeTicks } from "./bar-chart";
 
 // One millisecond of this axis is one pixel of a chart of 800 pixels.
 const axis = { from: 0, to: 800 };
+
 const marker = (time: number, kind: Marker["kind"] = "change"): Marker => ({
   time,
   kind,

@@ -83,9 +83,13 @@ export function gridStep(highest: number): number {
 /** The room that the label of a tick needs on each side. */
 const tickMarginPixels = 26;
 
+/** A narrow chart has its ticks closer together, so that it has more than one. */
+const narrowPixels = 500;
+const narrowDensity = 1.5;
+
 /** Returns the labeled times of an axis. They are round in the local time zone. */
 export function timeTicks(axis: Bounds, chartWidth: number): { time: number; label: string }[] {
-  const step = tickStep(axis.to - axis.from, chartWidth);
+  const step = tickStep(axis.to - axis.from, chartWidth * (chartWidth < narrowPixels ? narrowDensity : 1));
   const zoneOffset = new Date(axis.from).getTimezoneOffset() * 60_000;
   const ticks = [];
 

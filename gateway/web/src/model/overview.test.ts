@@ -18,6 +18,7 @@ test("charts the entity that the most incidents affect", () => {
   const incidents = ["jobs", "web", "", "web"].map((entityId) =>
     create(IncidentSchema, { view: { impact: { entityId } } }),
   );
+
   expect(mostAffected(incidents)).toBe("web");
 });
 

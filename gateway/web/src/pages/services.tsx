@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { anomaly, assembly, diagnosis, ingestion } from "../api";
 import { Sparkline } from "../components/chart";
-import { Tags } from "../components/incident-marks";
+import { Emphasized, Tags } from "../components/incident-marks";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
@@ -12,13 +12,14 @@ import { TimeRangePicker } from "../components/time-range";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { causeHeading, faultLabel, formatPosterior, incidentTags } from "../model/incident";
+import { formatPosterior, incidentTags } from "../model/incident";
 import { incidentSeverityLabels, nodeLabels, pluralize, type Tone } from "../model/labels";
 import { formatPercent, formatRate } from "../model/number";
 import { absolute, type Bounds, closedBounds, last, refreshMillis, statisticsTimes } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
 import { seriesServiceId, serviceHref } from "../model/service";
 import { durationMillis, formatDuration, formatTimestamp, millis, timestamp } from "../model/time";
+import { impactOf, viewOf } from "../model/view";
 import { useQuery } from "../query";
 import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
@@ -230,7 +231,7 @@ function OpenIncidents({ hasServices }: { hasServices: boolean }) {
 }
 
 function IncidentCard({ incident, plan }: { incident: Incident; plan: string | undefined }) {
-  const cause = incident.causes[0];
+  const { certaintyLabel, candidates } = viewOf(incident);
   const [tone] = incidentSeverityLabels[incident.severity];
 
   return (
@@ -239,7 +240,7 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
       <div class="alert-main">
         <h2>
           <a data-row class="row-link" href={`/incidents/${incident.id}`}>
-            {incident.title}
+            {impactOf(incident).title}
           </a>
         </h2>
         <p class="alert-note links">
@@ -250,15 +251,14 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
           <Tags labels={incidentTags(incident)} />
         </p>
       </div>
-      {cause && (
+      {candidates.length > 0 && (
         <div class="alert-cause">
-          <span class="alert-label">{causeHeading(incident)}</span>
-          <span>
-            <strong>
-              <ServiceName id={cause.serviceId || cause.service} />
-            </strong>{" "}
-            <span class="muted">{faultLabel(cause)}</span>
-          </span>
+          <span class="alert-label">{certaintyLabel}</span>
+          {candidates.map(({ title, entity }) => (
+            <span key={title}>
+              <Emphasized text={title} part={entity} />
+            </span>
+          ))}
         </div>
       )}
       {plan && (

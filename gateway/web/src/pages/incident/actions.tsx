@@ -58,7 +58,10 @@ export function useActions(incident: Incident): { actions: Actions; dialog: Comp
   if (readOnly) return { actions: reading, dialog };
 
   const isOpen = state === IncidentState.OPEN;
-  const candidates = feedback ? [] : viewOf(incident).candidates.filter((c) => c.entityId);
+
+  // Without feedback, the candidates are the first causes. A confirmation needs the ID of the cause, not an alias.
+  const { candidates } = viewOf(incident);
+  const causes = feedback ? [] : incident.causes.slice(0, candidates.length);
 
   const actions: Actions = {
     ...reading,
@@ -66,7 +69,9 @@ export function useActions(incident: Incident): { actions: Actions; dialog: Comp
     resolve: openIf(isOpen, <ResolveDialog id={id} onClose={onClose} />),
     mute: openIf(!(isOpen && mute), <MuteDialog scopes={muteScopes(incident)} onClose={onClose} />),
     note: open(<NoteDialog id={id} onClose={onClose} />),
-    confirm: candidates.map((candidate) => open(<ConfirmDialog id={id} candidate={candidate} onClose={onClose} />)),
+    confirm: causes.map((cause, i) =>
+      open(<ConfirmDialog id={id} cause={cause} title={candidates[i]!.title} onClose={onClose} />),
+    ),
     correct: open(<CorrectDialog id={id} facts={difference?.facts ?? []} onClose={onClose} />),
     falseAlarm: openIf(!disposition, <FalseAlarmDialog id={id} onClose={onClose} />),
     duplicate: openIf(!disposition, <DuplicateDialog id={id} onClose={onClose} />),

@@ -9,8 +9,9 @@ const minConfidence = 0.005;
 
 /** The folded causes that rank below the candidates, and the rejected ones. */
 export function Alternatives({ incident }: { incident: Incident }) {
-  const shown = viewOf(incident).candidates.map((c) => c.entityId);
-  const ranked = incident.causes.filter((c) => !shown.includes(c.serviceId) && c.confidence >= minConfidence);
+  // After a correction, the first cause is an alternative too.
+  const shown = incident.feedback?.confirmed === false ? 0 : viewOf(incident).candidates.length;
+  const ranked = incident.causes.slice(shown).filter((c) => c.confidence >= minConfidence);
   const rejected = incident.rejectedCauses;
   if (ranked.length + rejected.length === 0) return null;
 

@@ -9,7 +9,7 @@ import type { Candidate } from "../../gen/triflow/diagnosis/v1/view_pb";
 import type { Frame } from "../../model/frame";
 import { millis } from "../../model/time";
 import { candidateLetter, rowOf, viewOf } from "../../model/view";
-import { ImplicatedChange } from "./changes";
+import { ImplicatedCommit, ImplicatedEdit } from "./changes";
 import { ErrorQuote } from "./error";
 import { useExample } from "./example";
 
@@ -48,7 +48,7 @@ export function Cause({
           </div>
         ))}
       </div>
-      <ImplicatedChange incident={incident} />
+      <ImplicatedEdit incident={incident} />
       <div class="answer-foot">
         <ul class="reasons">
           {reasons.map(({ text, met }) => (
@@ -59,11 +59,14 @@ export function Cause({
             </li>
           ))}
         </ul>
-        {example && (
-          <a class="text-action" href={example.href}>
-            Example trace
-          </a>
-        )}
+        <div class="answer-links">
+          <ImplicatedCommit incident={incident} />
+          {example && (
+            <a class="text-action" href={example.href}>
+              Example trace
+            </a>
+          )}
+        </div>
       </div>
     </section>
   );

@@ -9,18 +9,37 @@ import { changeLabels } from "../../model/labels";
 import { parseServiceId, serviceLabel } from "../../model/service";
 import { millis } from "../../model/time";
 
-/** Returns the implicated change if it has more to show than its fact: a diff or a link to its commit. */
-function detailedChange(incident: Incident): Change | undefined {
+/** Returns the change that is the cause, unless a user has corrected that. */
+function implicatedChange(incident: Incident): Change | undefined {
   const [change] = rankChanges(incident);
-  if (!change?.implicated || incident.feedback?.confirmed === false) return undefined;
-
-  return change.object || commitUrl(change) || compareUrl(change) ? change : undefined;
+  return change?.implicated && incident.feedback?.confirmed !== false ? change : undefined;
 }
 
-/** The details of the change that is the cause. */
-export function ImplicatedChange({ incident }: { incident: Incident }) {
-  const change = detailedChange(incident);
-  if (!change) return null;
+/** Links to the commit of the deploy that is the cause. An edit has these links in its own line. */
+export function ImplicatedCommit({ incident }: { incident: Incident }) {
+  const change = implicatedChange(incident);
+  if (!change || change.object) return null;
+
+  return commitLinks(change).map(({ label, url }) => (
+    <a key={label} class="text-action" href={url} target="_blank" rel="noreferrer" title={url}>
+      {label}
+    </a>
+  ));
+}
+
+function commitLinks(change: Change): { label: string; url: string }[] {
+  const links = [
+    { label: "Commit", url: commitUrl(change) },
+    { label: "Compare revisions", url: compareUrl(change) },
+  ];
+
+  return links.filter((link) => link.url);
+}
+
+/** The edit of a Kubernetes object that is the cause, with its diff. */
+export function ImplicatedEdit({ incident }: { incident: Incident }) {
+  const change = implicatedChange(incident);
+  if (!change?.object) return null;
 
   return (
     <div class="answer-change incident-stack">
@@ -30,9 +49,9 @@ export function ImplicatedChange({ incident }: { incident: Incident }) {
   );
 }
 
-/** The folded changes near the start, without the one below the cause. */
+/** The folded changes near the start, without the edit below the cause. */
 export function OtherChanges({ incident }: { incident: Incident }) {
-  const isDetailed = detailedChange(incident) !== undefined;
+  const isDetailed = implicatedChange(incident)?.object !== undefined;
   const changes = rankChanges(incident).slice(isDetailed ? 1 : 0);
   if (changes.length === 0) return null;
 
@@ -107,8 +126,6 @@ function Candidates({ incident }: { incident: Incident }) {
 /** A change in one line, with a link to its commit. */
 function ChangeText({ change, incident }: { change: Change; incident: Incident }) {
   const { serviceId, implicated } = change;
-  const url = commitUrl(change);
-  const comparison = compareUrl(change);
   // The instances of a rollout would hide its versions.
   const details = changeDetails(implicated && change.version ? { ...change, instance: "" } : change);
 
@@ -132,18 +149,14 @@ function ChangeText({ change, incident }: { change: Change; incident: Incident }
       {change.controller && ` · For ${objectLabel(change.controller)}`}
       {[change, ...change.otherEdits].some((e) => e.undoneRevertTime) && " · Undid the revert"}
       {change.actor && ` · Reported by ${change.actor}`}
-      {url && " · "}
-      {url && (
-        <a href={url} target="_blank" rel="noreferrer" title={url}>
-          Commit
-        </a>
-      )}
-      {comparison && " · "}
-      {comparison && (
-        <a href={comparison} target="_blank" rel="noreferrer" title={comparison}>
-          Compare revisions
-        </a>
-      )}
+      {commitLinks(change).map(({ label, url }) => (
+        <Fragment key={label}>
+          {" · "}
+          <a href={url} target="_blank" rel="noreferrer" title={url}>
+            {label}
+          </a>
+        </Fragment>
+      ))}
     </p>
   );
 }

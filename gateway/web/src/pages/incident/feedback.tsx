@@ -4,9 +4,8 @@ import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
 import { CommentDialog, CommentField } from "../../components/comment-button";
 import { FormDialog, formText } from "../../components/form-dialog";
-import { CauseKind } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Cause, CauseKind } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { Fact } from "../../gen/triflow/diagnosis/v1/diff_pb";
-import type { Candidate } from "../../gen/triflow/diagnosis/v1/view_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
 import { causeLabels } from "../../model/labels";
@@ -14,15 +13,25 @@ import { ServiceInput } from "./service-input";
 
 const effect = "Feedback is used to rank the causes of later incidents.";
 
-export function ConfirmDialog({ id, candidate, onClose }: { id: string; candidate: Candidate; onClose: () => void }) {
+export function ConfirmDialog({
+  id,
+  cause,
+  title,
+  onClose,
+}: {
+  id: string;
+  cause: Cause;
+  title: string;
+  onClose: () => void;
+}) {
   const submit = async (comment: string) => {
-    await diagnosis.submitFeedback({ id, service: candidate.entityId, faultType: candidate.faultType, comment });
+    await diagnosis.submitFeedback({ id, service: cause.serviceId, faultType: cause.faultType, comment });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
   return (
     <CommentDialog title="Confirm the cause" label="Save" onSubmit={submit} onClose={onClose}>
-      <strong class="name">{candidate.title}.</strong> {effect}
+      <strong class="name">{title}.</strong> {effect}
     </CommentDialog>
   );
 }

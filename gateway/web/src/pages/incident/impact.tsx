@@ -27,7 +27,7 @@ export function Impact({ incident, frame, periodName }: { incident: Incident; fr
         </Heading>
         {(detail || routes.length > 0) && (
           <p>
-            {detail}{" "}
+            {detail && `${detail}${routes.length > 0 ? "." : ""}`}{" "}
             {routes.length > 0 && (
               <button
                 type="button"
