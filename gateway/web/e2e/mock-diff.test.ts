@@ -160,9 +160,7 @@ test("an alert shows its facts, or only a summary if it has no period", async ()
 
   const page = await open("/alerts", { "AlertService/ListAlerts": () => ({ alerts }) });
   await page.getByText("There is no telemetry.").waitFor();
-  expect(await facts(page)).toEqual(texts.slice(0, 3));
-  await page.getByRole("button", { name: "1 more fact" }).click();
-  await expect.poll(() => facts(page)).toEqual(texts);
+  expect(await facts(page)).toEqual(texts);
   await expectAccessible(page);
 
   await page.getByRole("link", { name: "Explore this period" }).click();

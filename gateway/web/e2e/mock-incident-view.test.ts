@@ -185,8 +185,9 @@ function listHandlers(): Handlers {
   ];
 
   const valueFor = (query: string) => {
-    if (query.includes("histogram_")) return 0.1;
-    return query.includes("STATUS_CODE_ERROR") ? 1 : 10;
+    if (query.includes("histogram_quantile")) return 0.1;
+    if (query.includes("histogram_fraction")) return 0.3;
+    return query.includes("failed_total") ? 1 : 10;
   };
 
   return {

@@ -68,6 +68,7 @@ export function Row({
   const classes = ["fact", isNotable && "is-notable", isSentence && "is-sentence", !entity && "has-no-entity"]
     .filter(Boolean)
     .join(" ");
+
   if (!href) return <div class={classes}>{cells}</div>;
 
   return (

@@ -66,11 +66,14 @@ export function FoldedRows({
   frame: Frame;
 }) {
   const [expanded, setExpanded] = useState(false);
-  const folded = facts.slice(shown);
+
+  // A row that hides one further fact would save no room.
+  const visible = shown > 0 && facts.length === shown + 1 ? facts : facts.slice(0, shown);
+  const folded = facts.slice(visible.length);
 
   return (
     <>
-      <FactRows facts={facts.slice(0, shown)} frame={frame} />
+      <FactRows facts={visible} frame={frame} />
       {folded.length > 0 && (
         <button type="button" class="fact-fold" aria-expanded={expanded} onClick={() => setExpanded(!expanded)}>
           <span class="fact-count">

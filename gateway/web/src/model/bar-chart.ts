@@ -50,12 +50,15 @@ function placeFlag(marker: Marker, x: number, chartWidth: number, placed: Flag[]
   // A change usually precedes the page, so its label extends into the baseline.
   const sides = marker.kind === "change" ? (["left", "right"] as const) : (["right", "left"] as const);
 
+  // The label of the page ends with its time, so it is never cut.
+  const needed = marker.kind === "change" ? Math.min(wanted, minFlagPixels) : wanted;
+
   for (let row = 0; row < maxFlagRows; row++) {
     const neighbors = placed.filter((flag) => flag.row === row && flag.width > 0).map(extent);
 
     for (const side of sides) {
       const room = freeRoom(x, side, chartWidth, neighbors);
-      if (room >= Math.min(wanted, minFlagPixels)) return { marker, x, side, width: Math.min(wanted, room), row };
+      if (room >= needed) return { marker, x, side, width: Math.min(wanted, room), row };
     }
   }
 

@@ -126,9 +126,6 @@ export function chartQueries(scope: Scope, windowMillis: number) {
 
   return {
     requests,
-    failures,
-    /** A histogram of the durations of the requests that do not fail. */
-    successDurations: requestRate("latency", "client_seconds", 'status_code!="STATUS_CODE_ERROR"'),
     errors: `(${failures} or 0 * ${requests}) / ${requests}`,
     latency: `histogram_quantile(0.9, ${requestRate("latency", "client_seconds")})`,
     logs,

@@ -1,9 +1,10 @@
-// The range, the service and the threshold of the timeline above the list of incidents.
+// The range, the service and the queries of the timeline above the list of incidents.
 
 import type { Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { incidentBounds } from "./incident";
 import { niceStep } from "./number";
 import type { Bounds } from "./range";
+import { parseServiceId } from "./service";
 
 /** The shortest time that the timeline shows before the first incident. */
 const minMarginMillis = 120_000;
@@ -31,6 +32,28 @@ export function mostAffected(incidents: Incident[]): string {
 
   const [first] = [...counts].sort((a, b) => b[1] - a[1]);
   return first?.[0] ?? "";
+}
+
+/**
+ * Returns PromQL for the rates of the requests to a service, or to all services. Unlike the span metrics, these series
+ * count a status of 500 as a failure even if the span has no error.
+ */
+export function requestQueries(service: string, windowMillis: number) {
+  const { name, namespace, environment } = parseServiceId(service);
+  const labels = { service_name: name, service_namespace: namespace, deployment_environment_name: environment };
+
+  const matchers = Object.entries(labels)
+    .filter(([, value]) => value)
+    .map(([label, value]) => `${label}=${JSON.stringify(value)}`);
+
+  const rate = (metric: string) => `sum(rate(triflow_instance_${metric}{${matchers.join(", ")}}[${windowMillis}ms]))`;
+
+  return {
+    requests: rate("requests_total"),
+    failures: rate("requests_failed_total"),
+    p90: `histogram_quantile(0.9, ${rate("latency_seconds")})`,
+    shareAbove: (seconds: number) => `histogram_fraction(${seconds}, +Inf, ${rate("latency_seconds")})`,
+  };
 }
 
 /** A request is slow if it takes this multiple of the usual 90th percentile. The factor is a guess. */

@@ -19,6 +19,8 @@ export function Path({ incident }: { incident: Incident }) {
   const { path, candidates } = viewOf(incident);
   if (path.length === 0) return null;
 
+  // The last node has room below it for the dependencies that still work.
+  const last = path.at(-1)!;
   const title = candidates.length > 1 ? "Path to the candidates" : "Path to the cause";
 
   return (
@@ -33,11 +35,28 @@ export function Path({ incident }: { incident: Incident }) {
         {path.map((node, i) => (
           <li key={i}>
             {i > 0 && <Calls node={node} />}
-            <Entity node={node} incident={incident} />
+            <Entity node={node === last ? { ...node, working: [] } : node} incident={incident} />
           </li>
         ))}
+        {last.working.length > 0 && <Beyond names={last.working} />}
       </ol>
     </section>
+  );
+}
+
+function Beyond({ names }: { names: string[] }) {
+  return (
+    <li>
+      <p class="path-calls mark-usual">{names.length > 1 ? "Still work" : "Still works"}</p>
+      <div class="path-node is-beyond">
+        <span class="path-tile">
+          <Icon name="check" />
+        </span>
+        <span class="path-name" title={names.join(", ")}>
+          {names.join(", ")}
+        </span>
+      </div>
+    </li>
   );
 }
 

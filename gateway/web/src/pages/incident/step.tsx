@@ -18,6 +18,9 @@ const viewLabels: Record<string, string> = {
   map: "Open the map",
 };
 
+/** A longer title needs more than two lines at the usual size. */
+const longTitleCharacters = 60;
+
 /** The next step, if there is one, with a link to the data that it needs. */
 export function Step({ incident, onAcknowledge }: { incident: Incident; onAcknowledge?: () => void }) {
   const telemetry = useTelemetry(incident);
@@ -32,7 +35,7 @@ export function Step({ incident, onAcknowledge }: { incident: Incident; onAcknow
       <div class="answer-label">
         <h2>{title}</h2>
       </div>
-      <p class="statement">{step.title}</p>
+      <p class={step.title.length > longTitleCharacters ? "statement is-long" : "statement"}>{step.title}</p>
       {step.detail && <p class="answer-detail">{step.detail}</p>}
       <div class="answer-buttons">
         <a class="button is-primary" href={href}>

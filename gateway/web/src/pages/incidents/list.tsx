@@ -16,6 +16,12 @@ export function IncidentList({ label, note, incidents }: { label: string; note?:
   if (incidents.length === 0) return null;
 
   const now = Date.now();
+  const starts = incidents.map((incident) => millis(incident.startTime));
+
+  // A heading names the day if all incidents share it. Otherwise the first row of each earlier day does.
+  const hasOneDay = note !== undefined && isSameDay(starts[0]!, starts.at(-1)!);
+  const dayOf = (i: number) => (isSameDay(starts[i]!, starts[i - 1] ?? now) ? "" : formatDay(starts[i]!));
+
   const hasEnvironments = new Set(incidents.map((incident) => incident.environment)).size > 1;
 
   const tagsOf = (incident: Incident) =>
@@ -31,7 +37,10 @@ export function IncidentList({ label, note, incidents }: { label: string; note?:
         <div class="incident-list-head">
           <div class="heading">
             <h2>{label}</h2>
-            <p>{note}</p>
+            <p>
+              {hasOneDay && dayOf(0) && `${dayOf(0)}: `}
+              {note}
+            </p>
           </div>
           <span aria-hidden="true">Cause</span>
           <span aria-hidden="true">Certainty</span>
@@ -39,17 +48,11 @@ export function IncidentList({ label, note, incidents }: { label: string; note?:
         </div>
       )}
       <ul aria-label={label}>
-        {incidents.map((incident, i) => {
-          const start = millis(incident.startTime);
-          const previousStart = i > 0 ? millis(incidents[i - 1]!.startTime) : now;
-          const day = isSameDay(start, previousStart) ? "" : formatDay(start);
-
-          return (
-            <li key={incident.id}>
-              <IncidentRow incident={incident} day={day} tags={tagsOf(incident)} />
-            </li>
-          );
-        })}
+        {incidents.map((incident, i) => (
+          <li key={incident.id}>
+            <IncidentRow incident={incident} day={hasOneDay ? "" : dayOf(i)} tags={tagsOf(incident)} />
+          </li>
+        ))}
       </ul>
     </div>
   );

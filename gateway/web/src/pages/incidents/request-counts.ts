@@ -1,8 +1,7 @@
 // The requests that the timeline of the incidents shows.
 
 import type { BarSeries } from "../../components/bar-chart";
-import { chartQueries } from "../../model/difference";
-import { slowThresholdSeconds } from "../../model/overview";
+import { requestQueries, slowThresholdSeconds } from "../../model/overview";
 import { type Bounds, stepOf } from "../../model/range";
 import { formatDuration, millis } from "../../model/time";
 import { fetchChart, minStepMillis } from "../metric-chart";
@@ -21,7 +20,7 @@ export async function fetchRequestCounts(
   const axis = { from: to - steps * step, to };
 
   // A range excludes its start, and a rate needs the sample there.
-  const queries = chartQueries({ service }, step + minStepMillis);
+  const queries = requestQueries(service, step + minStepMillis);
 
   const load = async (query: string) => {
     const { series } = await fetchChart(() => query, bounds, maxBars, false, signal);
@@ -38,18 +37,20 @@ export async function fetchRequestCounts(
   const [requests, failures, latencies] = await Promise.all([
     load(queries.requests),
     load(queries.failures),
-    load(queries.latency),
+    load(queries.p90),
   ]);
 
   if (!requests.some((rate) => rate > 0)) return { axis, series: [] };
 
   const threshold = slowThresholdSeconds(latencies);
-  const slowShares = await load(`1 - histogram_fraction(-Inf, ${threshold}, ${queries.successDurations})`);
+  const slowShares = await load(queries.shareAbove(threshold));
 
   const count = (perSecond: number) => Math.round((perSecond * step) / 1000);
   const failed = failures.map(count);
   const succeeded = requests.map((rate, i) => Math.max(0, count(rate) - failed[i]!));
-  const slow = succeeded.map((total, i) => Math.round(total * Math.min(1, slowShares[i]!)));
+
+  // The durations include the failed requests, which may all be slow.
+  const slow = requests.map((rate, i) => Math.max(0, count(rate * Math.min(1, slowShares[i]!)) - failed[i]!));
 
   return {
     axis,
