@@ -1,20 +1,13 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Flag, gridStep, type Marker, placeFlags, timeTicks } from "../model/bar-chart";
+import { type Flag, type Marker, placeFlags, timeTicks } from "../model/bar-chart";
 import { position } from "../model/frame";
 import { formatShort } from "../model/number";
 import type { Bounds } from "../model/range";
 import { formatDuration, formatTime } from "../model/time";
-import type { Mark } from "../model/view";
+import { type BarSeries, Bars, percent } from "./bars";
 import { useTimeSelection } from "./time-selection";
 import "./bar-chart.css";
-
-/** One part of the bars, with a count for each step. */
-export interface BarSeries {
-  label: string;
-  mark: Mark;
-  values: number[];
-}
 
 export interface BarChartProps {
   title: string;
@@ -35,9 +28,6 @@ export interface BarChartProps {
 }
 
 const flagRowPixels = 26;
-
-/** Formats a position (0 to 1) as a CSS or SVG length. */
-export const percent = (share: number) => `${(100 * share).toFixed(3)}%`;
 
 /** Counts over time as stacked bars. Pointing at a bar shows its counts, and dragging selects a period. */
 export function BarChart(props: BarChartProps) {
@@ -78,6 +68,9 @@ export function BarChart(props: BarChartProps) {
       </div>
       <div class={lanes ? "bar-plot has-lanes" : "bar-plot"} ref={plot}>
         <div class="bar-area" style={{ paddingTop: `${flagsHeight}px` }}>
+          {flags.map((flag, i) => (
+            <MarkerFlag key={i} flag={flag} />
+          ))}
           <svg height={height} role="img" aria-label={`Chart: ${title}`} {...handlers}>
             {background}
             {present.length > 0 && <Bars series={present} height={height} headroom={headroom} />}
@@ -91,9 +84,6 @@ export function BarChart(props: BarChartProps) {
               />
             )}
           </svg>
-          {flags.map((flag, i) => (
-            <MarkerFlag key={i} flag={flag} />
-          ))}
         </div>
         {lanes}
         <div class="bar-ticks" aria-hidden="true">
@@ -108,73 +98,13 @@ export function BarChart(props: BarChartProps) {
   );
 }
 
-/** The share of a step that its bar fills. */
-const barShare = 0.74;
-/** Keeps a small count visible beside a large one. */
-const lowestBarPixels = 2;
-
-/** The grid and the bars. */
-function Bars({ series, height, headroom }: { series: BarSeries[]; height: number; headroom: number }) {
-  const steps = series[0]!.values.length;
-  const totals = series[0]!.values.map((_, i) => series.reduce((sum, { values }) => sum + (values[i] || 0), 0));
-  const grid = gridStep(Math.max(...totals));
-  const scale = (height - headroom) / (2 * grid);
-
-  const stack = (step: number) => {
-    let top = height - 1;
-
-    return series.map(({ mark, values }) => {
-      const value = values[step] || 0;
-      if (value <= 0) return null;
-
-      const size = Math.max(lowestBarPixels, value * scale - 1);
-      const y = top - size;
-      top = y - 1;
-
-      const x = percent((step + (1 - barShare) / 2) / steps);
-
-      return (
-        <rect
-          key={mark}
-          class={`is-bar mark-${mark}`}
-          x={x}
-          y={y}
-          width={percent(barShare / steps)}
-          height={size}
-          rx="1.5"
-        />
-      );
-    });
-  };
-
-  return (
-    <>
-      {[0, grid, 2 * grid].map((value) => {
-        const y = Math.round(height - value * scale) - 0.5;
-
-        return (
-          <g key={value}>
-            <line class="is-grid" x2="100%" y1={y} y2={y} />
-            <text x="-8" y={y + 4} text-anchor="end">
-              {formatShort(value)}
-            </text>
-          </g>
-        );
-      })}
-      {totals.map((_, step) => (
-        <g key={step}>{stack(step)}</g>
-      ))}
-    </>
-  );
-}
-
 /** The vertical line of a marker, with its label if that fits. */
 function MarkerFlag({ flag: { marker, x, side, width, row } }: { flag: Flag }) {
   return (
     <div class={`bar-marker is-${marker.kind}`} style={{ left: `${x}px`, top: `${row * flagRowPixels}px` }}>
       <span
         class={width > 0 ? `bar-flag is-${side}` : "sr-only"}
-        style={{ maxWidth: `${width}px` }}
+        style={side === "across" ? { left: `${-x}px`, width: `${width}px` } : { maxWidth: `${width}px` }}
         title={`${formatTime(marker.time)} ${marker.title} ${marker.text}`}
       >
         <b>{marker.title}</b> {marker.text}

@@ -15,7 +15,7 @@ export interface ActivityEntry {
   text: string;
   /** The text of a message. */
   message?: string;
-  /** Whether the entry is folded at first, because the facts say the same or it only explains the detection. */
+  /** Whether the entry is folded at first, because the page says the same or it only explains the detection. */
   isMinor: boolean;
 }
 
@@ -33,7 +33,7 @@ export function activityOf({ timeline, messages, notes, live }: Incident): Activ
   const page = messages.find((m) => m.severity > Severity.INFO);
   for (const message of messages) {
     const text = message === page ? describePage(message, live) : describeMessage(message, live);
-    const isMinor = message.kind === IncidentMessageKind.RESOLVED;
+    const isMinor = message.kind === IncidentMessageKind.RESOLVED || message.severity === Severity.INFO;
     entries.push({ time: millis(message.time), text, message: message.text || message.title, isMinor });
   }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { gridStep, type Marker, placeFlags, timeTicks } from "./bar-chart";
+import { gridStep, highestWithoutSpikes, type Marker, placeFlags, timeTicks } from "./bar-chart";
 
 // One millisecond of this axis is one pixel of a chart of 800 pixels.
 const axis = { from: 0, to: 800 };
@@ -35,6 +35,21 @@ test("labels at one time fill both sides of two rows, and then only the line rem
     "right 1",
   ]);
   expect(flags[4]?.width).toBe(0);
+});
+
+test("on a phone, a long first label spans the chart", () => {
+  expect(placeFlags([marker(400), marker(700, "page")], axis, 320)).toMatchObject([
+    { side: "across", width: 320, row: 0 },
+    { side: "left", row: 1 },
+  ]);
+});
+
+test("a single spike does not set the scale, but a lasting rise does", () => {
+  const usual = new Array<number>(20).fill(10);
+
+  expect(highestWithoutSpikes([...usual, 14, 110])).toBe(14);
+  expect(highestWithoutSpikes([...usual, 100, 100, 100, 110])).toBe(110);
+  expect(highestWithoutSpikes([0, 1, 110])).toBe(110);
 });
 
 test("two grid steps reach the highest value", () => {

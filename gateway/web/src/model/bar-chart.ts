@@ -13,23 +13,26 @@ export interface Marker {
   text: string;
 }
 
-/** The label of a marker. It touches the line of the marker on one side. All lengths are CSS pixels. */
+/** The label of a marker. It touches the line of the marker on one side, or spans the chart. All lengths are CSS pixels. */
 export interface Flag {
   marker: Marker;
   x: number;
-  side: "left" | "right";
+  side: "left" | "right" | "across";
   /** It is 0 if there is no room for the label. */
   width: number;
   row: number;
 }
+
+/** The width of a chart on a phone is below this. */
+const narrowPixels = 500;
 
 const maxFlagRows = 2;
 const maxFlagPixels = 480;
 /** A label is not cut to less than this. */
 const minFlagPixels = 130;
 /** Slightly more than the mean width of a character of a label. */
-const characterPixels = 6.7;
-const flagPaddingPixels = 20;
+const characterPixels = 7;
+const flagPaddingPixels = 24;
 
 /** Places the labels of the markers on an axis, so that none overlap. Earlier markers of the list take precedence. */
 export function placeFlags(markers: Marker[], axis: Bounds, chartWidth: number): Flag[] {
@@ -46,6 +49,10 @@ export function placeFlags(markers: Marker[], axis: Bounds, chartWidth: number):
 function placeFlag(marker: Marker, x: number, chartWidth: number, placed: Flag[]): Flag {
   const characters = marker.title.length + marker.text.length;
   const wanted = Math.min(maxFlagPixels, characters * characterPixels + flagPaddingPixels);
+
+  if (chartWidth < narrowPixels && placed.length === 0 && wanted > Math.max(x, chartWidth - x)) {
+    return { marker, x, side: "across", width: chartWidth, row: 0 };
+  }
 
   // A change usually precedes the page, so its label extends into the baseline.
   const sides = marker.kind === "change" ? (["left", "right"] as const) : (["right", "left"] as const);
@@ -66,13 +73,28 @@ function placeFlag(marker: Marker, x: number, chartWidth: number, placed: Flag[]
 }
 
 function extent({ x, side, width }: Flag): Bounds {
+  if (side === "across") return { from: 0, to: width };
   return side === "left" ? { from: x - width, to: x } : { from: x, to: x + width };
 }
 
 /** Returns the distance from x to the next label or to the edge of the chart. It is negative within a label. */
-function freeRoom(x: number, side: Flag["side"], chartWidth: number, labels: Bounds[]): number {
+function freeRoom(x: number, side: "left" | "right", chartWidth: number, labels: Bounds[]): number {
   if (side === "left") return x - Math.max(0, ...labels.filter((l) => l.from < x).map((l) => l.to));
   return Math.min(chartWidth, ...labels.filter((l) => l.to > x).map((l) => l.from)) - x;
+}
+
+/** A bar is a spike if it exceeds this multiple of the 90th percentile of the bars. */
+const spikeFactor = 2.5;
+/** With fewer bars, the percentile says too little. */
+const minBarsForSpikes = 10;
+
+/** Returns the highest total that is no spike. A backlog that completes at once would otherwise flatten all other bars. */
+export function highestWithoutSpikes(totals: number[]): number {
+  const sorted = totals.filter((total) => total > 0).sort((a, b) => a - b);
+  if (sorted.length < minBarsForSpikes) return sorted.at(-1) ?? 0;
+
+  const limit = spikeFactor * sorted[Math.floor(0.9 * (sorted.length - 1))]!;
+  return sorted.findLast((total) => total <= limit)!;
 }
 
 /** Returns the distance between the grid lines: a round number of which two reach the highest value. */
@@ -87,7 +109,6 @@ export function gridStep(highest: number): number {
 const tickMarginPixels = 26;
 
 /** A narrow chart has its ticks closer together, so that it has more than one. */
-const narrowPixels = 500;
 const narrowDensity = 1.5;
 
 /** Returns the labeled times of an axis. They are round in the local time zone. */

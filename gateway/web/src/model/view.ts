@@ -77,12 +77,23 @@ export function candidateLetter(index: number): string {
   return "AB".charAt(index);
 }
 
+/** Returns the file and line of a stack frame: "tax.js:88" for "rate (/app/tax.js:88)". Other text is returned as it is. */
+export function frameLocation(frame: string): string {
+  return /([^\s/\\(]+:\d+)(?::\d+)?\)?$/.exec(frame)?.[1] ?? frame;
+}
+
 const fixPrefix = "Remediation started: ";
 
 /** Returns the events to mark in the chart, most important first: the first change, the page, fixes and further changes. */
 export function chartMarkers({ view, messages, timeline, live }: Incident): Marker[] {
-  const changed = view?.groups.find((g) => g.kind === FactGroupKind.CHANGED)?.facts ?? [];
-  const changes = changed.filter((fact) => fact.onsetTime).map(changeMarker);
+  const changed = view?.groups.find((g) => g.kind === FactGroupKind.CHANGED);
+  const changes: Marker[] = [];
+
+  // The folded changes, and further ones at the same time, would only crowd the chart.
+  for (const fact of changed?.facts.slice(0, Math.max(1, changed.shown)) ?? []) {
+    const marker = changeMarker(fact);
+    if (fact.onsetTime && !changes.some(({ time }) => time === marker.time)) changes.push(marker);
+  }
 
   const pages: Marker[] = [];
   const page = messages.find((m) => m.severity > Severity.INFO);

@@ -17,7 +17,7 @@ export function IncidentBar({ incident, actions }: { incident: Incident; actions
   const now = Math.max(useNow(), Date.now());
   const bounds = incidentBounds(incident, now);
   const [tone, severityLabel] = incidentSeverityLabels[severity];
-  const tags = [incidentPlace(incident), team && `Team ${team}`, live ? "" : "Historical"].filter(Boolean);
+  const tags = [incidentPlace(incident), team && `Team ${team}`].filter(Boolean);
 
   return (
     <div class="page-head incident-bar">
@@ -38,6 +38,7 @@ export function IncidentBar({ incident, actions }: { incident: Incident; actions
           <TimeOfDay ms={bounds.from} /> {zoneName(bounds.from)}
         </span>{" "}
         <Tags labels={tags} />
+        {!live && <span class="incident-tag wide-only">Historical</span>}
       </div>
       <div class="page-actions">
         <Action label="Mute" class="button is-quiet wide-only" open={actions.mute} />

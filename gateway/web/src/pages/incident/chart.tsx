@@ -1,12 +1,14 @@
-import { BarChart, percent } from "../../components/bar-chart";
+import { BarChart } from "../../components/bar-chart";
+import { percent } from "../../components/bars";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { type Frame, visibleParts } from "../../model/frame";
 import type { Bounds } from "../../model/range";
-import { chartMarkers } from "../../model/view";
+import { chartMarkers, viewOf } from "../../model/view";
 import { diffHref } from "../../range";
 import { navigate } from "../../router";
 
-const heightPixels = 156;
+/** The chart is about as high as a path of four nodes or, beside a longer one, of five. */
+const [lowPixels, highPixels] = [156, 210];
 
 /** The share of the axis that a range needs for its name. */
 const minNamedShare = 0.14;
@@ -25,6 +27,10 @@ export function RequestChart({
   const { axis } = frame;
   if (!chart || !axis) return null;
 
+  const { path } = viewOf(incident);
+  const nodes = path.length + (path.at(-1)?.working.length ? 1 : 0);
+  const heightPixels = nodes > 4 ? highPixels : lowPixels;
+
   const baseline = visibleParts(axis, frame.baseline);
   const [period] = visibleParts(axis, [frame.period]);
   const edges = [period?.from ?? 0, period?.to ?? 1].filter((x) => x > 0 && x < 1);
@@ -38,7 +44,7 @@ export function RequestChart({
         <line key={x} class="is-axis" x1={percent(x)} x2={percent(x)} y2={heightPixels} />
       ))}
       <RangeName range={baseline.find(fitsName)} name="Before" />
-      <RangeName range={period} name={periodName} />
+      <RangeName range={period} name={periodName} isOutlined />
     </>
   );
 
@@ -64,11 +70,19 @@ function fitsName({ from, to }: Bounds): boolean {
   return to - from >= minNamedShare;
 }
 
-function RangeName({ range, name }: { range: Bounds | undefined; name: string }) {
+function RangeName({
+  range,
+  name,
+  isOutlined = false,
+}: {
+  range: Bounds | undefined;
+  name: string;
+  isOutlined?: boolean;
+}) {
   if (!range || range.from > 1 - minNamedShare) return null;
 
   return (
-    <text class="is-name" x={percent(range.from)} dx="9" y="17">
+    <text class={isOutlined ? "is-name is-outlined" : "is-name"} x={percent(range.from)} dx="9" y="17">
       {name}
     </text>
   );

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { Dialog } from "../../components/dialog";
 import type { Candidate } from "../../gen/triflow/diagnosis/v1/view_pb";
+import { frameLocation } from "../../model/view";
 
 /** The number of characters that three lines of a phone hold. A longer error may be cut. */
 const uncutCharacters = 100;
@@ -18,7 +19,7 @@ export function ErrorQuote({ candidate, stackTrace = "" }: { candidate: Candidat
       <code class="support-error">{error}</code>{" "}
       {(frame || hasMore) && (
         <span class="support-values">
-          {frame && <code>{frame}</code>}{" "}
+          {frame && <code title={frame}>{frameLocation(frame)}</code>}{" "}
           {hasMore && (
             <button type="button" class="text-action" onClick={() => setOpen(true)}>
               Full error
@@ -29,6 +30,11 @@ export function ErrorQuote({ candidate, stackTrace = "" }: { candidate: Candidat
       {open && (
         <Dialog title="Full error" wide onClose={() => setOpen(false)}>
           <pre class="full-error">{fullError}</pre>
+          {frame && (
+            <p class="name">
+              Raised in <code>{frame}</code>
+            </p>
+          )}
           {stack && (
             <>
               <h3>Stack trace of the example trace</h3>

@@ -47,7 +47,7 @@ export function Path({ incident }: { incident: Incident }) {
 function Beyond({ names }: { names: string[] }) {
   return (
     <li>
-      <p class="path-calls mark-usual">{names.length > 1 ? "Still work" : "Still works"}</p>
+      <p class="path-calls mark-usual">Calls still work</p>
       <div class="path-node is-beyond">
         <span class="path-tile">
           <Icon name="check" />

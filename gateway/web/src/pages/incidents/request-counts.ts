@@ -1,12 +1,13 @@
 // The requests that the timeline of the incidents shows.
 
-import type { BarSeries } from "../../components/bar-chart";
+import type { BarSeries } from "../../components/bars";
 import { requestQueries, slowThresholdSeconds } from "../../model/overview";
 import { type Bounds, stepOf } from "../../model/range";
 import { formatDuration, millis } from "../../model/time";
-import { fetchChart, minStepMillis } from "../metric-chart";
+import { fetchChart, maxPoints, minStepMillis } from "../metric-chart";
 
-const maxBars = 220;
+/** The window has at most one bar for this many CSS pixels of its width. */
+const barPixels = 6;
 
 /** Loads the failed, slow and other requests to a service. The axis is extended to whole steps. */
 export async function fetchRequestCounts(
@@ -14,6 +15,7 @@ export async function fetchRequestCounts(
   bounds: Bounds,
   signal: AbortSignal,
 ): Promise<{ axis: Bounds; series: BarSeries[] }> {
+  const maxBars = Math.min(maxPoints, Math.round(innerWidth / barPixels));
   const step = Math.max(minStepMillis, stepOf(bounds, maxBars));
   const to = Math.floor(bounds.to / minStepMillis) * minStepMillis;
   const steps = Math.max(1, Math.ceil((to - bounds.from) / step));

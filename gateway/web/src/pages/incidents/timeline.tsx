@@ -1,4 +1,5 @@
-import { BarChart, percent } from "../../components/bar-chart";
+import { BarChart } from "../../components/bar-chart";
+import { percent } from "../../components/bars";
 import { type Incident, IncidentState } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { visibleParts } from "../../model/frame";
 import { incidentBounds, isPaging } from "../../model/incident";
@@ -39,8 +40,8 @@ export function Timeline({ incidents, service, range }: { incidents: Incident[];
       hint="Drag to compare any period."
       axis={axis}
       series={data?.series ?? []}
-      height={hasRequests ? 88 : 20}
-      headroom={6}
+      height={hasRequests ? 96 : 20}
+      headroom={16}
       lanes={
         <>
           <Lane name="Pages" incidents={incidents.filter(isPaging)} axis={axis} />
