@@ -79,7 +79,7 @@ export function candidateLetter(index: number): string {
 
 /** Returns the file and line of a stack frame: "tax.js:88" for "rate (/app/tax.js:88)". Other text is returned as it is. */
 export function frameLocation(frame: string): string {
-  return /([^\s/\\(]+:\d+)(?::\d+)?\)?$/.exec(frame)?.[1] ?? frame;
+  return /([^\s/\\(:]+:\d+)(?::\d+)?\)?$/.exec(frame)?.[1] ?? frame;
 }
 
 const fixPrefix = "Remediation started: ";
