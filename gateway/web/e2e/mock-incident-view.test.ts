@@ -45,7 +45,7 @@ test("shows the impact, the cause, the step, the chart and the path on the first
 
   const parts = {
     Impact: /48% of requests to frontend fail.*Status 502.*customer.id=acme.*0 of 100.*96 of 200/s,
-    Cause: /Likely cause.*Version 2.0 of cart at.*<b>currency<\/b>.*cart.js:12.*began with.*Missing: No replica/s,
+    Cause: /Likely cause.*Version 2.0 of cart since.*<b>currency<\/b>.*cart.js:12.*began with.*Missing: No replica/s,
     "Next step": /Roll back cart to 1.9/,
     "Requests to frontend": /Succeeded.*Slow.*Failed.*cart Version 2.0.*Paged at.*Before.*Now/s,
     "Path to the cause": /Clients.*96 of 200 requests fail.*frontend.*ads works.*calls fail.*cart Likely cause/s,

@@ -236,7 +236,7 @@ test("shows a plan on the first screen and follows its progress", async () => {
   const page = await open("/incidents/i1", [plan]);
   const region = page.getByRole("region", { name: "Plan", exact: true });
   expect(await region.textContent()).toMatch(
-    /awaits your approval.*Expires in.*Roll back cart.*4 replicas, with 40.% of traffic.*undone if.*Argo CD/s,
+    /awaits your approval.*Expires in.*Roll back cart.*4 replicas, with 40% of traffic.*undone if.*Argo CD/s,
   );
   expect(await page.getByRole("region", { name: "Next step" }).count()).toBe(0);
 

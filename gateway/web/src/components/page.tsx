@@ -95,7 +95,7 @@ export function Section({
   );
 }
 
-/** A collapsed panel in an element of the class "folds". Its content is rendered only while it is open. */
+/** A collapsed panel in an element of the class "folds" or "incident-folds". Its content is rendered only while it is open. */
 export function Fold({
   title,
   count,

@@ -1,7 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { BlastRadiusSchema, Mode, RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
-import { currentPlan, formatBlastRadius, planLabel } from "./plan";
+import {
+  BlastRadiusSchema,
+  Mode,
+  RemediationSchema,
+  RemediationState,
+} from "../gen/triflow/remediation/v1/remediation_pb";
+import { currentPlan, describeRisk, formatBlastRadius, planLabel } from "./plan";
 
 const plan = (state: RemediationState, mode = Mode.APPROVAL) => ({ state, mode });
 
@@ -23,4 +28,13 @@ test("an unknown blast radius is not shown as zero", () => {
   expect(formatBlastRadius(create(BlastRadiusSchema, { affectedReplicas: 1, trafficShare: 0 }))).toBe(
     "1 replica affected, 0 % of traffic",
   );
+});
+
+test("says what a plan affects, and whether it can be undone", () => {
+  const rollback = { undoable: true, blastRadius: { affectedReplicas: 2, trafficShare: 0.24 } };
+  const risk = (...steps: object[]) => describeRisk(create(RemediationSchema, { steps, verification: {} }));
+
+  expect(risk(rollback)).toBe("Affects 2 replicas, with 24% of traffic. It is undone if it does not help.");
+  expect(risk({ undoable: true }, {})).toBe("Only some steps can be undone.");
+  expect(risk({})).toBe("It cannot be undone.");
 });

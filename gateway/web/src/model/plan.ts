@@ -102,7 +102,9 @@ export function describeRisk({ steps, verification }: Remediation): string {
   const widest = radii.sort((a, b) => b.affectedReplicas - a.affectedReplicas)[0];
 
   if (widest?.affectedReplicas) {
-    const traffic = widest.trafficShare === undefined ? "" : `, with ${formatPercent(widest.trafficShare)} of traffic`;
+    // The view of the incident beside the plan has no space before a percent sign.
+    const share = widest.trafficShare === undefined ? "" : formatPercent(widest.trafficShare).replace(/\s/, "");
+    const traffic = share && `, with ${share} of traffic`;
     sentences.push(`Affects ${pluralize(widest.affectedReplicas, "replica")}${traffic}.`);
   }
 

@@ -139,14 +139,3 @@ export function chartData({ times, values }: Samples): [number[], (number | null
 export function seriesNameOf(title: string, unit: string, values: number[]): string {
   return unit === "1" && values.every((v) => v <= 1) ? `${title} ratio` : title;
 }
-
-/** Returns the formatter of the values of a chart that has only a title and a unit. */
-export function chartFormat({ title, unit, points }: { title: string; unit: string; points: { value: number }[] }) {
-  const name = seriesNameOf(
-    title,
-    unit,
-    points.map((p) => p.value),
-  );
-
-  return (value: number) => formatValue(name, value, unit);
-}

@@ -80,7 +80,7 @@ function Statement({ candidate: { title, changeTime }, letter }: { candidate: Ca
         {title}{" "}
         {changeTime && (
           <span class="statement-time">
-            at <TimeOfDay ms={millis(changeTime)} />
+            since <TimeOfDay ms={millis(changeTime)} />
           </span>
         )}
       </span>

@@ -15,7 +15,8 @@ export function PlanSummary({ listed }: { listed: Remediation }) {
   const plan = result.data?.remediation ?? listed;
   const [tone, label] = planLabel(plan);
   const failedGuards = plan.guards.filter((g) => !g.passed);
-  const sentences = [decisionNote(plan), isPending(plan) && describeRisk(plan), plan.reason].filter(Boolean);
+  const reason = plan.reason && `${plan.reason.replace(/\.$/, "")}.`;
+  const sentences = [decisionNote(plan), isPending(plan) && describeRisk(plan), reason].filter(Boolean);
 
   return (
     <section aria-label="Plan">
