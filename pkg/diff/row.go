@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -21,6 +20,9 @@ const (
 	ToneSlow
 	ToneChange
 )
+
+// unknownSignal is the signal of a metric without a known meaning.
+const unknownSignal = "Metric"
 
 // Row is a fact as a row of a table. Its fields are documented in the protobuf message FactRow.
 type Row struct {
@@ -101,11 +103,19 @@ func (c *comparison) failureRow(f *finding, all *group, confined concentration) 
 	return r
 }
 
+// setMessage quotes an error or a log line. The start of a quoted statement moves to the detail.
 func (r *Row) setMessage(text string) {
-	if text != "" && text != summary.Overflow {
-		r.Quote = text
-		r.IsMessage = true
+	const maxStatementBytes = 32
+
+	if text == "" || text == summary.Overflow {
+		return
 	}
+	if !r.IsMessage {
+		r.Detail = phrase.Join(", ", phrase.Cut(r.Quote, maxStatementBytes), r.Detail)
+	}
+
+	r.Quote = text
+	r.IsMessage = true
 }
 
 // setParts sets the values of a row that counts a part of all spans.
@@ -113,8 +123,10 @@ func (c *comparison) setParts(r *Row, part, all *group) {
 	r.Now = phrase.Part(part.now.Count, all.now.Count)
 	r.plot = plot{counted: part.rows, all: all.rows}
 
-	if c.hasBaseline() {
+	if all.before.Count > 0 {
 		r.Before = phrase.Part(part.before.Count, all.before.Count)
+	} else if c.hasBaseline() {
+		r.Before = "none"
 	}
 }
 
@@ -155,7 +167,7 @@ func (s shift) row(e *identity.Entity) Row {
 	switch class := s.Meaning.Class; {
 	case s.state != "", s.Meaning.Failed, s.isWorse() && (class == semantics.Errors || class == semantics.Availability):
 		r.Tone = ToneFailed
-	case s.isWorse():
+	case s.isWorse() && r.Signal != unknownSignal:
 		r.Tone = ToneSlow
 	}
 
@@ -174,7 +186,7 @@ func (s shift) signal() string {
 	case s.Meaning.Failed:
 		return "Errors"
 	case s.Meaning.Guessed(), class == "", class == semantics.Unknown, class == semantics.Ignored:
-		return "Metric"
+		return unknownSignal
 	case class == semantics.CPU:
 		return "CPU"
 	default:
@@ -211,13 +223,16 @@ func eventRow(entity, signal string, at int64) Row {
 	return Row{Entity: entity, Signal: signal, Tone: ToneChange, plot: plot{events: []int64{at}}}
 }
 
-// replicaName returns the name of a replica if its entity has several, and otherwise the name of the entity.
+// replicaName returns the name of an entity, with its replica if it has several. Most replicas are named after their entity.
 func replicaName(e *identity.Entity, replica string) string {
-	if len(e.Replicas) < 2 {
+	switch {
+	case len(e.Replicas) < 2, replica == "":
 		return e.Label
+	case strings.HasPrefix(replica, e.Label):
+		return replica
 	}
 
-	return cmp.Or(replica, e.Label)
+	return e.Label + " (" + replica + ")"
 }
 
 // onlyReplica returns the replica that has all rows of the period, or "".
