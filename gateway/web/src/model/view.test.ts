@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { IncidentSchema, Severity, TimelineEventKind } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { FactGroupKind } from "../gen/triflow/diagnosis/v1/view_pb";
 import { timestamp } from "./time";
-import { chartMarkers, frameLocation, splitAround, splitValue } from "./view";
+import { chartMarkers, fitNames, frameLocation, splitAround, splitValue } from "./view";
 
 test("emphasizes the count of a value, but not its total", () => {
   expect(splitValue("108 of 163")).toEqual(["108", " of 163"]);
@@ -19,6 +19,16 @@ test("finds a name only as a whole word", () => {
 test("shortens a stack frame to its file and line", () => {
   const frames = ["rate (/app/tax.js:88:3)", "org.shop.Tax.rate (Tax.java:101)", "replica.go:97", "main.run"];
   expect(frames.map(frameLocation)).toEqual(["tax.js:88", "Tax.java:101", "replica.go:97", "main.run"]);
+});
+
+test("counts the names that do not fit", () => {
+  const names = ["cart", "ads", "recommendation", "pricing"];
+
+  expect([99, 20, 1].map((room) => fitNames(names, room))).toEqual([
+    "cart, ads, recommendation, pricing",
+    "cart, ads and 2 more",
+    "cart and 3 more",
+  ]);
 });
 
 test("marks the changes, the first page and the start of a fix", () => {

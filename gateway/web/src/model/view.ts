@@ -82,6 +82,15 @@ export function frameLocation(frame: string): string {
   return /([^\s/\\(:]+:\d+)(?::\d+)?\)?$/.exec(frame)?.[1] ?? frame;
 }
 
+/** Joins as many names as fit into some characters, but at least one, and counts the others: "cart, ads and 2 more". */
+export function fitNames(names: string[], maxCharacters: number): string {
+  for (let shown = names.length; ; shown--) {
+    const rest = shown < names.length ? ` and ${names.length - shown} more` : "";
+    const text = names.slice(0, shown).join(", ") + rest;
+    if (shown <= 1 || text.length <= maxCharacters) return text;
+  }
+}
+
 const fixPrefix = "Remediation started: ";
 
 /** Returns the events to mark in the chart, most important first: the first change, the page, fixes and further changes. */

@@ -41,7 +41,7 @@ export function RequestChart({
         <rect key={from} class="is-baseline" x={percent(from)} width={percent(to - from)} height={heightPixels} />
       ))}
       {edges.map((x) => (
-        <line key={x} class="is-axis" x1={percent(x)} x2={percent(x)} y2={heightPixels} />
+        <line key={x} class="is-edge" x1={percent(x)} x2={percent(x)} y2={heightPixels} />
       ))}
       <RangeName range={baseline.find(fitsName)} name="Before" />
       <RangeName range={period} name={periodName} isOutlined />

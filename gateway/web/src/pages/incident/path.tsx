@@ -4,7 +4,7 @@ import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { PathNode } from "../../gen/triflow/diagnosis/v1/view_pb";
 import { pluralize } from "../../model/labels";
 import { serviceHref } from "../../model/service";
-import { candidateLetter, markOf, viewOf } from "../../model/view";
+import { candidateLetter, fitNames, markOf, viewOf } from "../../model/view";
 import { hrefDuring } from "./links";
 
 const icons: Record<string, IconName> = {
@@ -13,6 +13,10 @@ const icons: Record<string, IconName> = {
   queue: "queue",
   external: "external",
 };
+
+/** The characters that fit beside the icon of a node, and the room that the line and the word "work" take of them. */
+const lineCharacters = 42;
+const workingCharacters = 6;
 
 /** The entities from the affected requests to the cause, with the calls between them. */
 export function Path({ incident }: { incident: Incident }) {
@@ -53,7 +57,7 @@ function Beyond({ names }: { names: string[] }) {
           <Icon name="check" />
         </span>
         <span class="path-name" title={names.join(", ")}>
-          {names.join(", ")}
+          {fitNames(names, lineCharacters)}
         </span>
       </div>
     </li>
@@ -99,7 +103,8 @@ function Entity({
         ))}{" "}
       {names && (
         <span class="path-working" title={`Still works: ${names}`}>
-          <span>{names}</span> {working.length > 1 ? "work" : "works"}
+          <span>{fitNames(working, lineCharacters - entity.length - workingCharacters)}</span>{" "}
+          {working.length > 1 ? "work" : "works"}
           <Icon name="check" />
         </span>
       )}
