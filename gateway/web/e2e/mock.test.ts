@@ -44,7 +44,8 @@ const paths = [
 
 startSuite();
 
-test("all views are accessible and comply with the CSP", async () => {
+// This test runs axe-core twice for each view, which takes minutes on a busy machine.
+test("all views are accessible and comply with the CSP", { timeout: 900_000 }, async () => {
   mock.handlers = shopHandlers();
   const { page, errors } = await openPage(browser, mock.url);
   for (const path of paths) {

@@ -84,7 +84,7 @@ test("every page loads without errors, is accessible in both themes and works by
       path,
     ).toBe(true);
   }
-}, 600_000);
+}, 900_000);
 
 test("the time range is shared by pages, kept in the URL and zoomed by dragging with Shift", async () => {
   await page.goto("/services/checkout");
