@@ -9,7 +9,7 @@
 //	npm run build          build dist/
 //	npm test               run the unit tests
 //	npm run e2e:mock       run browser tests against a mock gateway
-//	npm run e2e            wait up to 120 s for an incident at TRIFLOW_URL and approve its plan
+//	npm run e2e            wait for an incident at TRIFLOW_URL and approve its plan
 //	npm run e2e:ingestion  test the Ingestion page at TRIFLOW_URL; the first test needs an empty
 //	                       instance and the others need telemetry from the demo shop
 //
@@ -19,6 +19,6 @@
 // assets/ have content-hashed names and are immutable; all others must be revalidated. The UI works
 // under this Content Security Policy:
 //
-//	default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self';
-//	base-uri 'none'; form-action 'self'; frame-ancestors 'none'
+//	default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self';
+//	connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'
 package web

@@ -1,16 +1,76 @@
 import { Fragment } from "preact";
 import { Diff } from "../../components/diff";
-import { TimeOfDay } from "../../components/page";
+import { Fold, TimeOfDay } from "../../components/page";
 import { StatusIcon } from "../../components/status";
 import type { Change, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { candidateLabel, type ObjectDiff, objectLabel, releaseLabel, splitFields } from "../../model/edits";
-import { changeDetails, commitUrl, compareUrl, formatOffset } from "../../model/incident";
+import { changeDetails, commitUrl, compareUrl, formatOffset, rankChanges } from "../../model/incident";
 import { changeLabels } from "../../model/labels";
 import { parseServiceId, serviceLabel } from "../../model/service";
 import { millis } from "../../model/time";
 
+/** Returns the change that is the cause, unless a user has corrected that. */
+function implicatedChange(incident: Incident): Change | undefined {
+  const [change] = rankChanges(incident);
+  return change?.implicated && incident.feedback?.confirmed !== false ? change : undefined;
+}
+
+/** Links to the commit of the deploy that is the cause. An edit has these links in its own line. */
+export function ImplicatedCommit({ incident }: { incident: Incident }) {
+  const change = implicatedChange(incident);
+  if (!change || change.object) return null;
+
+  return commitLinks(change).map(({ label, url }) => (
+    <a key={label} class="text-action" href={url} target="_blank" rel="noreferrer" title={url}>
+      {label}
+    </a>
+  ));
+}
+
+function commitLinks(change: Change): { label: string; url: string }[] {
+  const links = [
+    { label: "Commit", url: commitUrl(change) },
+    { label: "Compare revisions", url: compareUrl(change) },
+  ];
+
+  return links.filter((link) => link.url);
+}
+
+/** The edit of a Kubernetes object that is the cause, with its diff. */
+export function ImplicatedEdit({ incident }: { incident: Incident }) {
+  const change = implicatedChange(incident);
+  if (!change?.object) return null;
+
+  return (
+    <div class="answer-change incident-stack">
+      <ChangeLine change={change} incident={incident} />
+      <Candidates incident={incident} />
+    </div>
+  );
+}
+
+/** The folded changes near the start, without the edit below the cause. */
+export function OtherChanges({ incident }: { incident: Incident }) {
+  const isDetailed = implicatedChange(incident)?.object !== undefined;
+  const changes = rankChanges(incident).slice(isDetailed ? 1 : 0);
+  if (changes.length === 0) return null;
+
+  return (
+    <Fold title={isDetailed ? "Other changes" : "Changes"} count={changes.length}>
+      <ul class="incident-stack">
+        {changes.map((change, i) => (
+          <li key={i}>
+            <ChangeLine change={change} incident={incident} />
+            <p class="muted">{change.assessment}</p>
+          </li>
+        ))}
+      </ul>
+    </Fold>
+  );
+}
+
 /** A change near an incident. An implicated edit of a Kubernetes object, or release, has its diff. */
-export function ChangeLine({ change, incident }: { change: Change; incident: Incident }) {
+function ChangeLine({ change, incident }: { change: Change; incident: Incident }) {
   const hasDiff = change.fields.length > 0 || change.otherEdits.length > 0;
   if (!change.object || !change.implicated || !hasDiff) return <ChangeText change={change} incident={incident} />;
 
@@ -45,14 +105,14 @@ function ObjectDiffs({ diffs, named }: { diffs: ObjectDiff[]; named: string }) {
 }
 
 /** The fields that the evidence does not distinguish. */
-export function Candidates({ incident }: { incident: Incident }) {
+function Candidates({ incident }: { incident: Incident }) {
   const candidates = (incident.causes[0]?.candidates ?? []).map(candidateLabel);
   if (candidates.length === 0) return null;
 
   return (
     <div>
       <p>
-        <StatusIcon tone="warn" /> The evidence does not distinguish these candidates:
+        <StatusIcon tone="warn" /> The evidence does not distinguish these fields:
       </p>
       {candidates.map((label) => (
         <p key={label} class="name">
@@ -66,8 +126,6 @@ export function Candidates({ incident }: { incident: Incident }) {
 /** A change in one line, with a link to its commit. */
 function ChangeText({ change, incident }: { change: Change; incident: Incident }) {
   const { serviceId, implicated } = change;
-  const url = commitUrl(change);
-  const comparison = compareUrl(change);
   // The instances of a rollout would hide its versions.
   const details = changeDetails(implicated && change.version ? { ...change, instance: "" } : change);
 
@@ -91,18 +149,14 @@ function ChangeText({ change, incident }: { change: Change; incident: Incident }
       {change.controller && ` · For ${objectLabel(change.controller)}`}
       {[change, ...change.otherEdits].some((e) => e.undoneRevertTime) && " · Undid the revert"}
       {change.actor && ` · Reported by ${change.actor}`}
-      {url && " · "}
-      {url && (
-        <a href={url} target="_blank" rel="noreferrer" title={url}>
-          Commit
-        </a>
-      )}
-      {comparison && " · "}
-      {comparison && (
-        <a href={comparison} target="_blank" rel="noreferrer" title={comparison}>
-          Compare revisions
-        </a>
-      )}
+      {commitLinks(change).map(({ label, url }) => (
+        <Fragment key={label}>
+          {" · "}
+          <a href={url} target="_blank" rel="noreferrer" title={url}>
+            {label}
+          </a>
+        </Fragment>
+      ))}
     </p>
   );
 }
