@@ -7,7 +7,7 @@ import (
 )
 
 // maxRouteBytes is the length of a route that fits into a title.
-const maxRouteBytes = 36
+const maxRouteBytes = 28
 
 // methodPrefix matches the method at the start of a span name. Micrometer writes it as in "http post".
 var methodPrefix = regexp.MustCompile(`^(?i:(?:http )?(get|head|post|put|patch|delete|options))(?: |$)`)

@@ -314,6 +314,8 @@ func (c *comparison) reportSilence(a *activity, name string, pauses []pause) {
 	switch {
 	case isReplaced:
 		fact.Text += " A new replica has started."
+		fact.Row.Detail = "replaced"
+		fact.Row.Tone = ToneNeutral
 		fact.Notable = false
 		fact.weight = weightRepeated
 	case hasActivePeer:

@@ -160,7 +160,7 @@ func (r Row) withTimes(g *group) Row {
 // row returns the row of a metric of an entity.
 func (s shift) row(e *identity.Entity) Row {
 	r := Row{
-		Entity: replicaName(e, s.Replica), Signal: s.signal(), Quote: s.Name,
+		Entity: replicaName(e, s.Replica), Signal: s.signal(), Detail: strings.ReplaceAll(s.state, "_", " "), Quote: s.Name,
 		Before: s.format(s.usual), Now: s.format(s.level), plot: plot{metric: s.Metric},
 	}
 
@@ -178,7 +178,7 @@ func (s shift) row(e *identity.Entity) Row {
 func (s shift) signal() string {
 	switch class := s.Meaning.Class; {
 	case s.state != "":
-		return phrase.Capitalize(strings.ReplaceAll(s.state, "_", " "))
+		return "Status"
 	case s.Meaning.Locks:
 		return "Locks"
 	case s.Meaning.InProgress:

@@ -68,8 +68,24 @@ func (b *builder) setCandidates(certainty diagnosisv1.Certainty, label string, c
 	b.view.Cohort = causes[0].GetCohort().GetStatement()
 
 	for _, c := range causes {
-		b.view.Candidates = append(b.view.Candidates, b.candidateOf(c))
+		candidate := b.candidateOf(c)
+
+		// The error of a cause may come from its caller, and would then speak for the other candidate as well.
+		if certainty == twoCandidates && !b.reportsError(candidate) {
+			candidate.Error = ""
+			candidate.FullError = ""
+			candidate.Frame = ""
+		}
+
+		b.view.Candidates = append(b.view.Candidates, candidate)
 	}
+}
+
+// reportsError reports whether a fact about a candidate has its error.
+func (b *builder) reportsError(c *diagnosisv1.Candidate) bool {
+	return slices.ContainsFunc(b.difference.GetFacts(), func(f *diagnosisv1.Fact) bool {
+		return subjectID(f) == c.GetEntityId() && isSameError(f.GetRow().GetQuote(), c.GetError())
+	})
 }
 
 func (b *builder) candidateOf(c *diagnosisv1.Cause) *diagnosisv1.Candidate {

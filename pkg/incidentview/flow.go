@@ -3,13 +3,19 @@ package incidentview
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/triflow/triflow/internal/phrase"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// slowerFactor is the factor by which a mean time must grow to be stated as slower. It is a guess.
-const slowerFactor = 1.5
+// These numbers are guesses.
+const (
+	// slowerFactor is the factor by which a mean time must grow to be stated as slower.
+	slowerFactor = 1.5
+	stoppedShare = 0.3
+	minExpected  = 10
+)
 
 func failedOf(f *diagnosisv1.Flow) float64 { return f.GetCounts().GetFailed() }
 func slowOf(f *diagnosisv1.Flow) float64   { return f.GetCounts().GetSlow() }
@@ -53,6 +59,24 @@ func (b *builder) largest(amountOf func(*diagnosisv1.Flow) float64, matches func
 func anyAmount(f *diagnosisv1.Flow) float64 {
 	total := f.GetCounts().GetTotal() + f.GetBaselineCounts().GetTotal()
 	return failedOf(f) + slowOf(f) + total/(total+1)
+}
+
+// hasStopped reports whether a flow has less than stoppedShare of its usual rate, by which it would have had minExpected spans.
+func (b *builder) hasStopped(f *diagnosisv1.Flow) bool {
+	baseline := max(time.Second, lengthOf(b.difference.GetBaseline()...))
+	expected := f.GetBaselineCounts().GetTotal() * lengthOf(b.difference.GetPeriod()).Seconds() / baseline.Seconds()
+
+	return expected >= minExpected && f.GetCounts().GetTotal() < stoppedShare*expected
+}
+
+// stoppedRank prefers requests to the calls that follow from them, and then the flows that were large.
+func stoppedRank(f *diagnosisv1.Flow) float64 {
+	usual := f.GetBaselineCounts().GetTotal()
+	if f.GetCallerId() == "" {
+		return 1 + usual
+	}
+
+	return usual / (usual + 1)
 }
 
 // requestsTo matches the flows of all requests to an entity, and of all its jobs.

@@ -290,7 +290,16 @@ func (b *builder) setStatement(id string) {
 		impact.Total = phrase.Count(failed) + " requests failed"
 	}
 
-	b.affected = b.largest(anyAmount, requestsTo(id))
+	// The work that has stopped may be calls, beside which the entity has few requests or none.
+	b.affected = b.largest(stoppedRank, func(f *diagnosisv1.Flow) bool {
+		return f.GetRoute() == "" && cmp.Or(f.GetCallerId(), f.GetEntityId()) == id && b.hasStopped(f)
+	})
+
+	if b.affected != nil {
+		impact.Figures = []*diagnosisv1.FactRow{b.rateRow(b.affected)}
+	} else {
+		b.affected = b.largest(anyAmount, requestsTo(id))
+	}
 }
 
 func (b *builder) setChart() {

@@ -129,7 +129,8 @@ func (b *builder) failuresOf(f *diagnosisv1.Flow) string {
 	}
 
 	for _, fact := range b.difference.GetFacts() {
-		isSame := fact.GetKind() == kindFailure && subjectID(fact) == f.GetEntityId() && fact.GetFigure().GetValue() == failedOf(f)
+		isOfEdge := subjectID(fact) == f.GetEntityId() && slices.Contains(fact.GetEntityIds(), f.GetCallerId())
+		isSame := isOfEdge && fact.GetKind() == kindFailure && fact.GetFigure().GetValue() == failedOf(f)
 
 		if isSame && fact.GetRow() != nil {
 			return fact.GetRow().GetNow()
@@ -148,12 +149,20 @@ func (b *builder) labelWithFact(node *diagnosisv1.PathNode) {
 	for _, g := range b.view.GetGroups() {
 		for _, f := range g.GetFacts() {
 			row := f.GetRow()
-			if g.GetKind() == diagnosisv1.FactGroupKind_FACT_GROUP_KIND_CHANGED || subjectID(f) != node.GetEntityId() || row.GetNow() == "" {
+			isMeasured := g.GetKind() != diagnosisv1.FactGroupKind_FACT_GROUP_KIND_CHANGED && row.GetNow() != ""
+			isRelevant := f.GetNotable() || isTelling(f)
+
+			if !isMeasured || !isRelevant || subjectID(f) != node.GetEntityId() {
 				continue
 			}
 
+			signal := lowerFirst(row.GetSignal())
+			if f.GetKind() == diagnosisv1.FactKind_FACT_KIND_METRIC {
+				signal = "for " + row.GetQuote()
+			}
+
 			node.Figure = row.GetNow()
-			node.Caption = phrase.Join(", before ", lowerFirst(row.GetSignal()), row.GetBefore())
+			node.Caption = phrase.Join(", before ", signal, row.GetBefore())
 			node.Tone = row.GetTone()
 
 			return
@@ -161,11 +170,5 @@ func (b *builder) labelWithFact(node *diagnosisv1.PathNode) {
 	}
 }
 
-// lowerFirst keeps an abbreviation, such as "CPU".
-func lowerFirst(s string) string {
-	if len(s) < 2 || s[1] >= 'A' && s[1] <= 'Z' {
-		return s
-	}
-
-	return strings.ToLower(s[:1]) + s[1:]
-}
+// lowerFirst is for our own words, which are in ASCII. s must not be empty.
+func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }

@@ -46,9 +46,9 @@ func (b *builder) verbOf(f *diagnosisv1.Fact) string {
 		return b.tense("logs errors", "logged errors")
 	case kind == kindFailure, kind == kindEntry && tone == diagnosisv1.Tone_TONE_FAILED:
 		return b.tense("has errors", "had errors")
-	case kind == kindTime, kind == kindEntry:
+	case kind == kindTime, kind == kindEntry && tone == diagnosisv1.Tone_TONE_SLOW:
 		return b.tense("is slow", "was slow")
-	case kind == kindCount:
+	case kind == kindCount, kind == kindEntry:
 		return b.tense("has unusual traffic", "had unusual traffic")
 	case kind == diagnosisv1.FactKind_FACT_KIND_UNFINISHED:
 		return b.tense("has waiting work", "had waiting work")

@@ -165,6 +165,18 @@ func TestTotalOfAnIncidentThatOutlastsItsFacts(t *testing.T) {
 	assert.Equal(t, "5,000 requests failed in all", Build(i).GetImpact().GetTotal())
 }
 
+func TestStoppedCallsAreTheFigureOfStoppedWork(t *testing.T) {
+	i := rotatedPassword()
+	i.Impact = &diagnosisv1.Impact{Summary: "Background calls from web to cache have stopped."}
+	i.HarmedOperations = []*diagnosisv1.HarmedOperation{{ServiceId: "web"}}
+	i.Difference.Flows[5].Counts.Total = 0
+
+	v := Build(i)
+	assert.Equal(t, "Background calls from web to cache have stopped", v.GetImpact().GetTitle())
+	assert.Equal(t, "200/min", v.GetImpact().GetFigures()[0].GetBefore())
+	assert.Equal(t, "Calls from web to cache", v.GetChart().GetTitle())
+}
+
 func TestOnlyALikelyCauseGetsMoreThanACheck(t *testing.T) {
 	i := rotatedPassword()
 	i.Verdict = diagnosisv1.Verdict_VERDICT_INCONCLUSIVE

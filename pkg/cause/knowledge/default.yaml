@@ -271,6 +271,7 @@ faults:
     entities: [database, queue, external]
     required: [[lock_errors, held_locks, in_progress, timed_out_calls, call_latency, latency, critical_path]]
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.4, own_errors: 0.2, error_origin: 0.2}
+    contradicting: [access_errors] # a pool reports refused credentials as a timeout
     why: Calls wait for responses from {entity}.
 
   - kind: unavailable_dependency

@@ -158,7 +158,7 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 		}
 	}
 
-	chart := &diff.Chart{Axis: diff.NewAxis(in.Period, in.first), Facts: facts[:min(len(facts), cmp.Or(req.Limit, DefaultLimit))]}
+	chart := &diff.Chart{Axis: diff.NewAxis(in.Period, in.earliestPlotted()), Facts: facts[:min(len(facts), cmp.Or(req.Limit, DefaultLimit))]}
 
 	if req.isIncident {
 		chart.Facts = withNotable(chart.Facts, facts[len(chart.Facts):])

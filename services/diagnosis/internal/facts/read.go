@@ -228,6 +228,20 @@ func (in *reading) readRows(ctx context.Context, ranges summary.Ranges) ([]*summ
 	return rows, err
 }
 
+// earliestPlotted returns the end of the previous incident, or else the time of the first telemetry. A series has only the rows
+// of the period and the baseline, so the failed requests of that incident would look like no requests.
+func (in *reading) earliestPlotted() int64 {
+	earliest := in.first
+
+	for _, r := range in.Store.IncidentTimes(in.tenant, in.Scope.Services) {
+		if r.End <= in.Period.Start {
+			earliest = max(earliest, r.End)
+		}
+	}
+
+	return earliest
+}
+
 // draw reads the series of a chart.
 func (in *reading) draw(ctx context.Context, chart *diff.Chart) error {
 	senders := chart.Senders()

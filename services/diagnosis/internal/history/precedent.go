@@ -71,7 +71,7 @@ func quote(text string) string {
 	return strings.Clone(truncate.Valid(strings.Join(strings.Fields(text), " "), maxQuoteBytes))
 }
 
-// resembles reports whether p has the cause of a later incident. The errors decide if both have some,
+// resembles reports whether p has the cause of a later incident. The errors decide if either has some,
 // except that the judgment of a user concerns the diagnosis.
 func (p *Precedent) resembles(later *Precedent) bool {
 	if p.stated != (fault{}) && (p.stated == later.cause || p.stated == later.stated) {
@@ -83,7 +83,7 @@ func (p *Precedent) resembles(later *Precedent) bool {
 	}
 
 	hasSameError := slices.ContainsFunc(later.frequentErrors, p.hasError)
-	hasOtherErrors := !hasSameError && len(p.frequentErrors) > 0 && len(later.frequentErrors) > 0
+	hasOtherErrors := !hasSameError && len(p.frequentErrors)+len(later.frequentErrors) > 0
 	return hasSameError || p.cause == later.cause && (!hasOtherErrors || p.isJudged())
 }
 
