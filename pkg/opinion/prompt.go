@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incidentview"
 	"github.com/triflow/triflow/pkg/security/redact"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -22,7 +23,7 @@ import (
 const (
 	// MaxPromptTokens leaves 400 of 4,000 tokens for the schema and the chat template.
 	MaxPromptTokens = 3600
-	// maxSectionTokens limits the dependencies, and also the notes.
+	// maxSectionTokens limits each section other than the facts.
 	maxSectionTokens = 600
 	maxFacts         = 25
 	maxLineBytes     = 1000
@@ -57,9 +58,10 @@ type Prompt struct {
 	difference *diagnosisv1.Difference
 }
 
-// NewPrompt returns the prompt for the most important facts of d, or ErrNoFacts. It omits Triflow's own cause, so that
-// the answer is independent. history may be nil.
-func NewPrompt(d *diagnosisv1.Difference, history *diagnosisv1.History) (*Prompt, error) {
+// NewPrompt returns the prompt for the most important facts of i and its cohort, or ErrNoFacts. It omits Triflow's own
+// cause and the groups of the facts, which follow from that cause, so that the answer is independent.
+func NewPrompt(i *diagnosisv1.Incident) (*Prompt, error) {
+	d := i.GetDifference()
 	facts := d.GetFacts()[:min(len(d.GetFacts()), maxFacts)]
 
 	var lines []string
@@ -74,7 +76,8 @@ func NewPrompt(d *diagnosisv1.Difference, history *diagnosisv1.History) (*Prompt
 	}
 
 	start := instructions + "\nBEGIN DATA\nFacts of " + describePeriod(d) + ":\n"
-	end := section("Dependencies", dependencies(d)) + section("Notes of the team on similar incidents", notes(history)) + "END DATA\n\n" + answerFormat
+	end := section("Affected requests", cohort(i)) + section("Dependencies", dependencies(d)) +
+		section("Notes of the team on similar incidents", notes(i.GetHistory())) + "END DATA\n\n" + answerFormat
 
 	for n := len(lines); n > 0; n-- {
 		// A credential may span two lines.
@@ -100,6 +103,14 @@ func describePeriod(d *diagnosisv1.Difference) string {
 	}
 
 	return text
+}
+
+func cohort(i *diagnosisv1.Incident) []string {
+	if statement := incidentview.Of(i).GetCohort(); statement != "" {
+		return []string{statement}
+	}
+
+	return nil
 }
 
 func dependencies(d *diagnosisv1.Difference) (lines []string) {

@@ -88,7 +88,7 @@ func (p Printer) Print(ctx context.Context, out io.Writer, r Result) error {
 func (p Printer) ask(ctx context.Context, i *diagnosisv1.Incident) *diagnosisv1.SecondOpinion {
 	o := &diagnosisv1.SecondOpinion{Model: p.Model.Name}
 
-	prompt, err := opinion.NewPrompt(i.GetDifference(), i.GetHistory())
+	prompt, err := opinion.NewPrompt(i)
 	if err := cmp.Or(p.checkTenant(ctx), err); err != nil {
 		o.Error = opinion.Sentence(err)
 		return o
@@ -126,7 +126,7 @@ func printPrompts(out io.Writer, subjects []*diagnosisv1.Incident) error {
 	var texts []string
 
 	for _, i := range subjects {
-		prompt, err := opinion.NewPrompt(i.GetDifference(), i.GetHistory())
+		prompt, err := opinion.NewPrompt(i)
 		if err != nil {
 			continue
 		}

@@ -21,7 +21,7 @@ func (srv *server) GetPrompt(ctx context.Context, in *diagnosisv1.GetPromptReque
 		return nil, err
 	}
 
-	prompt, err := opinion.NewPrompt(subject.GetDifference(), subject.GetHistory())
+	prompt, err := opinion.NewPrompt(subject)
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}

@@ -246,7 +246,7 @@ func (r *Requester) ask(ctx context.Context, tenant, id string) error {
 		return err
 	}
 
-	prompt, err := opinion.NewPrompt(i.GetDifference(), i.GetHistory())
+	prompt, err := opinion.NewPrompt(i)
 	if err != nil {
 		return err
 	}
