@@ -63,9 +63,9 @@ func TestPlanIsCreditedOnlyIfHarmFellWhenItTookEffect(t *testing.T) {
 		"at once":              {fall: 10 * time.Second},
 		"after the rollout":    {rollout: 20 * time.Second, fall: 45 * time.Second},
 		"after the volume":     {propagation: 90 * time.Second, fall: 77 * time.Second},
-		"much later":           {fall: 77 * time.Second, wantReason: "the harm continued for 1m17s after the last step"},
-		"long after a rollout": {rollout: 20 * time.Second, fall: 77 * time.Second, wantReason: "the harm continued for 1m17s"},
-		"earlier":              {fall: -20 * time.Second, wantReason: "the harm had ended 20s before the first step"},
+		"much later":           {fall: 77 * time.Second, wantReason: "the symptoms continued for 1m17s after the last step"},
+		"long after a rollout": {rollout: 20 * time.Second, fall: 77 * time.Second, wantReason: "the symptoms continued for 1m17s"},
+		"earlier":              {fall: -20 * time.Second, wantReason: "the symptoms had ended 20s before the first step"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withService(t, "approval", func(t *testing.T, f *fixture) {

@@ -101,9 +101,9 @@ func (e *execution) effectEnd() time.Time {
 // withholdCredit ends a run after which the harm fell, but at a time that the plan does not
 // explain. The change remains, and the outcome counts neither for nor against the playbook.
 func (e *execution) withholdCredit(recovery string, fall time.Time) error {
-	timing := fmt.Sprintf("the harm had ended %v before the first step", e.plan.GetStartTime().AsTime().Sub(fall).Round(time.Second))
+	timing := fmt.Sprintf("the symptoms had ended %v before the first step", e.plan.GetStartTime().AsTime().Sub(fall).Round(time.Second))
 	if applied := e.plan.GetVerification().GetStartTime().AsTime(); fall.After(applied) {
-		timing = fmt.Sprintf("the harm continued for %v after the last step", fall.Sub(applied).Round(time.Second))
+		timing = fmt.Sprintf("the symptoms continued for %v after the last step", fall.Sub(applied).Round(time.Second))
 	}
 	return e.setState(plan.Inconclusive, fmt.Sprintf("%s; %s, so the plan does not count as the fix", recovery, timing))
 }
