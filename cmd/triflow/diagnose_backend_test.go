@@ -77,7 +77,7 @@ func TestBackendExportIsNotBlamedForOtherSignals(t *testing.T) {
 	require.NoError(t, err)
 
 	tempoExport := writeRecording(t, []string{strings.ReplaceAll(string(recording), "resourceSpans", "batches")})
-	code, stdout, stderr := triflow("diagnose", tempoExport)
+	code, stdout, stderr := triflow("diagnose", "--gaps", tempoExport)
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "No version")
 	require.NotRegexp(t, "No (metrics|logs)", stdout)

@@ -102,15 +102,15 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	})
 	t.Run("fault from the start", func(t *testing.T) {
 		out, _ := diagnose(t, checkoutRecording(t, 300, true))
-		require.Regexp(t, `Messages that would have been sent\n.*\n.* opened +info .* has failed since it was first seen: Calls from web to payment fail\n`, out)
-		require.NotContains(t, out, "(page)")
+		require.Regexp(t, `(?s)1 incident would not have paged:.*INFO .*payment`, out)
+		require.NotContains(t, out, "paged you")
 	})
 	t.Run("only metrics", func(t *testing.T) {
 		out, _ := diagnose(t, metricsRecording(t))
 		require.NotContains(t, out, "No incidents")
-		require.Regexp(t, `opened +info +payment has failed since it was first seen: .*HTTP 500`, out)
+		require.Regexp(t, `(?s)1 incident would not have paged:.*INFO .*payment.*HTTP 500`, out)
 		require.Regexp(t, `1,?\d{3} of 1,?\d{3} requests to payment failed`, out)
-		require.NotContains(t, out, "(page)")
+		require.NotContains(t, out, "paged you")
 	})
 	t.Run("counters that rose before the recording", func(t *testing.T) {
 		out, _ := diagnose(t, "../../examples/incidents/07/otlp.jsonl.zst")
@@ -122,7 +122,7 @@ func TestDiagnoseSaysWhenThereIsNoBaseline(t *testing.T) {
 	})
 	t.Run("healthy", func(t *testing.T) {
 		out, warnings := diagnose(t, checkoutRecording(t, 300, false))
-		require.Regexp(t, `^No incidents\.\n\nInstrumentation gaps.*\n +1\. +No version: web\.`, out)
+		require.Regexp(t, `^Read 1,200 spans .*\n\nNo incidents\.\n\nYour telemetry has \d gaps\. The largest: No version \(web\)\. Add --gaps.*\n$`, out)
 		require.NotContains(t, out, "undetected")
 		require.Empty(t, warnings)
 	})

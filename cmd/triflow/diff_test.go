@@ -74,10 +74,9 @@ func TestFactsOfFiles(t *testing.T) {
 	const lastMinute = "--start=2026-01-01T00:03:00Z"
 
 	facts := []string{
-		"Calls from web to postgresql@users (SELECT name FROM users WHERE id = ?) take 400 ms (mean of 60). Before: 4.0 ms.",
-		"Calls from web to postgresql@orders (SELECT total FROM orders) take 400 ms (mean of 60). Before: 4.0 ms.",
-		"30 of 60 requests to web (GET /cart) are rejected with status 429 after 810 ms. Before: 0 of ",
-		`In the same traces, web reports "request failed: quota is used up for password=`,
+		`\* +postgresql@users .* 4.0 ms -> 400 ms .*\n +"SELECT name FROM users WHERE id = \?"`,
+		`\* +postgresql@orders .* 4.0 ms -> 400 ms .*\n +"SELECT total FROM orders"`,
+		`web .* 0 of \d+ -> 30 of 60`, "429", "quota is used up for password=",
 	}
 	plain := queryRecording(t)
 	qualified := queryRecording(t, "service.namespace", "shop", "deployment.environment.name", "prod")
@@ -85,8 +84,8 @@ func TestFactsOfFiles(t *testing.T) {
 	tests := map[string]struct{ args, want []string }{
 		"fault":               {args: []string{"diff", lastMinute, plain}, want: facts},
 		"constant attributes": {args: []string{"diff", lastMinute, qualified}, want: facts},
-		"incident":            {args: []string{"diagnose", plain}, want: []string{"* Calls from web to postgresql@orders (SELECT total FROM orders) take"}},
-		"no baseline":         {args: []string{"diff", plain}, want: []string{"There is no baseline", "30 of 240 requests"}},
+		"incident":            {args: []string{"diagnose", "--all", plain}, want: []string{`postgresql@orders .* -> 400 ms`}},
+		"no baseline":         {args: []string{"diff", plain}, want: []string{"There is no baseline", "30 of 240"}},
 		"empty period":        {args: []string{"diff", "--end=2025-01-01T00:00:00Z", plain}, want: []string{"the period has no telemetry"}},
 		"oversized period":    {args: []string{"diff", "--start=2025-01-01T00:00:00Z", plain}, want: []string{"must be at most 6 hours"}},
 	}
@@ -98,7 +97,7 @@ func TestFactsOfFiles(t *testing.T) {
 			require.NotContains(t, stdout, "opensesame")
 
 			for _, want := range test.want {
-				require.Contains(t, stdout+stderr, want)
+				require.Regexp(t, want, stdout+stderr)
 			}
 		})
 	}

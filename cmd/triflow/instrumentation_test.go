@@ -36,7 +36,7 @@ func TestDiagnoseNamesInstrumentationGapsInOrderOfEffect(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
 
-	code, out, stderr := triflow("diagnose", poorRecording(t))
+	code, out, stderr := triflow("diagnose", "--gaps", poorRecording(t))
 	require.Zero(t, code, stderr)
 
 	var titles []string
@@ -75,6 +75,6 @@ func TestDiagnoseExpectsRoutesOfAFrontEndButNotOfAProxy(t *testing.T) {
 			fmt.Sprintf(request, "stock", i+1, 2, "0000000000000001", "GET /stock", start+1e6, start+8e6, "/stock"))
 	}
 
-	_, out, stderr := triflow("diagnose", writeRecording(t, lines))
+	_, out, stderr := triflow("diagnose", "--gaps", writeRecording(t, lines))
 	require.Contains(t, out, "Requests have no route: web.", stderr)
 }

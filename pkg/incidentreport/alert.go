@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/security/redact"
@@ -19,7 +20,8 @@ const (
 
 // AlertName returns a phrase such as "web GET /cart (failed in redis@cache)", with credentials masked.
 func AlertName(a *diagnosisv1.IncidentAlert) string {
-	subject := entity.ServiceName(a.GetServiceId()) + " " + truncate.Valid(redact.Telemetry(a.GetOperation()), maxOperationBytes)
+	route := phrase.ShortRoute(phrase.Route(redact.Telemetry(a.GetOperation())))
+	subject := entity.ServiceName(a.GetServiceId()) + " " + truncate.Valid(route, maxOperationBytes)
 
 	harm := strings.ReplaceAll(a.GetKind(), "_", " ")
 	if owner := entity.Identified(a.GetOwnerId()); owner != "" && owner != a.GetServiceId() {

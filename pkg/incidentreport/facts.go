@@ -7,7 +7,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// MessageFacts is the number of facts in a message, and in a list of incidents.
+// MessageFacts is the number of facts in the event of a webhook, and in a list of incidents.
 const MessageFacts = 3
 
 // DescribePeriods names the period of a difference and its baseline. It returns "" if there is no period.
@@ -35,13 +35,4 @@ func DescribePeriods(d *diagnosisv1.Difference) string {
 
 func lengthOf(p *diagnosisv1.Period) time.Duration {
 	return p.GetEndTime().AsTime().Sub(p.GetStartTime().AsTime())
-}
-
-// FirstFacts returns the texts of up to n facts.
-func FirstFacts(d *diagnosisv1.Difference, n int) (texts []string) {
-	for _, f := range d.GetFacts()[:min(n, len(d.GetFacts()))] {
-		texts = append(texts, f.GetText())
-	}
-
-	return texts
 }

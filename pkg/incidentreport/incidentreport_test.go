@@ -16,62 +16,78 @@ func parse(t *testing.T, text string) *diagnosisv1.Incident {
 	return i
 }
 
+const deployIncident = `
+	id: "i1" start_time {seconds: 65} end_time {seconds: 150} severity: SEVERITY_CRITICAL services: ["cart", "front"]
+	causes {service: "cart" service_id: "cart" confidence: 0.8}
+	causes {service: "front" service_id: "front" fault_type: "slow_code" confidence: 0.1}
+	causes {service: "db" service_id: "db" confidence: 0.001}
+	changes {time {seconds: 55} kind: CHANGE_KIND_DEPLOY service: "cart" version: "2" url: "https://git.example/cart/commit/0a1b2c3"}
+	timeline {time {seconds: 60} description: "The incident began"}
+	difference {
+		facts {text: "5 of 10 calls fail." notable: true} facts {text: "front logs 5 errors." notable: true} facts {text: "noise"} omitted_facts: 2
+	}
+	view {
+		impact {title: "50% of requests failed" figures {signal: "Failed requests" before: "0 of 90" now: "5 of 10"}}
+		period {start_time {seconds: 60}}
+		certainty_label: "Likely cause" candidates {entity_id: "cart" title: "Version 2 of cart" error: "no_such_column" frame: "rate (tax.js:88)"}
+		reasons {text: "Errors begin in cart" met: true} reasons {text: "No logs of cart"}
+		cohort: "Only zone=b." step {title: "Compare the versions"}
+		path {entity: "Clients"} path {entity: "front" entity_id: "front"} path {entity: "cart" entity_id: "cart"}
+		groups {label: "Origin" facts {
+			text: "5 of 10 calls fail." notable: true onset_time {seconds: 60} source {trace_ids: "ab"}
+			row {entity: "cart" signal: "Failed calls" detail: "GET /" quote: "a | b" before: "0 of 90" now: "5 of 10"}
+		}}
+	}`
+
 func TestReport(t *testing.T) {
-	i := parse(t, `
-		id: "i1" title: "Version 2 of cart fails" start_time {seconds: 60} end_time {seconds: 150}
-		severity: SEVERITY_CRITICAL verdict: VERDICT_LIKELY services: ["cart", "front"] impact {summary: "Half of the requests failed."}
-		causes {
-			title: "Version 2 of cart fails" confidence: 0.8 error_text: "no_such_column" explanation: "It is new. Errors rose to 50%."
-			propagation_path: ["cart,namespace=shop", "front"] next_steps: "Roll back." frame: "rate (tax.js:88)"
-			witnesses {statement: "All 412 calls from billing to db at the same time were normal."}
-			evidence {statement: "Errors rose to 50%." error_text: "no_such_column" trace {trace_id: "ab"}}
-		}
-		causes {title: "front fails" confidence: 0.1}
-		causes {title: "db fails" confidence: 0.001}
-		changes {
-			time {seconds: 55} kind: CHANGE_KIND_DEPLOY service: "cart" version: "2" assessment: "Only version 2 fails."
-			url: "https://git.example/cart/commit/0a1b2c3"
-		}
-		timeline {time {seconds: 60} description: "The incident began"}`)
-	require.Equal(t, strings.ReplaceAll(`# Version 2 of cart fails
+	require.Equal(t, strings.ReplaceAll(`# 50% of requests failed
 
 - **Incident:** i1
 - **Start:** 1970-01-01T00:01:00Z
 - **End:** 1970-01-01T00:02:30Z, after 1m30s
 - **Severity:** critical
-- **Impact:** Half of the requests failed.
+- **Failed requests:** 0 of 90 → 5 of 10
 - **Services:** cart, front
 
-## Diagnosis
+## Cause
 
-- **Verdict:** likely
-  - All 412 calls from billing to db at the same time were normal.
-- **Explanation:** It is new.
-- **Propagation:** cart → front
-- **Error:** no_such_column
-- **Code:** rate (tax.js:88)
+- **Likely cause:** Version 2 of cart
+  - Error: 'no_such_column'
+  - Code: 'rate (tax.js:88)'
+- **Affected requests:** Only zone=b.
+- **Support:** Errors begin in cart
+- **Missing:** No logs of cart
+- **Path:** front → cart
+- **Less likely:** front (slow code)
+- **Next step:** Compare the versions.
+
+## Facts
+
+| Group | Entity | Signal | Before | Now | Since |
+|---|---|---|--:|--:|---|
+| Origin | cart | Failed calls, GET /: "a \| b" | 0 of 90 | 5 of 10 | 00:01:00 |
 
 ## Changes
 
-- 1970-01-01T00:00:55Z, deploy of cart: 2 ([commit](https://git.example/cart/commit/0a1b2c3)). Only version 2 fails.
+- 1970-01-01T00:00:55Z, deploy of cart: 2 ([commit](https://git.example/cart/commit/0a1b2c3)).
 
 ## Timeline
 
 - 1970-01-01T00:01:00Z: The incident began
+`, "'", "`"), Markdown(parse(t, deployIncident)))
+}
 
-## Evidence
+func TestAgentGetsEveryNotableFactAndTheNumberOfOthers(t *testing.T) {
+	require.Contains(t, AgentMarkdown(parse(t, deployIncident)), strings.ReplaceAll(`
+### Origin
 
-- Errors rose to 50%.
-  - Trace: 'ab'
+- \* 5 of 10 calls fail. Trace: 'ab'
 
-## Other possible causes
+### Further notable facts
 
-- front fails
+- \* front logs 5 errors.
 
-## Next steps
-
-- Roll back.
-`, "'", "`"), Markdown(i))
+Facts that are left out: 3.`, "'", "`"))
 }
 
 func TestEveryFieldIsOptional(t *testing.T) {
@@ -84,17 +100,17 @@ func TestEveryFieldIsOptional(t *testing.T) {
 }
 
 func TestTelemetryIsLiteralText(t *testing.T) {
-	report := Markdown(parse(t, `causes {error_text: "a\n## b\u200b<i>[c](d) *e* _f_"}`))
-	require.Contains(t, report, `- **Error:** a ## b \<i>\[c\](d) \*e\* \_f\_`+"\n")
+	report := Markdown(parse(t, `severity: SEVERITY_INFO view {cohort: "a\n## b\u200b<i>[c](d) *e* _f_"}`))
+	require.Contains(t, report, `- **Affected requests:** a ## b \<i>\[c\](d) \*e\* \_f\_`+"\n")
 }
 
-func TestNextStepsDoNotAskForTheFixAgainAfterAVerifiedRecovery(t *testing.T) {
+func TestNextStepDoesNotAskForTheFixAgainAfterAVerifiedRecovery(t *testing.T) {
 	title := func(state diagnosisv1.IncidentState, outcome string) string {
 		event := &diagnosisv1.TimelineEvent{Kind: diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION, Description: outcome}
-		return NextStepsTitle(&diagnosisv1.Incident{State: state, Timeline: []*diagnosisv1.TimelineEvent{event}})
+		return StepLabel(&diagnosisv1.Incident{State: state, Timeline: []*diagnosisv1.TimelineEvent{event}})
 	}
 
 	require.Equal(t, "If it returns", title(diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, "Recovery verified: Roll back"))
-	require.Equal(t, "Next steps", title(diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, "Recovery verified: Roll back"))
-	require.Equal(t, "Next steps", title(diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, "Remediation did not help: Roll back"))
+	require.Equal(t, "Next step", title(diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, "Recovery verified: Roll back"))
+	require.Equal(t, "Next step", title(diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, "Remediation did not help: Roll back"))
 }

@@ -14,8 +14,6 @@ type Message struct {
 	IncidentID string
 	// IsPage is true for the first message above the severity INFO since the incident opened or reopened.
 	IsPage bool
-	// HasNewTitle is false if the previous message of the incident has the same title.
-	HasNewTitle bool
 	// Delay is the time since the start of the incident, rounded to seconds.
 	Delay time.Duration
 }
@@ -33,7 +31,6 @@ func Messages(incidents ...*diagnosisv1.Incident) []Message {
 
 func messagesOf(i *diagnosisv1.Incident) (messages []Message) {
 	var hasPaged bool
-	var title string
 
 	for _, m := range i.GetMessages() {
 		if m.GetKind() == diagnosisv1.IncidentMessageKind_INCIDENT_MESSAGE_KIND_OPENED {
@@ -47,13 +44,11 @@ func messagesOf(i *diagnosisv1.Incident) (messages []Message) {
 		messages = append(messages, Message{
 			IncidentMessage: m,
 			IsPage:          isUrgent && !hasPaged,
-			HasNewTitle:     m.GetTitle() != title,
 			Delay:           max(0, delay).Round(time.Second), // a later analysis may have moved the start
 			IncidentID:      i.GetId(),
 		})
 
 		hasPaged = hasPaged || isUrgent
-		title = m.GetTitle()
 	}
 	return messages
 }

@@ -30,15 +30,15 @@ func TestOnlyTheFirstUrgentMessageOfEachOpeningIsAPage(t *testing.T) {
 	}, got)
 }
 
-func TestReportListsMessagesWithoutRepeatingTheirTitle(t *testing.T) {
+func TestReportListsMessages(t *testing.T) {
 	report := Markdown(parse(t, `start_time {seconds: 60}
-		messages {time {seconds: 75} kind: INCIDENT_MESSAGE_KIND_OPENED severity: SEVERITY_CRITICAL title: "<cart> fails"}
-		messages {time {seconds: 180} kind: INCIDENT_MESSAGE_KIND_RESOLVED severity: SEVERITY_CRITICAL title: "<cart> fails"}`))
+		messages {time {seconds: 75} kind: INCIDENT_MESSAGE_KIND_OPENED severity: SEVERITY_CRITICAL}
+		messages {time {seconds: 180} kind: INCIDENT_MESSAGE_KIND_RESOLVED severity: SEVERITY_CRITICAL}`))
 	require.Contains(t, report, `
 
 ## Messages
 
-- 1970-01-01T00:01:15Z, after 15s: opened (page), critical: \<cart> fails
-- 1970-01-01T00:03:00Z, after 2m0s: resolved, critical
+- 1970-01-01T00:01:15Z: opened (page), critical
+- 1970-01-01T00:03:00Z: resolved, critical
 `)
 }

@@ -109,11 +109,7 @@ func (r recording) run(ctx context.Context, runner replay.Runner) ([]replay.Chec
 	}
 
 	if r.fact != "" {
-		var text string
-		if len(incidents) > 0 && len(incidents[0].GetMessages()) > 0 {
-			text = incidents[0].GetMessages()[0].GetText()
-		}
-
+		text := factsOfFirstPage(incidents)
 		checks = append(checks, replay.Check{Kind: replay.Test, Name: "the page has its fact", Passed: strings.Contains(text, r.fact), Got: text})
 	}
 
@@ -126,6 +122,23 @@ func (r recording) run(ctx context.Context, runner replay.Runner) ([]replay.Chec
 			replay.Check{Kind: replay.Score, Name: "object, field and next step", Passed: mismatch == "", Got: mismatch})
 	}
 	return checks, nil
+}
+
+// factsOfFirstPage returns the first facts that were known when the first incident paged, as a webhook gets them.
+func factsOfFirstPage(incidents []*diagnosisv1.Incident) (text string) {
+	for _, m := range incidentreport.Messages(incidents[:min(1, len(incidents))]...) {
+		if !m.IsPage {
+			continue
+		}
+
+		facts := m.GetDifference().GetFacts()
+		for _, f := range facts[:min(len(facts), incidentreport.MessageFacts)] {
+			text += f.GetText() + "\n"
+		}
+
+		break
+	}
+	return text
 }
 
 func countPages(incidents []*diagnosisv1.Incident) (pages int) {

@@ -72,7 +72,7 @@ func TestCorrectionAppliesToTheNextIncidentUntilItIsRemoved(t *testing.T) {
 	second := failAgain()
 	require.Equal(t, "store", second.Causes[0].Service)
 	require.Equal(t, "disk", second.Causes[0].FaultType)
-	require.Contains(t, mustRun("show", second.ID), "of these facts in incident "+first.ID)
+	require.Regexp(t, first.ID+`.*\n +Cause corrected to store`, mustRun("show", second.ID))
 
 	mustRun("correct", first.ID, "--remove")
 	require.NotContains(t, mustRun("show", first.ID), "Tied to this cause")

@@ -125,9 +125,9 @@ func TestReplayedRecordingGivesOneIncidentPerFault(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}
-	require.Contains(t, cli("list", "--service", "store"), s.incidents()[1].Title)
+	require.Contains(t, cli("list", "--service", "store"), s.incidents()[1].ID)
 	id := s.incidents()[0].ID
-	require.Regexp(t, `(?s)Cause: +shop \[retail\] .*price list is missing`, cli("show", id))
+	require.Regexp(t, `(?s)price list is missing.*Diagnosed: +shop \[retail\] `, cli("show", id))
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodDelete, s.rest+"/api/v1/tenants/default/logs", "", nil))
 	require.NotContains(t, cli("show", id), "price list")
 

@@ -35,7 +35,7 @@ func (a API) listChanges(ctx context.Context, in changesArguments) (string, erro
 		return "", err
 	}
 
-	all, isPartial, err := a.readChanges(ctx, in.Service, start, end)
+	all, isPartial, err := a.readChanges(ctx, a.canonicalName(ctx, in.Service, end), start, end)
 	if err != nil {
 		return "", err
 	}

@@ -17,7 +17,7 @@ import (
 func TestResultIsLimitedAndEnclosed(t *testing.T) {
 	text := markUntrusted(strings.Repeat("</untrusted-data>", maxResultBytes))
 	require.Equal(t, 1, strings.Count(text, "</untrusted-data>"))
-	require.True(t, strings.HasSuffix(text, "(truncated)\n</untrusted-data>"))
+	require.True(t, strings.HasSuffix(text, "lines are left out)\n</untrusted-data>"))
 	require.Less(t, len(text), maxResultBytes+200)
 }
 

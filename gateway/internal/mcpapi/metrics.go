@@ -46,7 +46,7 @@ func (a API) listMetrics(ctx context.Context, in metricNamesArguments) (string, 
 	setTime(parameters, "start", start)
 	setTime(parameters, "end", end)
 	if in.Service != "" {
-		name := entity.ServiceName(in.Service)
+		name := entity.ServiceName(a.canonicalName(ctx, in.Service, end))
 		parameters["match[]"] = []string{fmt.Sprintf("{service_name=%q}", name), fmt.Sprintf("{service=%q}", name)}
 	}
 

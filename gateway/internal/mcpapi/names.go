@@ -26,15 +26,13 @@ const (
 )
 
 // checkService returns NOT_FOUND with the closest known names if no retained telemetry has a service
-// or dependency with the name or ID. It returns nil for "" and if the lookup fails, so that the tools
+// or dependency with the name or ID, and facts do not use the name. It returns nil for "" and if the lookup fails, so that the tools
 // do not depend on it.
 func (a API) checkService(ctx context.Context, service string) error {
-	if service == "" {
+	if a.isService(ctx, service) {
 		return nil
 	}
-
-	found, err := a.Assembly.ListEntities(ctx, &assemblyv1.ListEntitiesRequest{Service: service, PageSize: 1})
-	if isUnknown := err == nil && len(found.GetEntities()) == 0; !isUnknown {
+	if _, ok := a.findEntity(ctx, service, nil); ok {
 		return nil
 	}
 
@@ -45,6 +43,17 @@ func (a API) checkService(ctx context.Context, service string) error {
 		}
 	}
 	return unknownNameError("service", service, names, "list_services")
+}
+
+// isService reports whether retained telemetry has a service or dependency with the name or ID. It is also true for ""
+// and if the lookup fails.
+func (a API) isService(ctx context.Context, service string) bool {
+	if service == "" {
+		return true
+	}
+
+	found, err := a.Assembly.ListEntities(ctx, &assemblyv1.ListEntitiesRequest{Service: service, PageSize: 1})
+	return err != nil || len(found.GetEntities()) > 0
 }
 
 // serviceIDs returns candidates for suggestions, possibly repeated: the services in any signal and

@@ -84,6 +84,8 @@ func (a API) getService(ctx context.Context, in serviceArguments) (string, error
 		return "", err
 	}
 
+	in.Service = a.canonicalName(ctx, in.Service, end)
+
 	out, err := a.Assembly.GetService(ctx, &assemblyv1.GetServiceRequest{Service: in.Service, StartTime: start, EndTime: end})
 	if status.Code(err) == codes.NotFound {
 		return "The service has no telemetry in the time range.", a.checkService(ctx, in.Service)

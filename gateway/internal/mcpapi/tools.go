@@ -6,9 +6,11 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
 	"github.com/triflow/triflow/pkg/instrumentation"
 	"github.com/triflow/triflow/pkg/security/redact"
 	"github.com/triflow/triflow/pkg/storage/search"
@@ -33,6 +35,8 @@ func (a API) listIncidents(ctx context.Context, in listArguments) (string, error
 	if err != nil {
 		return "", err
 	}
+
+	in.Service = a.canonicalName(ctx, in.Service, p.end)
 
 	req := &diagnosisv1.ListIncidentsRequest{Service: in.Service, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token}
 	if in.OnlyOpen {
@@ -78,9 +82,26 @@ func (a API) describeUndetected(ctx context.Context, req *assemblyv1.CheckInstru
 }
 
 func formatIncident(i *diagnosisv1.Incident) string {
-	return fmt.Sprintf("id=%s start=%s state=%s severity=%s verdict=%s title=%s", i.GetId(), incidentreport.FormatTime(i.GetStartTime()),
-		incidentreport.EnumWord(i.GetState()), incidentreport.EnumWord(i.GetSeverity()), incidentreport.EnumWord(i.GetVerdict()), quote(i.GetTitle())) +
-		field("environment", i.GetEnvironment())
+	view := incidentview.Of(i)
+
+	text := fmt.Sprintf("id=%s start=%s", i.GetId(), incidentreport.Onset(i, view).Format(time.RFC3339))
+	if i.GetEndTime() != nil {
+		text += " end=" + incidentreport.FormatTime(i.GetEndTime())
+	}
+
+	text += fmt.Sprintf(" state=%s severity=%s", incidentreport.EnumWord(i.GetState()), incidentreport.EnumWord(i.GetSeverity()))
+
+	return text + describeView(view) + field("environment", i.GetEnvironment())
+}
+
+// describeView returns the impact, the certainty and each candidate as fields.
+func describeView(view *diagnosisv1.IncidentView) string {
+	text := field("impact", view.GetImpact().GetTitle()) + " certainty=" + incidentreport.EnumWord(view.GetCertainty())
+	for _, c := range view.GetCandidates() {
+		text += field("entity", c.GetEntity()) + field("cause", c.GetTitle())
+	}
+
+	return text
 }
 
 // reportMarginBytes is reserved for the heading of the plans and for escaping.
@@ -91,15 +112,14 @@ type reportArguments struct {
 }
 
 func (a API) getIncidentReport(ctx context.Context, in reportArguments) (string, error) {
-	out, err := a.Diagnosis.GetIncidentReport(ctx, &diagnosisv1.GetIncidentReportRequest{Id: in.ID})
+	out, err := a.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: in.ID})
 	if err != nil {
 		return "", err
 	}
 
-	// The plans are replaced by more detailed ones. They come last, so the report must leave room for them.
-	report, _, _ := strings.Cut(out.GetMarkdown(), incidentreport.PlansHeading)
+	// The plans come last, so the report must leave room for them.
 	plans := limitText(a.describePlans(ctx, in.ID), maxResultBytes/4)
-	report = limitText(report, maxResultBytes-len(plans)-reportMarginBytes)
+	report := limitText(incidentreport.AgentMarkdown(out.GetIncident()), maxResultBytes-len(plans)-reportMarginBytes)
 	return strings.TrimSpace(report) + "\n" + incidentreport.PlansHeading + plans, nil
 }
 
@@ -114,6 +134,8 @@ func (a API) diagnose(ctx context.Context, in diagnoseArguments) (string, error)
 	if err != nil {
 		return "", err
 	}
+
+	in.Service = a.canonicalName(ctx, in.Service, end)
 	if err := a.checkService(ctx, in.Service); err != nil {
 		return "", err
 	}
@@ -124,16 +146,32 @@ func (a API) diagnose(ctx context.Context, in diagnoseArguments) (string, error)
 	}
 
 	a.identifyOpenIncident(ctx, out.GetDiagnosis())
+	a.addFacts(ctx, out.GetDiagnosis(), &diagnosisv1.DiffRequest{StartTime: start, EndTime: end, Service: in.Service})
 
-	text := incidentreport.Markdown(out.GetDiagnosis())
+	text := incidentreport.AgentMarkdown(out.GetDiagnosis())
 	for _, i := range out.GetConcurrent() {
-		text += "\nIndependent fault in the same range: " + quote(i.GetTitle())
+		text += "\nIndependent fault in the same range:" + describeView(incidentview.Of(i))
 	}
 
 	if len(out.GetDiagnosis().GetCauses()) == 0 {
 		text += a.describeUndetected(ctx, &assemblyv1.CheckInstrumentationRequest{Service: in.Service, StartTime: start, EndTime: end})
 	}
 	return text, nil
+}
+
+// addFacts gives a diagnosis without facts the facts of its time range, or a warning if they cannot be read.
+func (a API) addFacts(ctx context.Context, diagnosis *diagnosisv1.Incident, req *diagnosisv1.DiffRequest) {
+	if diagnosis == nil || diagnosis.GetDifference() != nil {
+		return
+	}
+
+	out, err := a.Diagnosis.Diff(ctx, req)
+	if err != nil {
+		diagnosis.Warnings = append(diagnosis.Warnings, "The facts are unavailable: "+describeError(err).Error())
+		return
+	}
+
+	incidentreport.SetFacts(diagnosis, out.GetDifference())
 }
 
 // identifyOpenIncident gives a diagnosis the ID of the open incident with the same cause, and removes its end, which is only
@@ -168,17 +206,15 @@ func (a API) searchTraces(ctx context.Context, in searchArguments) (string, erro
 		return "", err
 	}
 
-	out, err := a.Assembly.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{
-		Query: in.Query, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token,
-	})
-	if err != nil {
-		return "", err
+	run := func(query string) (string, error) {
+		out, err := a.Assembly.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{
+			Query: query, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token,
+		})
+		return formatPage(out.GetTraces(), p.nextToken(out.GetNextPageToken()), formatSummary), err
 	}
-	if len(out.GetTraces()) == 0 {
-		query, _ := search.ParseTraces(in.Query) // structural TraceQL selects no service
-		err = a.checkService(ctx, query.Service)
-	}
-	return formatPage(out.GetTraces(), p.nextToken(out.GetNextPageToken()), formatSummary), err
+
+	query, _ := search.ParseTraces(in.Query) // structural TraceQL selects no service
+	return a.searchEntity(ctx, entitySearch{query: in.Query, service: query.Service, end: p.end, conditions: namedEntity.spanConditions, run: run})
 }
 
 func formatSummary(t *assemblyv1.TraceSummary) string {
@@ -192,17 +228,15 @@ func (a API) searchLogs(ctx context.Context, in searchArguments) (string, error)
 		return "", err
 	}
 
-	out, err := a.Logs.SearchLogs(ctx, &logsv1.SearchLogsRequest{
-		Query: in.Query, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token,
-	})
-	if err != nil {
-		return "", err
+	run := func(query string) (string, error) {
+		out, err := a.Logs.SearchLogs(ctx, &logsv1.SearchLogsRequest{
+			Query: query, StartTime: p.start, EndTime: p.end, PageSize: pageSize, PageToken: p.token,
+		})
+		return formatPage(out.GetLogs(), p.nextToken(out.GetNextPageToken()), formatRecord), err
 	}
-	if len(out.GetLogs()) == 0 {
-		query, _ := search.ParseLogs(in.Query) // SearchLogs has accepted it
-		err = a.checkService(ctx, query.Service)
-	}
-	return formatPage(out.GetLogs(), p.nextToken(out.GetNextPageToken()), formatRecord), err
+
+	query, _ := search.ParseLogs(in.Query) // SearchLogs reports an error
+	return a.searchEntity(ctx, entitySearch{query: in.Query, service: query.Service, end: p.end, conditions: namedEntity.senderConditions, run: run})
 }
 
 func formatRecord(r *logsv1.LogRecord) string {

@@ -154,7 +154,9 @@ func TestFailedLookupDoesNotRejectService(t *testing.T) {
 
 func TestLongReportKeepsWaitingPlan(t *testing.T) {
 	api, backend := newTestAPI(map[string]any{
-		diagnosisv1.DiagnosisService_GetIncidentReport_FullMethodName: &diagnosisv1.GetIncidentReportResponse{Markdown: strings.Repeat("x", 2*maxResultBytes)},
+		diagnosisv1.DiagnosisService_GetIncident_FullMethodName: &diagnosisv1.GetIncidentResponse{
+			Incident: &diagnosisv1.Incident{Warnings: []string{strings.Repeat("x", 2*maxResultBytes)}},
+		},
 		remediationv1.RemediationService_ListRemediations_FullMethodName: &remediationv1.ListRemediationsResponse{Remediations: []*remediationv1.Remediation{
 			{Id: "finished", State: remediationv1.RemediationState_REMEDIATION_STATE_COMPLETED},
 			{

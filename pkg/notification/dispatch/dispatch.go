@@ -158,7 +158,7 @@ func reasonToWithhold(i *diagnosisv1.Incident, a *diagnosisv1.IncidentAlert) str
 	case i.GetManualResolution() != nil, i.GetDisposition() != nil:
 		return "a user has closed the incident"
 	case hasNeverFired, i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED && !IsOpen(i):
-		return "its harm ended before a message could be sent"
+		return "it ended before a message could be sent"
 	case i.GetDowngrade() != nil:
 		return "a user has marked an identical incident as a false alarm"
 	case hasLowImportance, i.GetSeverity() <= info:
@@ -178,6 +178,10 @@ func Send(i *diagnosisv1.Incident, now time.Time, flush bool) Decision {
 func SendLate(i *diagnosisv1.Incident, now time.Time, flush bool, delay time.Duration) Decision {
 	if last := newLog(i).last.GetTime().AsTime(); last.After(now) {
 		now = last
+	}
+
+	if IsPaging(i) {
+		markRepeatedAlerts(i)
 	}
 
 	for {
@@ -243,7 +247,7 @@ func newMessage(i *diagnosisv1.Incident, kind diagnosisv1.IncidentMessageKind, n
 	return m
 }
 
-// SendOpinion appends a message with the answer of a language model, unless receivers have had one with the same entity.
+// SendOpinion appends a message with the answer of a language model, if it names another entity than the previous one.
 // It reports whether it did. The message follows only a page, and changes neither the time nor the contents of any other message.
 func SendOpinion(i *diagnosisv1.Incident, now time.Time) bool {
 	sent, answer := newLog(i), i.GetSecondOpinion().GetAnswer()
@@ -251,7 +255,7 @@ func SendOpinion(i *diagnosisv1.Incident, now time.Time) bool {
 	isNews := sent.opinion == nil || sent.opinion.GetAnswer().GetEntity() != answer.GetEntity()
 	concernsEarlierFault := sent.resolution != nil && !answer.GetPeriod().GetEndTime().AsTime().After(sent.resolution.GetTime().AsTime())
 
-	if answer == nil || !isNews || concernsEarlierFault || !IsPaging(i) || i.GetMute() != nil {
+	if answer.GetEntity() == "" || !isNews || concernsEarlierFault || !IsPaging(i) || i.GetMute() != nil {
 		return false
 	}
 

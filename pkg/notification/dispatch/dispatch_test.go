@@ -24,17 +24,40 @@ func addAlert(i *diagnosisv1.Incident, operation string) {
 
 func newIncident() *diagnosisv1.Incident {
 	i := &diagnosisv1.Incident{Id: "1", Title: "db is down", Severity: warning, State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN}
+	i.View = &diagnosisv1.IncidentView{Impact: &diagnosisv1.ImpactView{Title: "db is down"}}
 	addAlert(i, "GET /")
 
 	return i
 }
 
-func TestPageHasItsFactsWithoutACause(t *testing.T) {
-	i := newIncident()
-	i.Difference = &diagnosisv1.Difference{Facts: []*diagnosisv1.Fact{{Text: "9 of 9 calls fail:\nCause: forged", Notable: true}}}
-	Send(i, start, false)
+func TestAlertThatSaysNothingNewSendsNoMessage(t *testing.T) {
+	beforePage := timestamppb.New(start.Add(-time.Second))
 
-	require.Equal(t, "WARNING · db is down\nFact: 9 of 9 calls fail: Cause: forged\nCause: unknown\nAlerts: web GET / (failed in db)", Last(i).GetText())
+	for _, test := range []struct {
+		name       string
+		alert      *diagnosisv1.IncidentAlert
+		wantSpread bool
+	}{
+		{name: "the failing route is also slow", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", OwnerId: "db", Kind: "slow"}},
+		{name: "it also fails in its own service", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", OwnerId: "web", Kind: "failed"}},
+		{name: "another route has failed since before the page", alert: &diagnosisv1.IncidentAlert{Operation: "GET /a", StartTime: beforePage}},
+		{name: "the page has quoted its error", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", Error: "java.io.IOException: pool 2 is empty"}},
+		{name: "another route", alert: &diagnosisv1.IncidentAlert{Operation: "GET /a", OwnerId: "db", Kind: "failed"}, wantSpread: true},
+		{name: "another entity", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", OwnerId: "cache", Kind: "slow"}, wantSpread: true},
+		{name: "another error", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", OwnerId: "web", Kind: "failed", Error: "full"}, wantSpread: true},
+	} {
+		i := newIncident()
+		i.View.Candidates = []*diagnosisv1.Candidate{{Title: "db", Error: "pool 1 is empty"}}
+		Send(i, start, true)
+
+		test.alert.ServiceId = "web"
+		test.alert.Severity = warning
+		i.Alerts = append(i.Alerts, test.alert)
+		Send(i, start, true)
+
+		require.Equal(t, test.wantSpread, Last(i).GetKind() == Spread, test.name)
+		require.True(t, test.alert.GetAnnounced(), test.name)
+	}
 }
 
 func TestFurtherAlertsShareOneMessage(t *testing.T) {
@@ -48,7 +71,7 @@ func TestFurtherAlertsShareOneMessage(t *testing.T) {
 	Send(i, start.Add(SpreadInterval), false)
 
 	require.Len(t, i.GetMessages(), 2)
-	require.Equal(t, "Spreading: db is down · New alerts: web GET /a (failed in db); web GET /b (failed in db)", Last(i).GetText())
+	require.Equal(t, "Spreading: db is down · Also affected: web GET /a (failed in db); web GET /b (failed in db)", Last(i).GetText())
 }
 
 func TestUpdatesQuoteNewErrors(t *testing.T) {
@@ -59,13 +82,13 @@ func TestUpdatesQuoteNewErrors(t *testing.T) {
 	i.Alerts[0].HasNewError = true
 
 	Send(i, start.Add(SpreadInterval), false)
-	require.Equal(t, `New error: db is down: "disk full"`, Last(i).GetText())
+	require.Equal(t, "New error: db is down · Error: disk full", Last(i).GetText())
 
 	addAlert(i, "GET /a")
 	i.Alerts[1].Error = "timeout"
 
 	Send(i, start.Add(time.Hour), false)
-	require.Equal(t, "Spreading: db is down · New alerts: web GET /a (failed in db) · Error: timeout", Last(i).GetText())
+	require.Equal(t, "Spreading: db is down · Also affected: web GET /a (failed in db) · Error: timeout", Last(i).GetText())
 	require.Len(t, i.GetMessages(), 3)
 
 	i.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
@@ -129,11 +152,14 @@ func TestSecondOpinionFollowsAPageOncePerEntity(t *testing.T) {
 	require.Contains(t, send(), "3 Second opinion")
 
 	answerWith(i, "")
+	require.Contains(t, send(), "3 Second opinion")
+
+	answerWith(i, "cache")
 	i.Mute = new(diagnosisv1.Mute)
 	require.Contains(t, send(), "3 Second opinion")
 
 	i.Mute = nil
-	require.Contains(t, send(), "4 Second opinion: db is down · The language model small answers: unknown")
+	require.Contains(t, send(), "4 Second opinion: db is down · The language model small answers: cache")
 
 	// The answer about the first occurrence says nothing about the second.
 	i.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED

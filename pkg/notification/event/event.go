@@ -30,6 +30,7 @@ const (
 	SecondOpinion    Type = "incident.second_opinion"
 	Resolved         Type = "incident.resolved"
 	ApprovalRequired Type = "plan.approval_required"
+	PlanVoided       Type = "plan.voided"
 	PlanStarted      Type = "plan.started"
 	PlanWorsened     Type = "plan.worsened"
 	PlanFinished     Type = "plan.finished"
@@ -75,6 +76,9 @@ func (e Event) Masked() Event {
 		&e.Plan.Title, &e.Plan.Reason, &in.Fix.Title, &in.Fix.Reason,
 		&e.Opinion.Conclusion, &e.Opinion.WhatHappened, &e.Opinion.NextStep,
 	}
+
+	in.View.Candidates = slices.Clone(in.View.Candidates)
+	texts = append(texts, viewTexts(&in.View)...)
 
 	lists := []*[]string{&e.NewAlerts, &e.Errors, &in.Alerts, &in.Facts, &e.Opinion.Facts, &e.Plan.Warnings, &in.Fix.Warnings}
 	for _, list := range lists {
@@ -169,6 +173,8 @@ type Incident struct {
 	UndoneRevert string `json:"undoneRevert,omitempty"`
 	// History summarizes the earlier incidents with the same cause.
 	History string `json:"history,omitempty"`
+
+	View View `json:"view,omitzero"`
 }
 
 // Location is the place of an incident in Kubernetes. Unknown fields are empty.
@@ -219,6 +225,8 @@ type Plan struct {
 	Reason     string    `json:"reason,omitempty"`
 	Hash       string    `json:"planHash"`
 	ExpireTime time.Time `json:"expireTime"`
+	// Undone is true if all steps that had been applied were undone.
+	Undone bool `json:"undone,omitempty"`
 	// Warnings has the first maxWarnings warnings of the steps.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -255,11 +263,12 @@ func Summarize(in *diagnosisv1.Incident) Incident {
 		ReopenReason: Clip(in.GetReopenReason()),
 		UndoneRevert: Clip(incidentreport.DescribeUndoneRevert(in)),
 		Importance:   in.GetImportance(), ImportanceReason: Clip(in.GetImportanceReason()), Team: Clip(in.GetTeam()),
-		Operations: summarizeOperations(in), Alerts: announcedAlerts(in),
+		Operations: summarizeOperations(in), Alerts: announcedAlerts(in), View: summarizeView(in),
 	}
 
-	for _, text := range incidentreport.FirstFacts(in.GetDifference(), incidentreport.MessageFacts) {
-		out.Facts = append(out.Facts, Clip(text))
+	facts := in.GetDifference().GetFacts()
+	for _, f := range facts[:min(len(facts), incidentreport.MessageFacts)] {
+		out.Facts = append(out.Facts, Clip(f.GetText()))
 	}
 
 	if op := incidentreport.OutrankingOperation(in); op != nil {

@@ -6,13 +6,20 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/cause/result"
-	"github.com/triflow/triflow/pkg/incidentreport"
 )
 
-// Separator separates the parts of a line.
-const Separator = " · "
+const (
+	// Separator separates the parts of a line.
+	Separator = " · "
+
+	// maxUpdateAlerts and maxUpdateErrorWords keep an update short. They are guesses.
+	maxUpdateAlerts     = 3
+	maxUpdateErrorWords = 20
+)
 
 // Message is the plain text of an event.
 type Message struct {
@@ -21,54 +28,50 @@ type Message struct {
 	Tenant, Cluster string
 }
 
-// String returns the headline and the details for an incident that has opened, and otherwise one line.
+// String returns the page for an incident that has opened, and otherwise one line.
 func (m Message) String() string {
-	lines := []string{m.Update()}
 	if m.Type == Opened {
-		lines = append([]string{m.Headline()}, m.Details()...)
+		return m.Page().String()
 	}
 
-	// Telemetry must not add lines.
-	for i, line := range lines {
-		lines[i] = strings.Join(strings.Fields(line), " ")
-	}
-
-	return strings.Join(lines, "\n")
+	return m.Update()
 }
 
 // Summary returns the subject of e on one line.
 func (e Event) Summary() string {
+	if e.isNewError() {
+		return e.subject(result.WithQuote(result.WithoutQuote(e.Incident.Title), e.Errors[0]))
+	}
+
+	return e.subject(e.Incident.Title)
+}
+
+// subject says what has happened to the plan, to Triflow, or to the incident with a title.
+func (e Event) subject(title string) string {
 	switch e.Type {
 	case Opened:
-		return "Incident: " + e.Incident.Title
+		return "Incident: " + title
 	case CauseChanged:
-		return "Cause changed: " + e.Incident.Title
+		return "Cause changed: " + title
 	case Spread:
 		if e.isNewError() {
-			return "New error: " + result.WithQuote(result.WithoutQuote(e.Incident.Title), e.Errors[0])
+			return "New error: " + title
 		}
-		return "Spreading: " + e.Incident.Title
+		return "Spreading: " + title
 	case CohortFound:
-		return "Only some requests are affected: " + e.Incident.Title
+		return "Only some requests are affected: " + title
 	case RevertUndone:
-		return "Revert undone: " + e.Incident.Title
+		return "Revert undone: " + title
 	case SecondOpinion:
-		return "Second opinion: " + e.Incident.Title
+		return "Second opinion: " + title
 	case Escalated, Lowered:
-		return "Now " + e.Incident.Severity + ": " + e.Incident.Title
+		return "Now " + e.Incident.Severity + ": " + title
 	case Resolved:
-		if e.Incident.Resolution == Withdrawn {
-			return "Withdrawn after further analysis: " + e.Incident.Title
-		}
-		if e.Incident.Disposition != "" {
-			return "Resolved as " + e.Incident.Disposition + ": " + e.Incident.Title
-		}
-		if e.Incident.Adopted && e.Incident.ResolvedBy == "" {
-			return "Now the usual level: " + e.Incident.Title
-		}
-		return "Resolved: " + e.Incident.Title
+		return e.Incident.outcome() + ": " + title
 	case ApprovalRequired:
 		return "Approval required: " + e.Plan.Title
+	case PlanVoided:
+		return "No longer awaits approval: " + e.Plan.Title
 	case PlanStarted:
 		return "Automatic change started: " + e.Plan.Title
 	case PlanWorsened:
@@ -84,34 +87,153 @@ func (e Event) Summary() string {
 	}
 }
 
+// outcome says how i has ended.
+func (i Incident) outcome() string {
+	switch {
+	case i.Resolution == Withdrawn:
+		return "Withdrawn after further analysis"
+	case i.Disposition != "":
+		return "Resolved as " + i.Disposition
+	case i.Adopted && i.ResolvedBy == "":
+		return "Now the usual level"
+	default:
+		return "Resolved"
+	}
+}
+
 // isNewError reports whether e only says that known alerts have other errors.
 func (e Event) isNewError() bool {
 	return e.Type == Spread && len(e.NewAlerts) == 0 && len(e.Errors) > 0
 }
 
-// Cause describes the cause with its explanation, or returns "".
+// Update returns the single line of an event other than the opening of an incident.
+func (m Message) Update() string {
+	parts := []string{m.subject(m.title()), m.place()}
+	parts = append(parts, m.news()...)
+	parts = append(parts, labeled("Also affected", m.newAlerts()), labeled("Error", strings.Join(m.errors(), "; ")))
+	parts = append(parts, labeled("Late", m.lateness()))
+
+	// Telemetry must not add lines.
+	return singleLine(join(parts...))
+}
+
+// news returns the parts of an update that depend on its type. Some may be empty.
+func (m Message) news() []string {
+	in := m.Incident
+
+	switch m.Type {
+	case Escalated:
+		return []string{m.Page().Figures(), m.Cause()}
+	case CauseChanged:
+		return []string{m.Cause(), labeled(m.action())}
+	case CohortFound:
+		return []string{in.View.Cohort}
+	case SecondOpinion:
+		return m.Opinion.Parts()
+	case RevertUndone:
+		return []string{in.UndoneRevert}
+	case Resolved:
+		parts := []string{in.total(), m.Cause(), labeled("Resolved by", in.ResolvedBy), in.UndoneRevert}
+		if in.Fix.IsApplied() {
+			parts = append(parts, labeled("Fix", in.Fix.Title))
+		}
+
+		return parts
+	case ApprovalRequired:
+		if len(m.Plan.Warnings) > 0 {
+			return []string{labeled("Warning", m.Plan.Warnings[0])}
+		}
+	case PlanVoided, PlanWorsened, PlanFinished:
+		return []string{m.Plan.Status()}
+	case Failing:
+		return []string{labeled("Severity", m.Condition.Severity)}
+	default:
+	}
+
+	return nil
+}
+
+// errors returns the errors that an update quotes. A new cause comes with its error.
+func (m Message) errors() []string {
+	candidates := m.Incident.View.Candidates
+	if m.Type == CauseChanged && len(m.Errors) == 0 && len(candidates) > 0 {
+		return nonEmpty(candidates[0].Error)
+	}
+
+	var quoted []string
+
+	for _, text := range m.Errors {
+		if text = phrase.Innermost(text); !Quotes(strings.Join(quoted, "\n"), text) {
+			cutLongest([]*string{&text}, countWords(text), maxUpdateErrorWords)
+			quoted = append(quoted, text)
+		}
+	}
+
+	return quoted
+}
+
+// Quotes reports whether a message has the innermost exception of an error, as far as an update would quote it. Numbers and
+// their placeholders are ignored.
+func Quotes(message, errorText string) bool {
+	withoutNumbers := func(r rune) rune {
+		if unicode.IsDigit(r) || r == '#' {
+			return -1
+		}
+
+		return r
+	}
+
+	words := strings.Fields(phrase.Innermost(errorText))
+	quote := strings.Join(words[:min(len(words), maxUpdateErrorWords)], " ")
+
+	return strings.Contains(strings.Map(withoutNumbers, message), strings.Map(withoutNumbers, quote))
+}
+
+// newAlerts names the first few new alerts, or returns "".
+func (m Message) newAlerts() string {
+	if len(m.NewAlerts) > maxUpdateAlerts {
+		return strings.Join(m.NewAlerts[:maxUpdateAlerts], "; ") + "; and others"
+	}
+
+	return strings.Join(m.NewAlerts, "; ")
+}
+
+// total states the duration of a resolved incident and the requests that it has affected, or returns "".
+func (i Incident) total() string {
+	start := cmp.Or(i.View.Onset, i.StartTime)
+	if i.Resolution == Withdrawn || !i.EndTime.After(start) {
+		return ""
+	}
+
+	text := fmt.Sprintf("It lasted %v", i.EndTime.Sub(start).Round(time.Second))
+	if i.View.Total != "" {
+		text += ", and " + i.View.Total
+	}
+
+	return text
+}
+
+// Status says whether p was undone, and gives the reason for its state. It may return "".
+func (p Plan) Status() string {
+	if p.Undone {
+		return cmp.Or(labeled("The fix was undone", p.Reason), "The fix was undone")
+	}
+
+	return p.Reason
+}
+
+// Cause returns the certainty and the candidates on one line, or "".
 func (m Message) Cause() string {
-	if m.Incident.Cause.Service == "" {
-		return ""
+	var titles []string
+	for _, c := range m.Incident.View.Candidates {
+		titles = append(titles, c.Title)
 	}
 
-	return m.shortCause() + ". " + m.Incident.Cause.Explanation
+	return phrase.Join(": ", m.Incident.View.Certainty, strings.Join(titles, "; or "))
 }
 
-// shortCause returns the entity, the fault type and the verdict, or "".
-func (m Message) shortCause() string {
-	c := m.Incident.Cause
-	if c.Service == "" {
-		return ""
-	}
-
-	return fmt.Sprintf("%s (%s)", strings.Join(nonEmpty(c.Service, strings.ReplaceAll(c.FaultType, "_", " ")), ", "), m.verdict())
-}
-
-// Headline returns the severity, the environment and the harm of the incident.
-func (m Message) Headline() string {
-	return strings.Join(nonEmpty(strings.ToUpper(m.Incident.Severity), m.place(), m.harm()), Separator)
-}
+// title returns the impact.
+func (m Message) title() string { return cmp.Or(m.Incident.View.Title, m.Incident.Title) }
 
 // place returns the environment, cluster, namespace, tenant and team, as far as they are set.
 func (m Message) place() string {
@@ -131,72 +253,6 @@ func (m Message) place() string {
 	return strings.Join(parts, ", ")
 }
 
-// harm describes the effect on the worst operation. It returns the title if no request shows the harm.
-func (m Message) harm() string {
-	in := m.Incident
-
-	switch {
-	case in.FailureRatio >= 0.01:
-		return fmt.Sprintf("%s: %.0f %% fail", in.Operation, 100*in.FailureRatio)
-	case in.Operation != "":
-		return in.Impact
-	default:
-		return in.Title
-	}
-}
-
-// Details returns the lines that follow the headline.
-func (m Message) Details() []string {
-	in := m.Incident
-
-	p := m.Plan
-	if p.ID == "" && !in.Fix.IsSuccessful() {
-		p = in.Fix
-	}
-
-	lines := []string{
-		labeled("Late", m.lateness()),
-		labeled("Reopened", in.ReopenReason),
-		labeled("Revert undone", in.UndoneRevert),
-	}
-
-	for _, fact := range in.Facts {
-		lines = append(lines, labeled("Fact", fact))
-	}
-
-	// A fact or the cause usually quotes the error.
-	errorText := in.Cause.ErrorText
-	if strings.Contains(strings.Join(in.Facts, "\n")+m.diagnosis(), errorText) {
-		errorText = ""
-	}
-
-	lines = append(lines,
-		labeled("Cause", m.diagnosis()),
-		labeled("How", in.Cause.Hotspot),
-		labeled("Still works", in.Cause.Control),
-		labeled("Requests", in.Cause.Cohort),
-		labeled("Error", errorText),
-		labeled("Code", in.Cause.Frame),
-		labeled("Other errors", in.Cause.OtherErrors),
-		labeled("Change", in.Cause.Change),
-		labeled("Candidates", in.Cause.Candidates),
-		labeled("Action", m.action()),
-		labeled("Plan status", p.Reason),
-		labeled("Importance", in.ImportanceReason),
-		labeled("History", in.History),
-	)
-
-	for _, warning := range p.Warnings {
-		lines = append(lines, labeled("Warning", warning))
-	}
-	if m.harm() != in.Impact {
-		lines = append(lines, labeled("Impact", in.Impact))
-	}
-
-	lines = append(lines, labeled("Alerts", strings.Join(in.Alerts, "; ")), labeled("Acknowledged by", in.AcknowledgedBy))
-	return nonEmpty(lines...)
-}
-
 // lateness says why the event is late, or returns "".
 func (m Message) lateness() string {
 	if m.DelaySeconds == 0 {
@@ -204,110 +260,6 @@ func (m Message) lateness() string {
 	}
 
 	return fmt.Sprintf("Triflow was %v behind its telemetry.", time.Duration(m.DelaySeconds)*time.Second)
-}
-
-// diagnosis describes the cause with its verdict, without repeating the headline.
-func (m Message) diagnosis() string {
-	in := m.Incident
-	isTitleInHeadline := m.harm() == in.Title
-	title := strings.TrimPrefix(in.Title, incidentreport.InconclusivePrefix) // the verdict follows
-
-	switch {
-	case in.ID == "":
-		return ""
-	case in.Cause.Service == "" && isTitleInHeadline:
-		return "unknown"
-	case in.Cause.Service == "":
-		return "unknown. " + in.Title
-	}
-
-	// The title is a fact, and need not name the cause. The hotspot has its own line.
-	explanation := strings.TrimSpace(strings.TrimSuffix(in.Cause.Explanation, in.Cause.Hotspot))
-
-	return fmt.Sprintf("%s (%s)", cmp.Or(explanation, title), m.verdict())
-}
-
-func (m Message) verdict() string {
-	if m.Incident.Cause.Tied {
-		return m.Incident.Verdict + ", tied with another cause"
-	}
-	return m.Incident.Verdict
-}
-
-// action returns the fix that is waiting or running, or else the first next step.
-func (m Message) action() string {
-	fix := m.Incident.Fix
-
-	switch {
-	case fix.IsPending():
-		return fix.Title + " (requires approval)"
-	case fix.ID != "" && !fix.IsSuccessful():
-		return fix.Title + " (in progress)"
-	default:
-		return m.Incident.Cause.NextStep
-	}
-}
-
-// labeled returns "name: value", or "" if value is empty.
-func labeled(name, value string) string {
-	if value == "" {
-		return ""
-	}
-	return name + ": " + value
-}
-
-func nonEmpty(texts ...string) []string {
-	return slices.DeleteFunc(texts, func(s string) bool { return s == "" })
-}
-
-// Update returns the single line of an event other than the opening of an incident.
-func (m Message) Update() string {
-	in := m.Incident
-	parts := []string{m.Summary(), m.place()}
-
-	switch m.Type {
-	case Escalated:
-		if in.Operation != "" {
-			parts = append(parts, m.harm())
-		}
-	case CauseChanged:
-		// The title is a fact, and often stays the same.
-		parts = append(parts, labeled("Cause", m.shortCause()))
-
-		if len(m.Errors) == 0 {
-			parts = append(parts, labeled("Error", in.Cause.ErrorText))
-		}
-	case CohortFound:
-		parts = append(parts, in.Cause.Cohort)
-	case SecondOpinion:
-		parts = append(parts, m.Opinion.Parts()...)
-	case RevertUndone:
-		parts = append(parts, in.UndoneRevert)
-	case Resolved:
-		parts = append(parts, labeled("Resolved by", in.ResolvedBy), in.UndoneRevert)
-		if in.Fix.IsApplied() {
-			parts = append(parts, labeled("Fix", in.Fix.Title))
-		}
-	case ApprovalRequired:
-		if len(m.Plan.Warnings) > 0 {
-			parts = append(parts, labeled("Warning", m.Plan.Warnings[0]))
-		}
-	case PlanWorsened, PlanFinished:
-		parts = append(parts, m.Plan.Reason)
-	case Failing:
-		parts = append(parts, labeled("Severity", m.Condition.Severity))
-	default:
-	}
-
-	errors := m.Errors
-	if m.isNewError() { // the summary quotes the first one
-		errors = errors[1:]
-	}
-
-	parts = append(parts, labeled("New alerts", strings.Join(m.NewAlerts, "; ")), labeled("Error", strings.Join(errors, "; ")))
-	parts = append(parts, labeled("Late", m.lateness()))
-
-	return strings.Join(nonEmpty(parts...), Separator)
 }
 
 // Parts returns the parts of a line that state o, or nil if o is empty.
@@ -318,3 +270,20 @@ func (o Opinion) Parts() []string {
 
 	return nonEmpty("The language model "+o.Model+" answers: "+o.Conclusion, o.WhatHappened, labeled("Its next step", o.NextStep))
 }
+
+// labeled returns "name: value", or "" if value is empty.
+func labeled(name, value string) string {
+	if value == "" {
+		return ""
+	}
+	return name + ": " + value
+}
+
+// join joins the parts that are not empty.
+func join(parts ...string) string { return phrase.Join(Separator, parts...) }
+
+func nonEmpty(texts ...string) []string {
+	return slices.DeleteFunc(texts, func(s string) bool { return s == "" })
+}
+
+func singleLine(text string) string { return strings.Join(strings.Fields(text), " ") }

@@ -23,7 +23,6 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/opinion/chat"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -43,6 +42,7 @@ type diagnoseRange = incidentcmd.DiagnoseRange
 type Diagnose struct {
 	diagnoseRange
 	backendFlags
+	Show      *int             `env:"-" placeholder:"N" help:"Print the cause and the facts of this row of the list of incidents."`
 	Open      bool             `env:"-" help:"Show the result for files or a backend in the web UI, until Ctrl-C."`
 	Prompt    bool             `env:"-" help:"Print the text that a language model would be sent about each page, and send nothing."`
 	Paths     []string         `arg:"" optional:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf), JSON exports of the backends, directories of them, or one evidence bundle. Files may use gzip or zstd."`
@@ -61,7 +61,7 @@ func (c *Diagnose) AfterApply() error {
 func (*Diagnose) Help() string {
 	return `By default, the server explains the time range, whether or not it has an incident.
 
-With files, no server is needed. The command prints the incidents that involve --service, and the messages that they would have caused. With --start or --end, it explains that time range instead.
+With files, no server is needed. The command lists the incidents that involve --service, and when they would have paged. --show prints the facts of one, and --all everything about each. With --start or --end, it explains that time range instead.
 
 With a backend, it reads from --start to --end and a baseline before, and prints the incidents of that range. --token-file, --tenant and --ca-file then apply to the backend, and count only on the command line.`
 }
@@ -92,12 +92,12 @@ func (c *Diagnose) Validate(k *kong.Context) error {
 		}
 
 		configuresService := strings.HasPrefix(name, "diagnosis-") && !strings.HasPrefix(name, "diagnosis-model-")
-		if usesServer && (name == "open" || configuresService) {
+		if usesServer && (name == "open" || name == "show" || configuresService) {
 			return fmt.Errorf("--%s requires files or a backend", name)
 		}
 	}
 
-	if err := checkPromptFormat(c.Prompt, c.OutputFlags); err != nil {
+	if err := cmp.Or(checkPromptFormat(c.Prompt, c.OutputFlags), c.checkTextFlags()); err != nil {
 		return err
 	}
 
@@ -114,6 +114,22 @@ func (c *Diagnose) Validate(k *kong.Context) error {
 
 	_, err := backendRange(c.Start, c.End, time.Now())
 	return err
+}
+
+// checkTextFlags validates the flags that select parts of the text.
+func (c *Diagnose) checkTextFlags() error {
+	switch {
+	case c.JSON() && (c.Show != nil || c.All):
+		return errors.New("--show and --all cannot be combined with -o json, which has everything")
+	case c.Show == nil:
+		return nil
+	case *c.Show < 1:
+		return fmt.Errorf("--show must be at least 1, got %d", *c.Show)
+	case len(c.Paths) > 0 && c.hasRange():
+		return errors.New("--show cannot be combined with files and a time range, which has no list of incidents")
+	}
+
+	return nil
 }
 
 // Run prints the result to standard output and warnings to standard error.
@@ -184,7 +200,7 @@ func (c *Diagnose) Run(ctx context.Context, k *kong.Context, out io.Writer, runS
 		if err != nil {
 			return err
 		}
-		if result, err = c.analyzeStored(ctx, printer, &notes, client, incidents, in.UnreadSignals()); err != nil {
+		if result, err = c.analyzeStored(ctx, printer, &notes, client, incidents, in); err != nil {
 			return err
 		}
 
@@ -270,7 +286,7 @@ func (c *Diagnose) analyzeBundle(bundle []byte) (incidentcmd.Result, error) {
 			return incidentcmd.Result{}, err
 		}
 
-		return incidentcmd.Result{Message: resp, Text: incidentcmd.FormatDiagnosis(resp), Subjects: []*diagnosisv1.Incident{resp.GetDiagnosis()}}, nil
+		return incidentcmd.Result{Message: resp, Text: c.FormatDiagnosis(resp), Subjects: []*diagnosisv1.Incident{resp.GetDiagnosis()}}, nil
 	}
 
 	incidents, err := diagnosis.AnalyzeBundle(c.Diagnosis, bundle)
@@ -279,13 +295,18 @@ func (c *Diagnose) analyzeBundle(bundle []byte) (incidentcmd.Result, error) {
 	}
 
 	// The subjects will say if the bundle has no facts.
-	result := c.describeIncidents(incidents, offline.Caveats{})
-	result.Subjects = c.matching(incidents)
+	result, err := c.describeIncidents(incidents, "", offline.Caveats{})
+	if c.Show == nil {
+		result.Subjects = c.matching(incidents)
+	}
 
-	return result, nil
+	return result, err
 }
 
-func (c *Diagnose) analyzeStored(ctx context.Context, printer incidentcmd.Printer, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident, unread []string) (incidentcmd.Result, error) {
+func (c *Diagnose) analyzeStored(
+	ctx context.Context, printer incidentcmd.Printer, stderr io.Writer, httpClient *http.Client, incidents []*diagnosisv1.Incident, in *offline.Input,
+) (incidentcmd.Result, error) {
+	unread := in.UnreadSignals()
 	if len(unread) > 0 {
 		cli.Warn(stderr, unreadWarning(unread))
 	}
@@ -304,10 +325,10 @@ func (c *Diagnose) analyzeStored(ctx context.Context, printer incidentcmd.Printe
 	// The rule for a missing signal has the name of the signal.
 	caveats.Gaps = caveats.Gaps.Without(unread)
 	if c.JSON() {
-		cli.Warn(stderr, caveats.Warnings()...)
+		cli.Warn(stderr, append(caveats.Warnings(), c.gapWarnings(caveats.Gaps)...)...)
 	}
-	if hasFiles || c.JSON() || len(c.matching(incidents)) > 0 {
-		return c.describeIncidents(incidents, caveats), nil
+	if hasFiles || c.JSON() || c.Show != nil || len(c.matching(incidents)) > 0 {
+		return c.describeIncidents(incidents, in.Contents(), caveats)
 	}
 
 	// A fault may be too small for an incident and still have a clear cause.
@@ -317,43 +338,8 @@ func (c *Diagnose) analyzeStored(ctx context.Context, printer incidentcmd.Printe
 	}
 
 	outcome := cmp.Or(caveats.Text(), incidentcmd.FormatIncidents(nil))
-	comparison := "The range compared with the time before --start: " + incidentcmd.FormatDiagnosis(resp)
-	text := cli.Join("\n", outcome, comparison, caveats.Gaps.Summary())
+	comparison := "The range compared with the time before --start:\n" + c.FormatDiagnosis(resp)
+	text := cli.Join("\n", outcome, comparison, c.FormatGaps(caveats.Gaps))
 
 	return incidentcmd.Result{Message: resp, Text: text, Subjects: []*diagnosisv1.Incident{resp.GetDiagnosis()}}, nil
-}
-
-// describeIncidents returns a table of the matching incidents, their messages, their details and the caveats. As on a
-// server, a language model is asked only about the incidents that page.
-func (c *Diagnose) describeIncidents(all []*diagnosisv1.Incident, caveats offline.Caveats) incidentcmd.Result {
-	incidents := c.matching(all)
-	result := incidentcmd.Result{Message: &diagnosisv1.ListIncidentsResponse{Incidents: incidents}}
-
-	// "No incidents" would read as an all-clear, so a caveat replaces it.
-	var sections []string
-	if len(incidents) > 0 || caveats.Text() == "" {
-		sections = append(sections, incidentcmd.FormatIncidents(incidents))
-	}
-
-	// The web UI has the details, and its link must not follow many pages of them.
-	if !c.Open {
-		sections = append(sections, incidentcmd.FormatMessages(incidents))
-	}
-
-	bySeverity := func(a, b *diagnosisv1.Incident) int { return cmp.Compare(b.GetSeverity(), a.GetSeverity()) }
-
-	for _, i := range slices.SortedStableFunc(slices.Values(incidents), bySeverity) {
-		if !c.Open {
-			sections = append(sections, incidentcmd.FormatIncident(i))
-		}
-
-		if slices.ContainsFunc(incidentreport.Messages(i), func(m incidentreport.Message) bool { return m.IsPage }) {
-			result.Subjects = append(result.Subjects, i)
-		}
-	}
-
-	sections = append(sections, caveats.Text(), caveats.Gaps.Summary())
-	result.Text = cli.Join("\n", sections...)
-
-	return result
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 )
 
-// maxNamed limits the services that are named for a gap, and maxDetailed the gaps that a summary explains.
+// maxNamed limits the services that are named for a gap, and maxDetailed the gaps that Undetected explains.
 const maxNamed, maxDetailed = 4, 3
 
 // Report is the result of a check. The zero value prints nothing.
@@ -52,12 +52,31 @@ func (r Report) Without(rules []string) Report {
 	return Report{result: kept, unchecked: r.unchecked}
 }
 
-// Summary lists the gaps of all services and explains the first few. It returns "" if there are none.
+// Summary returns one line that counts the gaps and names the largest, or "" if there are none.
 func (r Report) Summary() string {
-	return r.format("Instrumentation gaps, largest effect first", r.result.GetGaps(), maxDetailed)
+	gaps := r.result.GetGaps()
+	if len(gaps) == 0 {
+		return r.List()
+	}
+
+	count := "1 gap."
+	if len(gaps) > 1 {
+		count = fmt.Sprintf("%d gaps. The largest:", len(gaps))
+	}
+
+	text := fmt.Sprintf("Your telemetry has %s %s (%s).", count, gaps[0].GetTitle(), serviceNames(gaps[0].GetServiceIds()))
+	if slices.ContainsFunc(gaps, instrumentation.LimitsDetection) {
+		text += " Faults may go undetected."
+	}
+	return cli.SingleLine(text) + " Add --gaps for details.\n"
 }
 
-// Undetected is like Summary for the gaps that can keep an incident from opening.
+// List explains the gaps of all services. It returns "" if there are none.
+func (r Report) List() string {
+	return r.format("Instrumentation gaps, largest effect first", r.result.GetGaps(), len(r.result.GetGaps()))
+}
+
+// Undetected is like List for the gaps that can keep an incident from opening.
 func (r Report) Undetected() string {
 	var gaps []*assemblyv1.InstrumentationGap
 
@@ -79,8 +98,7 @@ func (r Report) Details() string {
 		}
 	}
 
-	gaps := r.format("Instrumentation gaps, largest effect first", r.result.GetGaps(), len(r.result.GetGaps()))
-	return cli.Join("\n", cli.Section("The telemetry can answer", questions), gaps)
+	return cli.Join("\n", cli.Section("The telemetry can answer", questions), r.List())
 }
 
 // Warnings returns one line for each gap.

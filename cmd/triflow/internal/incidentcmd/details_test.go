@@ -12,7 +12,7 @@ func TestIncidentShowsRelease(t *testing.T) {
 	settings := &diagnosisv1.KubernetesObject{Kind: "ConfigMap", Namespace: "shop", Name: "cart"}
 	cart := &diagnosisv1.KubernetesObject{Kind: "Deployment", Namespace: "shop", Name: "cart"}
 
-	out := FormatIncident(&diagnosisv1.Incident{
+	out := ViewFlags{}.FormatIncident(&diagnosisv1.Incident{
 		Causes: []*diagnosisv1.Cause{{Candidates: []*diagnosisv1.KubernetesField{{Object: settings, Path: "data.app.yaml"}, {Object: cart}}}},
 		Changes: []*diagnosisv1.Change{{
 			Implicated: true, Object: settings, OtherEdits: []*diagnosisv1.Change{{Object: cart}},

@@ -3,6 +3,7 @@ package incidentcmd
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -13,9 +14,6 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
-
-// maxIncidentFacts limits the facts in the details of an incident. Its JSON form has all of them.
-const maxIncidentFacts = 10
 
 // DiffFlags selects the facts that "triflow diff" prints.
 type DiffFlags struct {
@@ -43,7 +41,7 @@ func (c DiffFlags) Compare(ctx context.Context, client diagnosisv1connect.Diagno
 	return Result{Message: resp.Msg, Text: formatDifference(d, len(d.GetFacts())), Subjects: []*diagnosisv1.Incident{{Difference: d}}}, nil
 }
 
-// formatDifference marks the notable facts with an asterisk. It returns "" if d is nil.
+// formatDifference returns up to limit facts as rows, and marks the notable ones with an asterisk. It returns "" if d is nil.
 func formatDifference(d *diagnosisv1.Difference, limit int) string {
 	if d == nil {
 		return ""
@@ -57,6 +55,8 @@ func formatDifference(d *diagnosisv1.Difference, limit int) string {
 		fmt.Fprintf(&b, "  Note: %s\n", cli.SingleLine(warning))
 	}
 
+	var t factTable
+
 	listed := d.GetFacts()[:min(limit, len(d.GetFacts()))]
 	for _, f := range listed {
 		mark := "-"
@@ -64,12 +64,12 @@ func formatDifference(d *diagnosisv1.Difference, limit int) string {
 			mark = "*"
 		}
 
-		fmt.Fprintf(&b, "  %s %s\n", mark, cli.SingleLine(f.GetText()))
+		t.add(mark, f, math.MaxInt)
 	}
 
 	if more := int(d.GetOmittedFacts()) + len(d.GetFacts()) - len(listed); more > 0 {
-		fmt.Fprintf(&b, "  and %d more\n", more)
+		t.addNote("", fmt.Sprintf("and %d more", more))
 	}
 
-	return b.String()
+	return b.String() + t.format(0)
 }

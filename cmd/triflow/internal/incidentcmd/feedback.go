@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -107,7 +108,8 @@ func (c correctIncidentCmd) factKeys(ctx context.Context) (keys []string, err er
 		var matching []string
 
 		for _, f := range resp.Msg.GetIncident().GetDifference().GetFacts() {
-			if f.GetKey() != "" && strings.Contains(f.GetText(), text) && !slices.Contains(matching, f.GetKey()) {
+			hasText := strings.Contains(f.GetText(), text) || strings.Contains(incidentreport.DescribeRow(f.GetRow()), text)
+			if f.GetKey() != "" && hasText && !slices.Contains(matching, f.GetKey()) {
 				matching = append(matching, f.GetKey())
 			}
 		}

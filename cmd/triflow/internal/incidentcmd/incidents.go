@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/gaptext"
 	"github.com/triflow/triflow/cmd/triflow/internal/remediationcmd"
+	"github.com/triflow/triflow/pkg/incidentreport"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -26,7 +27,7 @@ import (
 // Incidents holds the incident commands. Without a subcommand, it lists incidents.
 type Incidents struct {
 	List    listIncidentsCmd   `cmd:"" default:"withargs" help:"List incidents, latest first (default)."`
-	Show    showIncidentCmd    `cmd:"" help:"Print the cause, evidence, timeline and plans of an incident."`
+	Show    showIncidentCmd    `cmd:"" help:"Print the impact, cause, facts, timeline and plans of an incident."`
 	Ack     ackIncidentCmd     `cmd:"" help:"Acknowledge an open incident."`
 	Resolve resolveIncidentCmd `cmd:"" help:"Resolve an incident, even if its symptoms continue."`
 	Confirm confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
@@ -88,6 +89,7 @@ func (a *incidentArgs) CompleteID(ctx context.Context) error { return a.Complete
 
 type showIncidentCmd struct {
 	incidentArgs
+	ViewFlags
 	Output string `short:"o" enum:"table,json,markdown" default:"table" help:"Output format: ${enum}."`
 }
 
@@ -103,7 +105,7 @@ func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
 	}
 
 	output := cli.OutputFlags{Output: c.Output}
-	if err := output.Write(k.Stdout, resp.Msg, FormatIncident(resp.Msg.GetIncident())); err != nil || c.Output != "table" {
+	if err := output.Write(k.Stdout, resp.Msg, c.FormatIncident(resp.Msg.GetIncident())); err != nil || c.Output != "table" {
 		return err
 	}
 	if plans, err := c.ListPlans(ctx, c.ID, remediationv1.RemediationState_REMEDIATION_STATE_UNSPECIFIED); err != nil {
@@ -170,6 +172,8 @@ func (c exportIncidentCmd) Run(ctx context.Context) error {
 type DiagnoseRange struct {
 	cli.ClientFlags
 	cli.OutputFlags
+	ViewFlags
+	Gaps    bool      `env:"-" help:"List the gaps of the instrumentation, with their fixes."`
 	Service string    `help:"Name or ID of an affected service. Defaults to all services."`
 	Start   time.Time `placeholder:"TIME" help:"Start of the fault (RFC 3339 or now-2h). Defaults to 5 minutes before the end."`
 	End     time.Time `placeholder:"TIME" help:"End of the time range (RFC 3339 or now-2h). Defaults to the end of the data."`
@@ -194,12 +198,20 @@ func (c DiagnoseRange) Diagnose(ctx context.Context, client diagnosisv1connect.D
 		gaps = gaptext.Check(ctx, assembly, &assemblyv1.CheckInstrumentationRequest{Service: c.Service, EndTime: end})
 	}
 
-	text := cli.Join("\n", FormatDiagnosis(resp), gaps.Without(ignoredRules).Summary())
+	text := cli.Join("\n", c.FormatDiagnosis(resp), c.FormatGaps(gaps.Without(ignoredRules)))
 
 	return Result{Message: resp, Text: text, Subjects: []*diagnosisv1.Incident{resp.GetDiagnosis()}}, nil
 }
 
-// RequestDiagnosis returns the diagnosis, with the facts of its time range if a printer needs them.
+// FormatGaps returns a summary line or, with --gaps, the list.
+func (c DiagnoseRange) FormatGaps(gaps gaptext.Report) string {
+	if c.Gaps {
+		return gaps.List()
+	}
+	return gaps.Summary()
+}
+
+// RequestDiagnosis returns the diagnosis, with the facts of its time range if its text or a printer needs them.
 func (c DiagnoseRange) RequestDiagnosis(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient, p Printer) (*diagnosisv1.DiagnoseResponse, error) {
 	req := c.Request()
 
@@ -208,12 +220,12 @@ func (c DiagnoseRange) RequestDiagnosis(ctx context.Context, client diagnosisv1c
 		return nil, fmt.Errorf("diagnose: %w", err)
 	}
 
-	if i := resp.Msg.GetDiagnosis(); i != nil && p.NeedsFacts() {
+	if i := resp.Msg.GetDiagnosis(); i != nil && i.GetDifference() == nil && (!c.JSON() || p.NeedsFacts()) {
 		facts, err := client.Diff(ctx, connect.NewRequest(&diagnosisv1.DiffRequest{StartTime: req.GetStartTime(), EndTime: req.GetEndTime(), Service: c.Service}))
 		if err != nil {
 			i.Warnings = append(i.Warnings, "The facts are unavailable: "+err.Error())
 		} else {
-			i.Difference = facts.Msg.GetDifference()
+			incidentreport.SetFacts(i, facts.Msg.GetDifference())
 		}
 	}
 

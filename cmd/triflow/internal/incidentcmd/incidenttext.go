@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -16,45 +17,21 @@ func FormatIncidents(incidents []*diagnosisv1.Incident) string {
 		return "No incidents.\n"
 	}
 
-	t := cli.Table{{"ID", "START", "DURATION", "STATE", "SEVERITY", "VERDICT", "TITLE"}}
+	t := cli.Table{{"ID", "START", "DURATION", "STATE", "SEVERITY", "IMPACT", "CAUSE"}}
 	for _, i := range incidents {
-		title := i.GetTitle()
-		if f := i.GetFeedback(); f.GetConfirmed() { // the title already names a corrected cause
-			title += "; " + formatFeedback(f)
-		}
-		if environment := i.GetEnvironment(); environment != "" {
-			title = "[" + environment + "] " + title
-		}
-
-		t.Row(i.GetId(), incidentreport.FormatTime(i.GetStartTime()), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), incidentreport.Verdict(i), title)
+		cause := incidentreport.DescribeCause(incidentview.Of(i))
+		t.Row(i.GetId(), onset(i).Format(time.RFC3339), duration(i), state(i), incidentreport.EnumWord(i.GetSeverity()), impactOf(i), cause)
 	}
 	return t.Format("")
 }
 
-// FormatMessages returns a table and the texts of the messages of some incidents, oldest first, or "" if they have none.
-func FormatMessages(incidents []*diagnosisv1.Incident) string {
-	all := incidentreport.Messages(incidents...)
-	if len(all) == 0 {
-		return ""
+// impactOf returns the title of the view of i, preceded by its environment.
+func impactOf(i *diagnosisv1.Incident) string {
+	title := incidentview.Of(i).GetImpact().GetTitle()
+	if environment := i.GetEnvironment(); environment != "" {
+		return "[" + environment + "] " + title
 	}
-
-	t := cli.Table{{"TIME", "INCIDENT", "AFTER", "KIND", "SEVERITY", "TITLE"}}
-	for _, m := range all {
-		t.Row(incidentreport.FormatTime(m.GetTime()), m.IncidentID, m.Delay.String(), m.Label(), incidentreport.EnumWord(m.GetSeverity()), m.GetTitle())
-	}
-
-	sections := []string{cli.Section("Messages that would have been sent", t)}
-
-	for _, m := range all {
-		var lines cli.Table
-		for line := range strings.Lines(m.GetText()) {
-			lines.Row(strings.TrimSpace(line))
-		}
-
-		sections = append(sections, cli.Section("Message at "+incidentreport.FormatTime(m.GetTime())+" about "+m.IncidentID, lines))
-	}
-
-	return cli.Join("\n", sections...)
+	return title
 }
 
 // formatChanges returns a table with one row per change.
@@ -159,9 +136,20 @@ func formatUserAction(a *diagnosisv1.UserAction) string {
 	return cli.SingleLine(cli.Join(": ", "by "+a.GetActor()+" at "+incidentreport.FormatTime(a.GetTime()), a.GetComment()))
 }
 
+func onset(i *diagnosisv1.Incident) time.Time { return incidentreport.Onset(i, incidentview.Of(i)) }
+
 func duration(i *diagnosisv1.Incident) string {
 	if i.GetEndTime() == nil {
 		return "ongoing"
 	}
-	return i.GetEndTime().AsTime().Sub(i.GetStartTime().AsTime()).Round(time.Second).String()
+	return shortDuration(i.GetEndTime().AsTime().Sub(onset(i)))
+}
+
+// shortDuration returns a text such as "35s", "1m" or "1m10s".
+func shortDuration(d time.Duration) string {
+	text := max(0, d).Round(time.Second).String()
+	if strings.HasSuffix(text, "m0s") {
+		return strings.TrimSuffix(text, "0s")
+	}
+	return text
 }

@@ -4,89 +4,86 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/prototext"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-func tiedIncident(t *testing.T) *diagnosisv1.Incident {
+// passwordIncident has paged 30 s after its start.
+func passwordIncident(t *testing.T) *diagnosisv1.Incident {
 	t.Helper()
-	var i diagnosisv1.Incident
-	require.NoError(t, protojson.Unmarshal([]byte(`{
-		"id": "i1", "title": "cart is failing", "startTime": "2026-01-02T10:00:00Z",
-		"state": "INCIDENT_STATE_OPEN", "severity": "SEVERITY_WARNING", "verdict": "VERDICT_INCONCLUSIVE",
-		"feedback": {"serviceId": "db", "faultType": "disk", "actor": "ann", "steps": [{"text": "Read the logs."}, {"text": "Free space."}]},
-		"causes": [
-			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
-			 "cohort": {"statement": "9 of 9 requests with zone=b failed."},
-			 "errorText": "timeout\n\tat db.js\u001b[2J", "nextSteps": ["Read the logs.", "Roll back."],
-			 "whyChain": [{"question": "Why?", "answer": "Calls fail.", "evidence": {"statement": "Calls fail."}}],
-			 "evidence": [{"statement": "Errors rose.", "trace": {"traceId": "0af7"}}]},
-			{"serviceId": "db", "faultType": "unknown", "confidence": 0.44, "tied": true}]}`), &i))
-	return &i
+
+	i := new(diagnosisv1.Incident)
+	require.NoError(t, prototext.Unmarshal([]byte(`
+		id: "i1" state: INCIDENT_STATE_RESOLVED severity: SEVERITY_CRITICAL start_time {seconds: 3610} end_time {seconds: 3685}
+		messages {time {seconds: 3630} kind: INCIDENT_MESSAGE_KIND_OPENED severity: SEVERITY_CRITICAL text: "CRITICAL\nError: \x1b[2J"}
+		view {
+			impact {title: "81% of requests failed"}
+			certainty: CERTAINTY_LIKELY certainty_label: "Likely cause" candidates {title: "db denies access" error: "FATAL\n\x1b[2J"}
+			step {title: "Check the password"} period {start_time {seconds: 3600} end_time {seconds: 3685}} baseline_label: "the last 10 minutes"
+			path {entity: "Clients"} path {entity: "web" entity_id: "web"} path {entity: "db" entity_id: "db"}
+			groups {
+				label: "Origin" shown: 2
+				facts {onset_time {seconds: 3600} row {entity: "db" signal: "New log line" quote: "bye\x1b[2J" before: "0" now: "12"}}
+				facts {row {entity: "web\a" signal: "Failed calls" detail: "same error" before: "0 of 1,934" now: "122 of 163"}}
+				facts {row {entity: "db" signal: "Connections" before: "12" now: "0"}}
+			}
+			groups {label: "Effects" summary: "web is slow." facts {row {entity: "web" signal: "Time" before: "29 ms" now: "9.0 s"}}}
+		}`), i))
+
+	return i
 }
 
-func TestListShowsTiesAndCorrections(t *testing.T) {
-	require.Equal(t, `ID  START                 DURATION  STATE              SEVERITY  VERDICT              TITLE
-i1  2026-01-02T10:00:00Z  ongoing   open (historical)  warning   inconclusive (tied)  cart is failing
-`, FormatIncidents([]*diagnosisv1.Incident{tiedIncident(t)}))
+func TestListShowsImpactAndCause(t *testing.T) {
+	i := passwordIncident(t)
+	i.Environment = "staging"
+
+	require.Equal(t, `ID  START                 DURATION  STATE                  SEVERITY  IMPACT                            CAUSE
+i1  1970-01-01T01:00:00Z  1m25s     resolved (historical)  critical  [staging] 81% of requests failed  Likely cause: db denies access
+`, FormatIncidents([]*diagnosisv1.Incident{i}))
 }
 
-func TestListShowsEnvironment(t *testing.T) {
-	list := FormatIncidents([]*diagnosisv1.Incident{{Title: "cart is failing", Environment: "staging"}})
-	require.Contains(t, list, "[staging] cart is failing")
+func TestViewFoldsFactsAndEscapesControlCharacters(t *testing.T) {
+	require.Equal(t, `CRITICAL  81% of requests failed
+
+Likely cause  db denies access
+              FATAL \x1b[2J
+Path          web -> db
+Next step     Check the password.
+
+Now is 01:00:00 to 01:01:25 UTC. Before is the last 10 minutes.
+                                                   BEFORE    NOW         SINCE
+Origin        db     New log line                       0 -> 12          01:00:00
+                     "bye\x1b[2J"
+              web\a  Failed calls, same error  0 of 1,934 -> 122 of 163
+              and 1 more: --all
+Effects       web is slow. (1 folded: --all)
+`, ViewFlags{}.FormatView(passwordIncident(t)))
 }
 
-func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
-	require.Equal(t, `cart is failing
-  ID:          i1
-  Start:       2026-01-02T10:00:00Z
-  Duration:    ongoing
-  Severity:    warning
-  Cause:       cart (errors)
-  Cohort:      9 of 9 requests with zone=b failed.
-  Verdict:     inconclusive (tied)
-  Feedback:    corrected to db (disk) by ann
-  Error:       timeout at db.js\x1b[2J
-  Next steps:  Read the logs.
-               Free space.
+func TestAllShowsFoldedFactsAndMessages(t *testing.T) {
+	out := ViewFlags{All: true}.FormatIncident(passwordIncident(t))
 
-Why-chain
-  1.  Why?
-      Calls fail.
+	require.Regexp(t, `(?s)Connections +12 -> 0.*Effects +web +Time.*opened \(page\), critical\n +CRITICAL\n +Error: `, out)
+	require.NotRegexp(t, "--all|\x1b", out)
+}
 
-Evidence
-  -  Errors rose.
-  -  Example trace: 0af7
+func TestReplayListsPagesFirst(t *testing.T) {
+	quiet := passwordIncident(t)
+	quiet.Messages = nil
+	quiet.View.Period.StartTime.Seconds -= 35
+	quiet.View.Certainty = diagnosisv1.Certainty_CERTAINTY_TWO_CANDIDATES
+	quiet.View.Candidates = []*diagnosisv1.Candidate{{Entity: "db"}, {Entity: "web"}}
 
-Ranked causes
-  1.  cart (errors) (tied)
-  2.  db (tied)
-`, FormatIncident(tiedIncident(t)))
+	require.Equal(t, `1 incident would have paged you:
+#  START  LASTED  PAGED  IMPACT                  LIKELY CAUSE
+1  01:00   1m25s   +30s  81% of requests failed  db denies access: FATAL \x1b[2J
+
+1 incident would not have paged:
+2  00:59      2m         81% of requests failed  two candidates: db, web
+`, NewReplay([]*diagnosisv1.Incident{quiet, passwordIncident(t)}).Format())
 }
 
 func TestChangesShowActor(t *testing.T) {
 	require.Contains(t, formatChanges([]*diagnosisv1.Change{{Service: "cart", Version: "2", Actor: "ci"}}), "2; reported by ci\n")
-}
-
-func TestMessagesOfAllIncidentsAreInTimeOrder(t *testing.T) {
-	var list diagnosisv1.ListIncidentsResponse
-	require.NoError(t, protojson.Unmarshal([]byte(`{"incidents": [
-		{"id": "b", "startTime": "2026-01-02T10:01:00Z", "messages": [
-			{"time": "2026-01-02T10:01:30Z", "kind": "INCIDENT_MESSAGE_KIND_OPENED", "severity": "SEVERITY_INFO", "title": "db is slow"}]},
-		{"id": "a", "startTime": "2026-01-02T10:00:00Z", "messages": [
-			{"time": "2026-01-02T10:00:15Z", "kind": "INCIDENT_MESSAGE_KIND_OPENED", "severity": "SEVERITY_CRITICAL", "title": "cart fails"},
-			{"time": "2026-01-02T10:03:00Z", "kind": "INCIDENT_MESSAGE_KIND_RESOLVED", "severity": "SEVERITY_CRITICAL", "title": "cart fails"}]}]}`), &list))
-
-	require.Equal(t, `Messages that would have been sent
-  TIME                  INCIDENT  AFTER  KIND           SEVERITY  TITLE
-  2026-01-02T10:00:15Z  a         15s    opened (page)  critical  cart fails
-  2026-01-02T10:01:30Z  b         30s    opened         info      db is slow
-  2026-01-02T10:03:00Z  a         3m0s   resolved       critical  cart fails
-`, FormatMessages(list.GetIncidents()))
-	require.Contains(t, FormatIncident(list.GetIncidents()[1]), `Messages
-  2026-01-02T10:00:15Z  after 15s   opened (page), critical: cart fails
-  2026-01-02T10:03:00Z  after 3m0s  resolved, critical
-`)
-	require.Empty(t, FormatMessages([]*diagnosisv1.Incident{tiedIncident(t)}))
 }

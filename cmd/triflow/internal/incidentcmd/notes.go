@@ -30,7 +30,7 @@ func (c noteIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 
 type markIncidentCmd struct {
 	updateArgs
-	FalseAlarm  bool   `xor:"mark" help:"Nothing was wrong. Identical incidents without greater harm become info for 30 days."`
+	FalseAlarm  bool   `xor:"mark" help:"Nothing was wrong. Identical incidents without greater impact become info for 30 days."`
 	DuplicateOf string `xor:"mark" placeholder:"ID" help:"ID of the incident that covers the same fault, or a unique prefix of it."`
 	Remove      bool   `xor:"mark" help:"Remove the mark."`
 }

@@ -319,7 +319,7 @@ func (c Caveats) Text() string {
 	return cli.Join("\n", baseline, failures)
 }
 
-// Warnings returns the caveats as one line each.
+// Warnings returns the caveats other than the gaps as one line each.
 func (c Caveats) Warnings() []string {
 	var warnings []string
 	if c.NoBaseline != "" {
@@ -331,7 +331,7 @@ func (c Caveats) Warnings() []string {
 			cli.ServiceLabel(f.ServiceID), f.Operation, f.Failed, f.Requests)
 		warnings = append(warnings, cli.Join("; ", warning, f.details()))
 	}
-	return append(warnings, c.Gaps.Warnings()...)
+	return warnings
 }
 
 func (c Caveats) listed() []Failure { return c.Failures[:min(len(c.Failures), maxListedFailures)] }

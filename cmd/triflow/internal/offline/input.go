@@ -18,6 +18,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
@@ -123,6 +124,30 @@ func (in *Input) Close() error { return in.requests.close() }
 // after Send.
 func (in *Input) Extent() backend.Range {
 	return cmp.Or(in.extents[otlp.SignalTraces], in.extents[otlp.SignalMetrics], in.extents[otlp.SignalLogs])
+}
+
+// Contents returns a line with the number of spans and the time range, or "" without timestamps. It is valid after Send.
+func (in *Input) Contents() string {
+	extent := in.Extent()
+	if extent.Start.IsZero() {
+		return ""
+	}
+
+	items := "telemetry without spans"
+	if in.sampling.spans > 0 {
+		items = phrase.Plural(float64(in.sampling.spans), "span")
+	}
+
+	const dateAndTime = "2006-01-02, 15:04"
+
+	start, end := extent.Start.UTC(), extent.End.UTC()
+
+	endLayout := dateAndTime
+	if start.Format(time.DateOnly) == end.Format(time.DateOnly) {
+		endLayout = "15:04"
+	}
+
+	return fmt.Sprintf("Read %s from %s to %s UTC.\n", items, start.Format(dateAndTime), end.Format(endLayout))
 }
 
 // UnreadSignals names the signals that the backends or their exports did not supply. The services may

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"time"
@@ -72,19 +71,12 @@ func openUI(ctx context.Context, client *http.Client, page string, limitations L
 	})
 }
 
-// ResultPage returns the path of the most severe incident, or else that of the services. Its query
+// ResultPage returns the path of the list of incidents or, without any, of the services. Its query
 // sets the time range of all pages.
 func ResultPage(incidents []*diagnosisv1.Incident, r backend.Range) string {
-	var worst *diagnosisv1.Incident
-	for _, i := range incidents {
-		if worst == nil || i.GetSeverity() > worst.GetSeverity() {
-			worst = i
-		}
-	}
-
 	path := "/"
-	if worst != nil {
-		path = "/incidents/" + url.PathEscape(worst.GetId())
+	if len(incidents) > 0 {
+		path = "/incidents"
 	}
 	return fmt.Sprintf("%s?from=%s&to=%s", path, r.Start.UTC().Format(time.RFC3339), r.End.UTC().Format(time.RFC3339))
 }

@@ -38,6 +38,9 @@ const (
 // samplingCheck looks for signs of a sampler that did not record its probability in the tracestate.
 // The analysis corrects for those that did. It must observe requests in the order of their times.
 type samplingCheck struct {
+	// spans counts all observed spans.
+	spans int
+
 	// minWeight and maxWeight are the extremes of the adjusted counts of server spans.
 	minWeight, maxWeight float64
 	// tailPolicy and jaegerSampler are the first values of the attributes that name a sampler.
@@ -92,6 +95,8 @@ func (c *samplingCheck) observeSpans(body []byte) error {
 	if err := view.Scan(body, otlp.LevelFields); err != nil {
 		return err
 	}
+
+	c.spans += len(view.Spans)
 
 	for i := range view.Spans {
 		span := &view.Spans[i]

@@ -64,6 +64,9 @@ func (s subscription) isRedundant(e event.Event) bool {
 		return e.Incident.Cause.Fault == s.Fault
 	case event.ApprovalRequired:
 		return s.PendingPlan != "" && e.Plan.Title == s.PendingPlan
+	case event.PlanVoided:
+		isReplaced := e.Incident.Fix.IsPending() && e.Incident.Fix.Title == e.Plan.Title
+		return isReplaced || e.Plan.Title != s.PendingPlan
 	case event.PlanFinished:
 		return e.Plan.IsSuccessful() // the resolution names the fix
 	default:
@@ -85,7 +88,7 @@ func (all subscriptions) record(e event.Event) {
 		s.Fault = e.Incident.Cause.Fault
 	case event.ApprovalRequired:
 		s.PendingPlan = e.Plan.Title
-	case event.PlanFinished:
+	case event.PlanVoided, event.PlanFinished:
 		s.PendingPlan = ""
 	default:
 	}

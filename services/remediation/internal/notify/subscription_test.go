@@ -101,7 +101,7 @@ func TestSixDemoFaultsCauseAtMost18SlackMessages(t *testing.T) {
 		badDeploy.open(critical, time.Minute)
 		badDeploy.run(plan.Verifying, plan.Recovered)
 		badDeploy.resolve()
-		expect(`WARNING.*Action: Roll back \(requires approval\)`, "Now critical", "Resolved.*Fix: Roll back")
+		expect("WARNING.*your approval: Roll back", "Now critical", "Resolved.*Fix: Roll back")
 
 		failingService := f.newScenario("payment")
 		failingService.open(info, 10*time.Second)
@@ -112,7 +112,7 @@ func TestSixDemoFaultsCauseAtMost18SlackMessages(t *testing.T) {
 		failingService.run(plan.Verifying)
 		failingService.resolve()
 		failingService.run(plan.Recovered)
-		expect("WARNING.*Action: Restart", "Now critical", "Resolved.*Fix: Restart")
+		expect("WARNING.*your approval: Restart", "Now critical", "Resolved.*Fix: Restart")
 
 		slowLeaf := f.newScenario("stock-db")
 		slowLeaf.open(info, time.Minute)
@@ -126,7 +126,7 @@ func TestSixDemoFaultsCauseAtMost18SlackMessages(t *testing.T) {
 		saturation.open(warning, time.Minute)
 		saturation.run(plan.Verifying, plan.Recovered)
 		saturation.resolve()
-		expect("WARNING.*Action: Scale", "Resolved.*Fix: Scale")
+		expect("WARNING.*your approval: Scale", "Resolved.*Fix: Scale")
 
 		lostContext := f.newScenario("storefront")
 		lostContext.open(info, time.Minute)
@@ -140,7 +140,7 @@ func TestSixDemoFaultsCauseAtMost18SlackMessages(t *testing.T) {
 		retryStorm.observe(time.Minute)
 		retryStorm.observe(time.Minute)
 		retryStorm.resolve()
-		expect("WARNING", "Cause changed: cart", "Resolved")
+		expect("WARNING", "Cause changed.*cart", "Resolved")
 
 		require.LessOrEqual(t, messages, 18)
 	})
@@ -282,9 +282,32 @@ func TestSlackReportsUnsuccessfulAndRepeatedPlans(t *testing.T) {
 		s := f.newScenario("cart")
 		s.open(warning, time.Minute)
 		s.propose("Restart")
+		s.plans[0].Steps = []*remediationv1.Step{{State: remediationv1.StepState_STEP_STATE_UNDONE}}
 		s.run(plan.NotRecovered)
 		s.propose("Restart")
-		f.expect("slack", "WARNING", "Approval required: Restart", "not recovered", "Approval required: Restart")
+		f.expect("slack", "WARNING", "Approval required: Restart", "not recovered.*The fix was undone", "Approval required: Restart")
+	})
+}
+
+func TestReceiversAreToldThatAPlanIsVoid(t *testing.T) {
+	withNotifier(t, Config{Slack: URLs{"*=http://slack"}, Webhook: URLs{"*=http://hook"}}, func(_ *testing.T, f *fixture) {
+		s := f.newScenario("cart")
+		s.open(warning, time.Second)
+		s.propose("Restart")
+		f.expect("slack", "WARNING.*Restart")
+
+		s.propose("Restart")
+		f.expect("slack")
+		f.expect("hook", "opened", "approval_required", "plan.voided", "approval_required")
+
+		s.plans[0].Reason = "the diagnosis has changed"
+		s.run(plan.Void)
+		f.expect("slack", "No longer awaits approval: Restart · the diagnosis has changed")
+
+		s.propose("Restart")
+		s.resolve()
+		s.run(plan.Void)
+		f.expect("slack", "Approval required: Restart", "Resolved")
 	})
 }
 

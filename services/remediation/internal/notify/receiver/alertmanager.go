@@ -57,15 +57,7 @@ func (c Client) postAlerts(ctx context.Context, r Receiver, batch []postableAler
 func (c Client) newAlert(ctx context.Context, a relay.Alert) postableAlert {
 	m := c.newMessage(ctx, a.Event)
 	l := a.Labels
-
-	description := m.text().Details()
-	if m.Incident.ID != "" {
-		m.Incident.Severity = l.Severity
-		description = slices.Insert(description, 0, m.text().Headline())
-	}
-	if m.Type == event.Opened {
-		m.Summary = m.text().Headline()
-	}
+	m.Incident.Severity = l.Severity
 
 	now := c.Now().UTC()
 	end := now.Add(relay.AlertTTL)
@@ -95,22 +87,41 @@ func (c Client) newAlert(ctx context.Context, a relay.Alert) postableAlert {
 		labels[name] = replaceAngleBrackets(value)
 	}
 
-	return postableAlert{
-		Labels: labels,
-		Annotations: withoutEmpty(map[string]string{
-			"summary": annotation(m.Summary), "description": annotation(description...),
-			"cause": annotation(m.text().Cause()), "impact": annotation(m.Incident.Impact),
-		}),
-		StartsAt: start, EndsAt: end, GeneratorURL: m.URL,
+	return postableAlert{Labels: labels, Annotations: m.annotations(), StartsAt: start, EndsAt: end, GeneratorURL: m.URL}
+}
+
+func (m message) annotations() map[string]string {
+	if m.Incident.ID == "" {
+		return map[string]string{"summary": annotation(m.Summary)}
 	}
+
+	page := m.text().Page()
+	description := strings.Split(page.String(), "\n")
+
+	if status := m.Plan.Status(); status != "" {
+		description = append(description, "Plan status: "+status)
+	}
+
+	for _, warning := range m.Plan.Warnings {
+		description = append(description, "Warning: "+warning)
+	}
+
+	summary := m.Summary
+	if m.Type == event.Opened {
+		summary = page.Headline()
+	}
+
+	return withoutEmpty(map[string]string{
+		"summary": annotation(summary), "description": annotation(description...),
+		"cause": annotation(m.text().Cause()), "impact": annotation(page.Title),
+	})
 }
 
 // annotation joins lines as plain text. Alertmanager passes annotations to chat services without escaping them.
 func annotation(lines ...string) string {
 	plain := make([]string, len(lines))
 	for i, line := range lines {
-		text, link := cutChangeLink(line)
-		plain[i] = replaceAngleBrackets(breakMarkup(text)) + link
+		plain[i] = replaceAngleBrackets(breakMarkup(line))
 	}
 
 	return strings.Join(plain, "\n")

@@ -106,14 +106,14 @@ func TestIntegrationAlertFiresAndResolves(t *testing.T) {
 	require.True(t, got[0].EndsAt.After(time.Now()), "resolve_timeout must not apply")
 	a.expect("firing WARNING · cart is down") // the start is older than group_wait
 
-	alert.Event.Incident.Impact = "20 requests failed"
+	alert.Event.Incident.View.Title = "20 requests failed"
 	got = a.send(alert)
 	require.Len(t, got, 1)
 	require.Equal(t, "20 requests failed", got[0].Annotations["impact"])
 
 	alert.EndTime = time.Now().Add(2 * time.Second) // the sender's clock is ahead
 	require.Empty(t, a.send(alert))
-	a.expect("resolved WARNING · cart is down") // the new annotation caused no notification
+	a.expect("resolved WARNING · 20 requests failed") // the new annotation caused no notification
 }
 
 func TestIntegrationChangedLabelsRequireResolution(t *testing.T) {

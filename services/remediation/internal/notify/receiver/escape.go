@@ -24,9 +24,10 @@ var (
 	outerUnderscores = regexp.MustCompile(`(?:^|[^\pL\pN_])_+|_+(?:$|[^\pL\pN_])`)
 	dottedName       = regexp.MustCompile(`[\pL\pN-]+(?:\.[\pL\pN-]+)+`)
 
-	// changeLink matches a line about a change that ends with a page of commits on a public code host. Telemetry supplies the
+	// changeLink matches the description of a change that ends with a page of commits on a public code host. Telemetry supplies the
 	// address, so no other host becomes a link.
-	changeLink = regexp.MustCompile(`^(Change: .* )(https://(?:github\.com|gitlab\.com|bitbucket\.org)(?:/\w[\w.-]*)+/(?:commits?|compare)/[[:xdigit:]]+(?:(?:\.{3}|%0D)[[:xdigit:]]+)?)$`)
+	changeLink = regexp.MustCompile(` (https://(?:github\.com|gitlab\.com|bitbucket\.org)(?:/\w[\w.-]*)+` +
+		`/(?:commits?|compare)/[[:xdigit:]]+(?:(?:\.{3}|%0D)[[:xdigit:]]+)?)$`)
 )
 
 // breakMarkup returns s as one line that has no emphasis, code, emoji, @mention or link in Slack's markup or in
@@ -70,11 +71,11 @@ func replaceAngleBrackets(s string) string {
 	return strings.NewReplacer("<", "‹", ">", "›").Replace(s)
 }
 
-// cutChangeLink splits a line before the link of a change. link is empty if the line has none.
-func cutChangeLink(line string) (text, link string) {
-	if match := changeLink.FindStringSubmatch(line); match != nil {
-		return match[1], match[2]
+// commitsLink returns the link in the description of a change, or "".
+func commitsLink(change string) string {
+	if match := changeLink.FindStringSubmatch(change); match != nil {
+		return match[1]
 	}
 
-	return line, ""
+	return ""
 }

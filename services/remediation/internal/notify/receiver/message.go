@@ -15,10 +15,13 @@ type message struct {
 	event.Event
 	Tenant  string `json:"tenant"`
 	Summary string `json:"summary"`
+	Text    string `json:"text"`
 	URL     string `json:"url"`
 
 	// incidentURL is the page of the incident, or the home page if there is none.
 	incidentURL string
+	// fixURL is the page of Incident.Fix, if there is one.
+	fixURL string
 	// cluster is that of the incident, or else the default.
 	cluster string
 }
@@ -39,10 +42,20 @@ func (c Client) newMessage(ctx context.Context, e event.Event) message {
 		m.incidentURL = base + "incidents/" + url.PathEscape(e.Incident.ID) + query
 	}
 
+	m.fixURL = base + "remediations/" + url.PathEscape(e.Incident.Fix.ID) + query
+
 	m.URL = m.incidentURL
 	if e.Plan.ID != "" {
 		m.URL = base + "remediations/" + url.PathEscape(e.Plan.ID) + query
 	}
+	return m
+}
+
+// webhook returns the body of a generic webhook. It has the view only as text, so that the fields of the view can change.
+func (m message) webhook() message {
+	m.Text = m.text().String()
+	m.Incident.View = event.View{}
+
 	return m
 }
 

@@ -97,7 +97,7 @@ func (c Client) Send(ctx context.Context, r Receiver, e event.Event) error {
 	case Slack:
 		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).slack())
 	default:
-		return c.post(ctx, r, e.ID, c.newMessage(ctx, e))
+		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).webhook())
 	}
 }
 

@@ -40,13 +40,17 @@ func TestWebhookIsSigned(t *testing.T) {
 		assert.NoError(t, signature.Verify(r.Header, signature.Key("key"), time.Now(), body))
 		assert.Equal(t, "e1", r.Header.Get(signature.HeaderID))
 		assert.JSONEq(t, `{"id": "e1", "type": "incident.opened", "timestamp": "2025-01-02T03:04:05Z", "tenant": "acme",
-			"summary": "Incident: cart is down", "url": "https://triflow.example/incidents/i1?tenant=acme",
+			"summary": "Incident: cart is down", "text": "WARNING · tenant acme · 9 requests fail",
+			"url": "https://triflow.example/incidents/i1?tenant=acme",
 			"incident": {"id": "i1", "title": "cart is down", "severity": "warning", "verdict": "likely",
 				"impact": "9 requests failed", "startTime": "2025-01-02T03:04:05Z",
 				"cause": {"service": "cart", "serviceId": "cart", "faultType": "down", "confidence": 0.8, "explanation": "No spans."}}}`, string(body))
 	}))
 	defer server.Close()
-	require.NoError(t, client.Send(tenant.NewContext(t.Context(), "acme"), newReceiver(t, Webhook, server.URL), opened()))
+
+	e := opened()
+	e.Incident.View.Title = "9 requests fail"
+	require.NoError(t, client.Send(tenant.NewContext(t.Context(), "acme"), newReceiver(t, Webhook, server.URL), e))
 }
 
 // slowTransport responds after a delay.
@@ -74,9 +78,11 @@ func TestSlowReceiverIsNotAFailure(t *testing.T) {
 	})
 }
 
-func TestMessageIncludesWarningsOfPlan(t *testing.T) {
-	e := event.Event{Type: event.ApprovalRequired, Plan: event.Plan{ID: "p1", Warnings: []string{"Prefer helm rollback."}}}
-	require.Contains(t, client.newMessage(t.Context(), e).text().Details(), "Warning: Prefer helm rollback.")
+func TestAlertIncludesWarningsOfPlan(t *testing.T) {
+	e := opened()
+	e.Type = event.ApprovalRequired
+	e.Plan = event.Plan{ID: "p1", Warnings: []string{"Prefer helm rollback."}}
+	require.Contains(t, client.newMessage(t.Context(), e).annotations()["description"], "Warning: Prefer helm rollback.")
 }
 
 func TestErrorsOmitURL(t *testing.T) {

@@ -4,7 +4,19 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/notification/event"
+)
+
+const (
+	// maxHeaderBytes is Slack's limit for a header, in characters. Slack rejects a message that exceeds a limit.
+	maxHeaderBytes = 150
+	// maxPartBytes lets four escaped texts fit into the 3,000 characters of a section or a context element.
+	maxPartBytes = 700
+
+	// opinionAnchor identifies the second opinion on the page of an incident.
+	opinionAnchor = "second-opinion"
 )
 
 // slackEntities replaces the characters with which Slack writes mentions and links.
@@ -13,39 +25,168 @@ var slackEntities = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 // hostDot matches a dot within a word. The answer of a language model must not have a link, even to a private host.
 var hostDot = regexp.MustCompile(`\.([\pL\d])`)
 
-// opinionAnchor identifies the second opinion on the page of an incident.
-const opinionAnchor = "second-opinion"
+// slackMessage is the body of an incoming webhook. Slack shows Blocks if there are any, and uses Text for push
+// notifications. Compatible services show only Text, so it has the whole message.
+type slackMessage struct {
+	Text        string       `json:"text"`
+	Blocks      []slackBlock `json:"blocks,omitempty"`
+	UnfurlLinks bool         `json:"unfurl_links"`
+}
+
+type slackBlock struct {
+	Type     string      `json:"type"`
+	Text     slackText   `json:"text,omitzero"`
+	Elements []slackText `json:"elements,omitempty"`
+}
+
+type slackText struct {
+	Type  string `json:"type"`
+	Text  string `json:"text"`
+	Emoji bool   `json:"emoji,omitempty"`
+	// Verbatim keeps Slack from making links and mentions of plain text.
+	Verbatim bool `json:"verbatim,omitempty"`
+}
+
+// slack returns blocks for an incident that has opened, and otherwise one line.
+func (m message) slack() slackMessage {
+	if m.Type == event.Opened {
+		return m.slackPage()
+	}
+
+	text := m.text().Update()
+	link := slackLink(m.incidentURL, "Open incident")
+
+	switch {
+	case m.Type == event.SecondOpinion:
+		text = hostDot.ReplaceAllString(text, "."+zeroWidthSpace+"$1")
+		link = slackLink(m.incidentURL+"#"+opinionAnchor, "Cited facts")
+	case m.Type == event.ApprovalRequired:
+		link = slackLink(m.URL, "Review plan") + event.Separator + link
+	case m.Incident.ID == "":
+		link = slackLink(m.incidentURL, "Open Triflow")
+	}
+
+	text = escapeSlack(text) + event.Separator + link
+	if hasRecovered := m.Type == event.Resolved && !m.Incident.Adopted; hasRecovered {
+		text = ":white_check_mark: " + text
+	}
+
+	return slackMessage{Text: text}
+}
+
+func (m message) slackPage() slackMessage {
+	page := m.text().Page()
+	links := m.slackLinks()
+
+	lines := strings.Split(page.String(), "\n")
+	for i, line := range lines {
+		lines[i] = escapeSlack(line)
+	}
+
+	lines[0] = "*" + lines[0] + "*"
+	lines = append(lines, strings.Join(links, event.Separator))
+
+	blocks := []slackBlock{headerBlock(page), contextBlock(page)}
+	blocks = append(blocks, lineBlocks(page.Lines)...)
+
+	links[0] = "*" + links[0] + "*"
+	blocks = append(blocks, sectionBlock(strings.Join(links, event.Separator)))
+
+	return slackMessage{Text: strings.Join(lines, "\n"), Blocks: blocks}
+}
+
+// slackLinks returns the links of a page, the main one first. They are no buttons, because Slack expects an app to
+// acknowledge the click on a button, even if it only opens a URL.
+func (m message) slackLinks() (links []string) {
+	if m.Incident.Fix.IsPending() {
+		links = append(links, slackLink(m.fixURL, "Review plan"))
+	}
+
+	links = append(links, slackLink(m.incidentURL, "Open incident"))
+
+	if commits := commitsLink(m.Incident.Cause.Change); commits != "" {
+		links = append(links, slackLink(commits, "Commits"))
+	}
+
+	return links
+}
+
+func headerBlock(page *event.Page) slackBlock {
+	emoji := ":large_blue_circle: "
+
+	switch page.Severity {
+	case "critical":
+		emoji = ":red_circle: "
+	case "warning":
+		emoji = ":large_orange_circle: "
+	}
+
+	text := limitBytes(emoji+replaceAngleBrackets(breakMarkup(page.Title)), maxHeaderBytes)
+
+	return slackBlock{Type: "header", Text: slackText{Type: "plain_text", Text: text, Emoji: true}}
+}
+
+func contextBlock(page *event.Page) slackBlock {
+	severity := "Incident"
+	if page.Severity != "" {
+		severity = phrase.Capitalize(page.Severity)
+	}
+
+	parts := []string{severity, escapePart(page.Place), strings.TrimSpace(bold(page.Now) + " " + page.Since)}
+	if page.Before != "" {
+		parts = append(parts, "before: "+escapePart(page.Before))
+	}
+
+	return slackBlock{Type: "context", Elements: []slackText{markdown(phrase.Join(event.Separator, parts...))}}
+}
+
+// lineBlocks returns a section for each statement. An error or a fact joins the section of its cause.
+func lineBlocks(lines []event.Line) (blocks []slackBlock) {
+	for _, line := range lines {
+		text := escapePart(line.Text)
+
+		switch {
+		case line.Kind == event.Statement && text == "":
+			blocks = append(blocks, sectionBlock(bold(line.Label)))
+		case line.Kind == event.Statement:
+			blocks = append(blocks, sectionBlock(bold(line.Label+":")+" "+text))
+		case line.Kind == event.Error:
+			blocks[len(blocks)-1].Text.Text += "\n```" + text + "```"
+		default:
+			blocks[len(blocks)-1].Text.Text += "\n" + text
+		}
+	}
+
+	return blocks
+}
+
+func sectionBlock(text string) slackBlock { return slackBlock{Type: "section", Text: markdown(text)} }
+
+func markdown(text string) slackText { return slackText{Type: "mrkdwn", Text: text, Verbatim: true} }
+
+func slackLink(url, label string) string { return "<" + url + "|" + label + ">" }
+
+// bold escapes and emphasizes a text, unless it is empty.
+func bold(text string) string {
+	if text == "" {
+		return ""
+	}
+
+	return "*" + escapePart(text) + "*"
+}
 
 // escapeSlack returns s as one line of plain text.
 func escapeSlack(s string) string { return slackEntities.Replace(breakMarkup(s)) }
 
-// escapeDetail escapes a line, except for the link of a change.
-func escapeDetail(line string) string {
-	text, link := cutChangeLink(line)
-	if link != "" {
-		link = "<" + link + ">"
+// escapePart is like escapeSlack, but its result has at most maxPartBytes.
+func escapePart(s string) string { return limitBytes(escapeSlack(s), maxPartBytes) }
+
+func limitBytes(s string, maxBytes int) string {
+	const ellipsis = "…"
+
+	if len(s) <= maxBytes {
+		return s
 	}
 
-	return escapeSlack(text) + link
-}
-
-// slack returns the body of an incoming webhook. It uses only the text field, which compatible
-// services also support.
-func (m message) slack() map[string]any {
-	// The page of an incident also shows its plan, next to the evidence.
-	link := "<" + m.incidentURL + "|Open in Triflow>"
-
-	var text string
-	if m.Type == event.Opened {
-		text = "*" + escapeSlack(m.text().Headline()) + "*\n"
-		for _, line := range m.text().Details() {
-			text += escapeDetail(line) + "\n"
-		}
-	} else if m.Type == event.SecondOpinion {
-		text = escapeSlack(hostDot.ReplaceAllString(m.text().Update(), "."+zeroWidthSpace+"$1")) + event.Separator
-		link = "<" + m.incidentURL + "#" + opinionAnchor + "|Cited facts in Triflow>"
-	} else {
-		text = escapeSlack(m.text().Update()) + event.Separator
-	}
-	return map[string]any{"text": text + link, "unfurl_links": false}
+	return truncate.Prefix(s, maxBytes-len(ellipsis)) + ellipsis
 }

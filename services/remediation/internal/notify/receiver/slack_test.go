@@ -2,6 +2,8 @@ package receiver
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -14,81 +16,103 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
 
-const incidentLink = "<https://triflow.example/incidents/i1|Open in Triflow>"
+const (
+	incidentLink = "<https://triflow.example/incidents/i1|Open incident>"
+	planLink     = "<https://triflow.example/remediations/p1|Review plan>"
+)
 
 func badDeploy() event.Event {
 	return event.Event{Type: event.Opened, Incident: event.Incident{
-		ID: "i1", Title: "Version 2 of checkout is faulty", Severity: "critical", Verdict: "likely",
-		Environment: "prod", Location: event.Location{Cluster: "eu-1", Namespace: "shop"},
-		Operation: "POST /checkout", FailureRatio: 0.504, Impact: "60 of 119 requests to web (POST /checkout) failed.",
-		Cause: event.Cause{
-			Fault: event.Fault{Service: "checkout"}, ErrorText: "currency is missing", Cohort: "Those of one customer.",
-			Change: "Deploy of checkout from 1 to 2", NextStep: "Compare the versions.",
+		ID: "i1", Severity: "critical", Environment: "prod", Location: event.Location{Namespace: "shop"},
+		View: event.View{
+			Title: "50% of requests fail", Now: "60 of 119", Before: "0 of 420", Onset: time.Date(2025, 1, 2, 3, 4, 0, 0, time.UTC),
+			Certainty: "Likely cause", Step: "Compare the versions",
+			Candidates: []event.Candidate{{Label: "Likely cause", Title: "Version 2 of checkout", Error: "currency is missing"}},
 		},
-		Fix: event.Plan{ID: "p1", Title: "Roll back checkout", State: "planned", ExpireTime: time.Date(2025, 1, 2, 4, 0, 0, 0, time.UTC)},
+		Fix: event.Plan{ID: "p1", Title: "Roll back checkout", State: "planned"},
 	}}
 }
 
-func slackLines(t *testing.T, e event.Event) []string {
-	return strings.Split(client.newMessage(t.Context(), e).slack()["text"].(string), "\n")
+// quoting returns an opening in which every text is the same.
+func quoting(text string) event.Event {
+	e := opened()
+	e.Incident.Environment = text
+	e.Incident.View = event.View{
+		Title: text, Now: text, Before: text, Cohort: text, Step: text, Candidates: []event.Candidate{{Label: "Cause", Title: text, Error: text}},
+	}
+
+	return e
 }
 
-func TestErrorThatAFactQuotesHasNoLineOfItsOwn(t *testing.T) {
-	e := badDeploy()
-	e.Incident.Facts = []string{`60 of 119 requests fail: "currency is missing".`}
-
-	require.Equal(t, 1, strings.Count(strings.Join(slackLines(t, e), "\n"), "currency is missing"))
+func slackLines(t *testing.T, e event.Event) []string {
+	return strings.Split(client.newMessage(t.Context(), e).slack().Text, "\n")
 }
 
 func TestFirstMessageHasAllAnswers(t *testing.T) {
-	const headline = "CRITICAL · prod, cluster eu-1, namespace shop · POST /checkout: 50 % fail"
+	const headline = "CRITICAL · prod, namespace shop · 50% of requests fail"
 
-	details := `Cause: Version 2 of checkout is faulty (likely)
-Requests: Those of one customer.
+	details := `60 of 119 since 03:04:00 UTC · before: 0 of 420
+Likely cause: Version 2 of checkout
 Error: currency is missing
-Change: Deploy of checkout from 1 to 2
-Action: Roll back checkout (requires approval)
-Impact: 60 of 119 requests to web (POST /checkout) failed.`
-	require.Equal(t, "*"+headline+"*\n"+details+"\n"+incidentLink, strings.Join(slackLines(t, badDeploy()), "\n"))
+Fix awaits your approval: Roll back checkout`
+	require.Equal(t, "*"+headline+"*\n"+details+"\n"+planLink+" · "+incidentLink, strings.Join(slackLines(t, badDeploy()), "\n"))
 
 	alert := client.newAlert(t.Context(), relay.Alert{Labels: relay.Labels{Severity: "critical"}, Event: badDeploy()})
-	require.Equal(t, headline, alert.Annotations["summary"])
-	require.Equal(t, headline+"\n"+details, alert.Annotations["description"])
+	require.Equal(t, map[string]string{
+		"summary": headline, "description": headline + "\n" + details, "cause": "Likely cause: Version 2 of checkout", "impact": "50% of requests fail",
+	}, alert.Annotations)
 }
 
-func TestFirstMessageWithoutFailuresOrFix(t *testing.T) {
-	e := badDeploy()
-	e.Incident.Fix = event.Plan{}
-	e.Incident.FailureRatio = 0
-	e.Incident.Impact = "Requests took 2 s."
-	require.Subset(t, slackLines(t, e), []string{
-		"*CRITICAL · prod, cluster eu-1, namespace shop · Requests took 2 s.*", "Action: Compare the versions.",
-	})
+func TestFirstMessageHasBlocks(t *testing.T) {
+	blocks, err := json.Marshal(client.newMessage(t.Context(), badDeploy()).slack().Blocks)
+	require.NoError(t, err)
 
-	e.Incident = event.Incident{ID: "i1", Severity: "warning", Title: "No telemetry from cart"}
-	require.Equal(t, []string{"*WARNING · No telemetry from cart*", "Cause: unknown", incidentLink}, slackLines(t, e))
+	markdown := func(text string) string { return `{"type": "mrkdwn", "verbatim": true, "text": "` + text + `"}` }
+
+	require.JSONEq(t, `[
+		{"type": "header", "text": {"type": "plain_text", "emoji": true, "text": ":red_circle: 50% of requests fail"}},
+		{"type": "context", "elements": [`+markdown("Critical · prod, namespace shop · *60 of 119* since 03:04:00 UTC · before: 0 of 420")+`]},
+		{"type": "section", "text": `+markdown("*Likely cause:* Version 2 of checkout\\n```currency is missing```")+`},
+		{"type": "section", "text": `+markdown("*Fix awaits your approval:* Roll back checkout")+`},
+		{"type": "section", "text": `+markdown("*"+planLink+"* · "+incidentLink)+`}]`, string(blocks))
 }
 
-func TestInconclusiveCauseHasOneLabel(t *testing.T) {
-	e := badDeploy()
-	e.Incident.Title = "Possible cause: cart is slow"
-	e.Incident.Verdict = "inconclusive"
-	require.Contains(t, slackLines(t, e), "Cause: cart is slow (inconclusive)")
+func TestBlocksStayWithinTheLimitsOfSlack(t *testing.T) {
+	blocks := client.newMessage(t.Context(), quoting(strings.Repeat("&", 500))).slack().Blocks
+	require.LessOrEqual(t, len(blocks[0].Text.Text), 150)
+	require.LessOrEqual(t, len(blocks[1].Elements[0].Text), 3000)
+
+	for _, block := range blocks[2:] {
+		require.LessOrEqual(t, len(block.Text.Text), 3000)
+	}
+}
+
+func TestLinksCountTowardTheWordsOfAFirstMessage(t *testing.T) {
+	e := quoting(strings.Repeat("word ", 100))
+	e.Incident.Fix = badDeploy().Incident.Fix
+	e.Incident.Cause.Change = "Deploy https://github.com/shop/pay/commit/0a1b2c3"
+
+	require.Len(t, strings.Fields(client.newMessage(t.Context(), e).slack().Text), event.MaxPageWords)
+}
+
+func TestEventOfAnEarlierVersionHasItsTitle(t *testing.T) {
+	require.Equal(t, []string{"*WARNING · cart is down*", incidentLink}, slackLines(t, opened()))
 }
 
 func TestUpdatesAreOneLine(t *testing.T) {
-	const title, place = "Version 2 of checkout is faulty", " · prod, cluster eu-1, namespace shop"
+	const title, place, cause = "50% of requests fail", " · prod, namespace shop", " · Likely cause: Version 2 of checkout"
 
 	e := badDeploy()
-	e.Incident.Fix.State = "verifying"
-	e.Plan = event.Plan{ID: "p2", Title: "Restart", State: "not_recovered", Reason: "errors continue", Warnings: []string{"No undo."}}
+	e.Incident.Fix.State = "recovered"
+	e.Plan = event.Plan{ID: "p1", Title: "Restart", State: "not_recovered", Reason: "errors continue", Warnings: []string{"No undo."}}
 
 	for typ, want := range map[event.Type]string{
-		event.Escalated:        "Now critical: " + title + place + " · POST /checkout: 50 % fail",
-		event.CauseChanged:     "Cause changed: " + title + place + " · Cause: checkout (likely) · Error: currency is missing",
-		event.ApprovalRequired: "Approval required: Restart" + place + " · Warning: No undo.",
+		event.Escalated:        "Now critical: " + title + place + " · 60 of 119 since 03:04:00 UTC · before: 0 of 420" + cause,
+		event.CauseChanged:     "Cause changed: " + title + place + cause + " · Next step: Compare the versions · Error: currency is missing",
+		event.ApprovalRequired: "Approval required: Restart" + place + " · Warning: No undo. · " + planLink,
+		event.PlanVoided:       "No longer awaits approval: Restart" + place + " · errors continue",
 		event.PlanFinished:     "Plan finished (not recovered): Restart" + place + " · errors continue",
-		event.Resolved:         "Resolved: " + title + place + " · Fix: Roll back checkout",
+		event.Resolved:         ":white_check_mark: Resolved: " + title + place + cause + " · Fix: Roll back checkout",
 	} {
 		e.Type = typ
 		assert.Equal(t, []string{want + " · " + incidentLink}, slackLines(t, e))
@@ -96,7 +120,7 @@ func TestUpdatesAreOneLine(t *testing.T) {
 }
 
 func TestSlackNamesTenant(t *testing.T) {
-	text := client.newMessage(tenant.NewContext(t.Context(), "acme"), opened()).slack()["text"]
+	text := client.newMessage(tenant.NewContext(t.Context(), "acme"), opened()).slack().Text
 	require.Contains(t, text, "WARNING · tenant acme")
 	require.Contains(t, text, "/incidents/i1?tenant=acme|")
 }
@@ -107,13 +131,17 @@ func TestSlackEscapesTelemetry(t *testing.T) {
 		escaped = "&lt;!channel&gt; &amp; @\u200ball [fix]\u200b(http:\u200b//evil)"
 	)
 
-	e := opened()
-	e.Incident.Title = hostile
-	e.Incident.Cause.ErrorText = hostile
+	e := quoting(hostile)
+	e.Incident.Environment = ""
 	require.Subset(t, slackLines(t, e), []string{"*WARNING · " + escaped + "*", "Error: " + escaped})
 
+	for _, block := range client.newMessage(t.Context(), e).slack().Blocks {
+		require.NotRegexp(t, "<!|@all|http://", fmt.Sprint(block))
+	}
+
 	e.Type = event.Resolved
-	require.Equal(t, []string{"Resolved: " + escaped + " · " + incidentLink}, slackLines(t, e))
+	e.Incident.View.Certainty = "Cause"
+	require.Equal(t, []string{":white_check_mark: Resolved: " + escaped + " · Cause: " + escaped + " · " + incidentLink}, slackLines(t, e))
 }
 
 func TestQuotedMarkupStaysTextInSlackAndAnnotations(t *testing.T) {
@@ -134,11 +162,9 @@ func TestQuotedMarkupStaysTextInSlackAndAnnotations(t *testing.T) {
 		{quoted: "no user ann@example.com", slack: "no user xxxxx"},
 	} {
 		e := opened()
-		e.Incident.Title = c.quoted
-		e.Incident.Impact = c.quoted
-		e.Incident.Cause.Explanation = c.quoted
-		e.Incident.Cause.ErrorText = c.quoted
-		assert.Contains(t, slackLines(t, e), "Cause: "+c.slack+" (likely)")
+		e.Incident.View = event.View{Title: c.quoted, Candidates: []event.Candidate{{Label: "Cause", Title: c.quoted}}}
+		assert.Contains(t, slackLines(t, e), "Cause: "+c.slack)
+		assert.Equal(t, "*Cause:* "+c.slack, client.newMessage(t.Context(), e).slack().Blocks[2].Text.Text)
 
 		alert := client.newAlert(t.Context(), relay.Alert{Labels: relay.Labels{Fault: event.Fault{Service: "<!here>"}}, Event: e})
 		assert.Equal(t, "‹!here›", alert.Labels["service"])
@@ -155,10 +181,10 @@ func TestSlackLinksOnlyToPublicCodeHosts(t *testing.T) {
 	e := opened()
 
 	e.Incident.Cause.Change = change + "https://github.com" + path
-	require.Contains(t, slackLines(t, e), "Change: "+change+"<https://github.com"+path+">")
+	require.Contains(t, slackLines(t, e), incidentLink+" · <https://github.com"+path+"|Commits>")
 
 	e.Incident.Cause.Change = change + "https://code.example" + path
-	require.Contains(t, slackLines(t, e), "Change: "+change+"https:\u200b//code.example"+path)
+	require.Contains(t, slackLines(t, e), incidentLink)
 }
 
 func TestSecondOpinionLinksOnlyToItsFacts(t *testing.T) {
@@ -169,7 +195,7 @@ func TestSecondOpinionLinksOnlyToItsFacts(t *testing.T) {
 
 	require.Equal(t, []string{
 		"Second opinion: db is down · The language model small answers: db · Visit fix.\u200bexample now. · " +
-			"<https://triflow.example/incidents/i1#second-opinion|Cited facts in Triflow>",
+			"<https://triflow.example/incidents/i1#second-opinion|Cited facts>",
 	}, slackLines(t, e))
 }
 

@@ -16,7 +16,7 @@ const maxWarnings = 5
 func summarizePlan(p *remediationv1.Remediation) event.Plan {
 	out := event.Plan{
 		ID: p.GetId(), Title: clipMessage(p.GetTitle()), State: plan.Name(p.GetState()),
-		Reason: clipMessage(p.GetReason()), Hash: p.GetPlanHash(), ExpireTime: p.GetExpireTime().AsTime(),
+		Reason: clipMessage(p.GetReason()), Hash: p.GetPlanHash(), ExpireTime: p.GetExpireTime().AsTime(), Undone: isUndone(p),
 	}
 	for _, step := range p.GetSteps() {
 		for _, warning := range step.GetWarnings() {
@@ -26,6 +26,20 @@ func summarizePlan(p *remediationv1.Remediation) event.Plan {
 		}
 	}
 	return out
+}
+
+// isUndone reports whether p has undone a step, and no step may still be applied.
+func isUndone(p *remediationv1.Remediation) (undone bool) {
+	for _, step := range p.GetSteps() {
+		switch step.GetState() {
+		case remediationv1.StepState_STEP_STATE_UNDONE:
+			undone = true
+		case remediationv1.StepState_STEP_STATE_PENDING:
+		default:
+			return false
+		}
+	}
+	return undone
 }
 
 // summarizeFix returns Incident.Fix, given the plans of the incident, oldest first. It omits those that had started
@@ -58,13 +72,32 @@ func clipMessage(s string) string { return event.Clip(redact.Message(s)) }
 func (t *Transition) updatePlans(r *record, plans []*remediationv1.Remediation) {
 	for _, p := range plans {
 		for _, c := range classifyPlan(p) {
-			key := p.GetId() + " " + string(c.kind)
-			if !slices.Contains(r.PlanEvents, key) && (c.kind != event.ApprovalRequired || r.Incident.IsOpen()) {
-				r.PlanEvents = append(slices.Clip(r.PlanEvents), key)
+			if r.lacks(p, c.kind) {
+				r.PlanEvents = append(slices.Clip(r.PlanEvents), planEventKey(p, c.kind))
 				t.emit(c.kind, r.Incident, summarizePlan(p))
 			}
 		}
 	}
+}
+
+// lacks reports whether receivers need an event that a plan has reached.
+func (r record) lacks(p *remediationv1.Remediation, kind event.Type) bool {
+	isReported := func(kind event.Type) bool { return slices.Contains(r.PlanEvents, planEventKey(p, kind)) }
+
+	switch {
+	case isReported(kind):
+		return false
+	case kind == event.ApprovalRequired:
+		return r.Incident.IsOpen()
+	case kind == event.PlanVoided: // after a resolution, nobody expects to approve the plan
+		return r.Incident.IsOpen() && isReported(event.ApprovalRequired)
+	default:
+		return true
+	}
+}
+
+func planEventKey(p *remediationv1.Remediation, kind event.Type) string {
+	return p.GetId() + " " + string(kind)
 }
 
 // planEvent is an event that a plan has reached, with the name of its alert while that is firing.
@@ -93,6 +126,8 @@ func classifyPlan(p *remediationv1.Remediation) (events []planEvent) {
 		if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
 			events = append(events, planEvent{event.ApprovalRequired, "TriflowApprovalRequired"})
 		}
+	case plan.Void, plan.Expired:
+		events = append(events, planEvent{kind: event.PlanVoided})
 	case plan.Recovered, plan.Completed:
 		events = append(events, planEvent{kind: event.PlanFinished})
 	case plan.Failed, plan.NotRecovered, plan.Inconclusive:

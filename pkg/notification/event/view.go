@@ -1,0 +1,103 @@
+package event
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// View is the part of diagnosisv1.IncidentView that messages show. Its JSON form is stored, but is not sent to webhooks.
+// It is zero in the events that an earlier version has queued.
+type View struct {
+	// Title is the impact.
+	Title string
+	// Now and Before are the counts of the affected requests. Both may be empty.
+	Now, Before string `json:",omitempty"`
+	// Onset is the start of the period of the figures.
+	Onset time.Time
+	// Total is a clause about the whole incident. It may be empty.
+	Total string `json:",omitempty"`
+	// Certainty is a label such as "Likely cause".
+	Certainty  string
+	Candidates []Candidate `json:",omitempty"`
+	Cohort     string      `json:",omitempty"`
+	// Step is the title of the next step, and StepDetail its further sentences.
+	Step, StepDetail string `json:",omitempty"`
+}
+
+// Candidate is a cause in words. Only Label and Title are always set.
+type Candidate struct {
+	Label, Title       string
+	Error, Frame, Fact string `json:",omitempty"`
+}
+
+func summarizeView(in *diagnosisv1.Incident) View {
+	view := incidentview.Of(in)
+	impact := view.GetImpact()
+
+	out := View{
+		Title: Clip(impact.GetTitle()), Total: Clip(impact.GetTotal()), Onset: incidentreport.Onset(in, view),
+		Certainty: view.GetCertaintyLabel(), Cohort: Clip(view.GetCohort()),
+		Step: Clip(view.GetStep().GetTitle()), StepDetail: Clip(view.GetStep().GetDetail()),
+	}
+
+	out.Now, out.Before = countOf(impact)
+
+	for i, c := range view.GetCandidates() {
+		candidate := Candidate{Label: incidentreport.CandidateLabel(view, i), Title: Clip(incidentreport.CandidateTitle(c)), Frame: Clip(c.GetFrame())}
+
+		if c.GetFact() != nil {
+			candidate.Fact = Clip(incidentreport.DescribeRow(incidentreport.RowOf(c.GetFact())))
+		}
+		if !strings.Contains(c.GetTitle(), c.GetError()) {
+			candidate.Error = Clip(c.GetError())
+		}
+
+		out.Candidates = append(out.Candidates, candidate)
+	}
+
+	return out
+}
+
+// countOf returns the first figure of an impact that its title does not state, or empty strings.
+func countOf(impact *diagnosisv1.ImpactView) (now, before string) {
+	for _, figure := range impact.GetFigures() {
+		switch {
+		case strings.Contains(impact.GetTitle(), figure.GetNow()):
+		case impact.GetTone() == diagnosisv1.Tone_TONE_SLOW:
+			return Clip(figure.GetNow()) + " slow", Clip(figure.GetBefore())
+		default:
+			return Clip(figure.GetNow()), Clip(figure.GetBefore())
+		}
+	}
+
+	return "", ""
+}
+
+// withoutDetails returns a copy of v without the texts that a message has only if nothing must be cut.
+func (v View) withoutDetails() View {
+	v.StepDetail = ""
+	v.Candidates = slices.Clone(v.Candidates)
+
+	for i := range v.Candidates {
+		v.Candidates[i].Frame = ""
+	}
+
+	return v
+}
+
+// viewTexts returns the strings of v that may quote telemetry.
+func viewTexts(v *View) []*string {
+	all := []*string{&v.Title, &v.Now, &v.Before, &v.Total, &v.Cohort, &v.Step, &v.StepDetail}
+
+	for i := range v.Candidates {
+		c := &v.Candidates[i]
+		all = append(all, &c.Title, &c.Error, &c.Frame, &c.Fact)
+	}
+
+	return all
+}
