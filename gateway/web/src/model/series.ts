@@ -41,19 +41,6 @@ export function toLine(points: (Pick<ChartPoint, "time" | "value"> & Partial<Pic
   };
 }
 
-/** Returns the running sums of lines with the same times, largest first, so that each area covers the previous one. */
-export function stack(lines: Line[]): Line[] {
-  const stacked: Line[] = [];
-
-  for (const line of lines) {
-    const below = stacked[0]?.samples.values;
-    const values = line.samples.values.map((value, i) => value + (below?.[i] ?? 0));
-    stacked.unshift({ ...line, samples: { times: line.samples.times, values } });
-  }
-
-  return stacked;
-}
-
 const unitMillis = new Map(Object.entries({ ns: 1e-6, us: 1e-3, ms: 1, s: 1000, min: 60_000, h: 3_600_000 }));
 
 /** Formats a value with a UCUM unit. A dimensionless value is a percentage if its name indicates a fraction. */
@@ -151,15 +138,4 @@ export function chartData({ times, values }: Samples): [number[], (number | null
 /** Returns the name to pass to formatValue for a series that has only a title. Some senders use the unit "1" for counts. */
 export function seriesNameOf(title: string, unit: string, values: number[]): string {
   return unit === "1" && values.every((v) => v <= 1) ? `${title} ratio` : title;
-}
-
-/** Returns the formatter of the values of a chart that has only a title and a unit. */
-export function chartFormat({ title, unit, points }: { title: string; unit: string; points: { value: number }[] }) {
-  const name = seriesNameOf(
-    title,
-    unit,
-    points.map((p) => p.value),
-  );
-
-  return (value: number) => formatValue(name, value, unit);
 }
