@@ -42,6 +42,8 @@ func Innermost(text string) string {
 	}
 
 	message, kind := unwrap(text)
+	message = strings.TrimPrefix(strings.TrimPrefix(message, "ERROR: "), "Error: ")
+
 	if len(strings.Fields(message)) < minMessageWords {
 		message = Join(": ", kind, message)
 	}

@@ -68,6 +68,7 @@ func TestInnermost(t *testing.T) {
 		{text: "InvalidRequestException: Unknown parameter. Valid are: [_id, ... phone]", want: "Unknown parameter. Valid are: [_id,…"},
 		{text: "django.http.response.Http404: Http404:", want: "Http404: Http404:"},
 		{text: "*fmt.wrapError: charge card:\n\tconnection refused", want: "charge card: connection refused"},
+		{text: "PSQLException: ERROR: relation does not exist", want: "relation does not exist"},
 		{text: "KeyError: 'sku'", want: "KeyError: 'sku'"},
 		{text: "job failed: java.lang.NullPointerException:", want: "job failed"},
 		{text: "dial tcp db.example.org: connection refused", want: "dial tcp db.example.org: connection refused"},

@@ -300,7 +300,7 @@ func corrections(fs *facts, s scores) {
 
 		// One common fact does not make two incidents the same.
 		if share := found / float64(max(1, len(e.Keys))); share > 0.5 && isNotable && !fs.hasNewCallHarm(e) {
-			text := fmt.Sprintf("A user named this cause for %.0f of these facts in incident %s.", found, e.IncidentID)
+			text := fmt.Sprintf("%s for %.0f of these facts in incident %s.", fact.CorrectionPrefix, found, e.IncidentID)
 			s.raise(e.Entity, share, &fact.Fact{Source: fact.Correction, Symptom: fact.Symptom(e.Kind), Entity: e.Entity, Strength: share, Text: text})
 		}
 	}

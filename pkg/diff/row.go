@@ -188,7 +188,9 @@ func (s shift) signal() string {
 	case s.Meaning.Guessed(), class == "", class == semantics.Unknown, class == semantics.Ignored:
 		return unknownSignal
 	case class == semantics.CPU:
-		return "CPU"
+		return "CPU usage"
+	case class == semantics.Memory, class == semantics.Disk, class == semantics.Pool:
+		return phrase.Capitalize(string(class)) + " usage"
 	default:
 		return phrase.Capitalize(string(class))
 	}

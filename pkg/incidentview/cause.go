@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/internal/phrase"
+	"github.com/triflow/triflow/pkg/cause/fact"
 	"github.com/triflow/triflow/pkg/cause/result"
 	"github.com/triflow/triflow/pkg/entity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -70,22 +71,31 @@ func (b *builder) setCandidates(certainty diagnosisv1.Certainty, label string, c
 	for _, c := range causes {
 		candidate := b.candidateOf(c)
 
-		// The error of a cause may come from its caller, and would then speak for the other candidate as well.
-		if certainty == twoCandidates && !b.reportsError(candidate) {
-			candidate.Error = ""
+		// The error of a cause may come from its caller. It then says less, and may speak for the other candidate as well.
+		own := b.errorsOf(candidate.GetEntityId())
+		isOwn := slices.ContainsFunc(own, func(e string) bool { return isSameError(e, candidate.GetError()) })
+		isUninformative := fact.Specificity(candidate.GetError()) == fact.StatusText || fact.IsServerError(candidate.GetError())
+
+		if !isOwn && (certainty == twoCandidates || isUninformative && len(own) > 0) {
+			candidate.Error = cmp.Or(own...)
 			candidate.FullError = ""
-			candidate.Frame = ""
 		}
 
 		b.view.Candidates = append(b.view.Candidates, candidate)
 	}
 }
 
-// reportsError reports whether a fact about a candidate has its error.
-func (b *builder) reportsError(c *diagnosisv1.Candidate) bool {
-	return slices.ContainsFunc(b.difference.GetFacts(), func(f *diagnosisv1.Fact) bool {
-		return subjectID(f) == c.GetEntityId() && isSameError(f.GetRow().GetQuote(), c.GetError())
-	})
+// errorsOf returns the messages of the notable failures and error logs of an entity, most important first.
+func (b *builder) errorsOf(id string) (messages []string) {
+	for _, f := range b.difference.GetFacts() {
+		isError := (f.GetKind() == kindFailure || f.GetKind() == kindLog) && f.GetRow().GetTone() == diagnosisv1.Tone_TONE_FAILED
+
+		if isError && f.GetNotable() && subjectID(f) == id && f.GetRow().GetQuote() != "" {
+			messages = append(messages, f.GetRow().GetQuote())
+		}
+	}
+
+	return messages
 }
 
 func (b *builder) candidateOf(c *diagnosisv1.Cause) *diagnosisv1.Candidate {
@@ -160,6 +170,10 @@ func (b *builder) setReasons() {
 
 	if b.changeOf(c) != nil {
 		b.addMet("The fault began with the change")
+	}
+
+	if slices.ContainsFunc(c.GetEvidence(), func(e *diagnosisv1.Evidence) bool { return strings.HasPrefix(e.GetStatement(), fact.CorrectionPrefix) }) {
+		b.addMet("A user named this cause in an earlier incident with these facts")
 	}
 
 	for _, w := range c.GetWitnesses() {

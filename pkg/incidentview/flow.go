@@ -180,17 +180,17 @@ func sparkline(values, totals []float32) *diagnosisv1.Sparkline {
 
 // factOf returns a fact with a row about a flow.
 func factOf(f *diagnosisv1.Flow, kind diagnosisv1.FactKind, row *diagnosisv1.FactRow) *diagnosisv1.Fact {
-	fact := &diagnosisv1.Fact{
+	out := &diagnosisv1.Fact{
 		Kind: kind, Row: row, Notable: kind != diagnosisv1.FactKind_FACT_KIND_UNCHANGED, EntityIds: []string{f.GetEntityId()},
 		Source: &diagnosisv1.FactSource{ServiceId: f.GetEntityId()}, Text: sentenceOf(row),
 	}
 
 	if f.GetCallerId() != "" {
-		fact.EntityIds = append(fact.EntityIds, f.GetCallerId())
-		fact.Source.ServiceId = f.GetCallerId()
+		out.EntityIds = append(out.EntityIds, f.GetCallerId())
+		out.Source.ServiceId = f.GetCallerId()
 	}
 
-	return fact
+	return out
 }
 
 // sentenceOf returns the text of a fact that has only a row.

@@ -35,7 +35,7 @@ func (b *builder) setImpact() {
 	} else if f := b.failingFlow(kind, id); f != nil {
 		b.setFailures(f)
 	} else {
-		b.setStatement(id)
+		b.setStatement(kind, id)
 	}
 
 	b.setChart()
@@ -269,7 +269,7 @@ func (b *builder) setRoutes(routes []*diagnosisv1.Flow, status string, rowOf fun
 }
 
 // setStatement states an impact that no flow shows, such as stopped work, a bad state or a metric.
-func (b *builder) setStatement(id string) {
+func (b *builder) setStatement(kind, id string) {
 	i, impact := b.incident, b.view.GetImpact()
 
 	statement := cmp.Or(i.GetImpact().GetSummary(), result.WithoutQuote(i.GetTitle()))
@@ -291,9 +291,11 @@ func (b *builder) setStatement(id string) {
 	}
 
 	// The work that has stopped may be calls, beside which the entity has few requests or none.
-	b.affected = b.largest(stoppedRank, func(f *diagnosisv1.Flow) bool {
-		return f.GetRoute() == "" && cmp.Or(f.GetCallerId(), f.GetEntityId()) == id && b.hasStopped(f)
-	})
+	if kind == "silence" || kind == "stopped_work" || kind == "missing" {
+		b.affected = b.largest(stoppedRank, func(f *diagnosisv1.Flow) bool {
+			return f.GetRoute() == "" && cmp.Or(f.GetCallerId(), f.GetEntityId()) == id && b.hasStopped(f)
+		})
+	}
 
 	if b.affected != nil {
 		impact.Figures = []*diagnosisv1.FactRow{b.rateRow(b.affected)}

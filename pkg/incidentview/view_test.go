@@ -169,6 +169,7 @@ func TestStoppedCallsAreTheFigureOfStoppedWork(t *testing.T) {
 	i := rotatedPassword()
 	i.Impact = &diagnosisv1.Impact{Summary: "Background calls from web to cache have stopped."}
 	i.HarmedOperations = []*diagnosisv1.HarmedOperation{{ServiceId: "web"}}
+	i.Alerts = []*diagnosisv1.IncidentAlert{{ServiceId: "web", Kind: "stopped_work"}}
 	i.Difference.Flows[5].Counts.Total = 0
 
 	v := Build(i)
@@ -195,6 +196,13 @@ func TestOnlyALikelyCauseGetsMoreThanACheck(t *testing.T) {
 	assert.Equal(t, twoCandidates, v.GetCertainty())
 	assert.Equal(t, "Call db from another client", v.GetStep().GetTitle())
 	assert.Contains(t, linesOf(v), "For B: orders, Error logs [FATAL: "+denied+"] 0 -> 30")
+}
+
+func TestOwnErrorOfTheCauseReplacesTheStatusOfItsCaller(t *testing.T) {
+	i := rotatedPassword()
+	i.Causes[0].ErrorText = "upstream returned status 500"
+
+	assert.Equal(t, denied, Build(i).GetCandidates()[0].GetError())
 }
 
 func TestCauseWithoutAStepHasNone(t *testing.T) {

@@ -408,7 +408,7 @@ func TestStatementsNameOnlyTheHarmedWork(t *testing.T) {
 		{
 			name: "jobs have stopped", alert: ofWeb(detect.Job, detect.StoppedWork, 0),
 			wantTitle:       "web runs fewer jobs than usual",
-			wantExplanation: "The fault is in web, or in something that it uses. web runs fewer jobs than usual.",
+			wantExplanation: "The fault is in web. web runs fewer jobs than usual.",
 			wantParty:       "The jobs of web.",
 		},
 		{

@@ -80,7 +80,7 @@ func (t *teller) separatingCheck(a, b *cause.Candidate) string {
 		isConsumer := t.Entities[client].Kind == evidence.Queue || pair[1].Mechanism.Kind == knowledge.ConsumerLag
 
 		if slices.Contains(t.Entities[client].Dependencies, server) && !isConsumer {
-			return fmt.Sprintf("Call %[2]s from another client. If that works, the fault is in %[1]s, and otherwise in %[2]s.",
+			return fmt.Sprintf("Check whether %[2]s answers another client. If it does, the fault is in %[1]s, and otherwise in %[2]s.",
 				entity.ServiceName(client), entity.ServiceName(server))
 		}
 	}

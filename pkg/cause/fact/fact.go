@@ -29,6 +29,9 @@ const (
 	Correction Source = "correction"
 )
 
+// CorrectionPrefix begins the text of each fact with the source Correction.
+const CorrectionPrefix = "A user named this cause"
+
 const (
 	// clearStrength is the strength from which a symptom is present.
 	clearStrength = 0.5

@@ -68,7 +68,7 @@ symptoms:
   - name: timed_out_calls
     description: calls that get no answer
     title: '{entity} does not answer in time'
-    next_steps: [traces: 'Call {entity} from another client. If it answers there, check the network and the connections of its caller.']
+    next_steps: [traces: 'Check whether {entity} answers another client. If it does, check the network and the connections of its caller.']
     text: '(?i)time(d )?out|deadline ?exceeded'
   - name: lock_errors
     description: lock timeouts or deadlocks
@@ -169,7 +169,7 @@ symptoms:
 
 faults:
   - kind: unknown
-    title: The fault is in {entity}, or in something that it uses
+    title: The fault is in {entity}
     why: The fault is in {entity} or in a dependency that sends no telemetry. No fault type has its defining evidence.
 
   - kind: down
