@@ -26,9 +26,9 @@ type Axis struct {
 func NewAxis(period summary.Range, first int64) Axis {
 	a := Axis{Range: period, Step: eventtime.Step}
 
-	for _, factor := range []time.Duration{2, 2, 3, 2, 5, 2} { // 10 s, 20 s, 1, 2, 10 and 20 minutes
+	for _, longer := range []time.Duration{10 * time.Second, 20 * time.Second, time.Minute, 2 * time.Minute, 10 * time.Minute, 20 * time.Minute} {
 		if a.Steps() > maxPeriodSteps {
-			a.Step *= factor
+			a.Step = longer
 		}
 	}
 

@@ -157,6 +157,7 @@ func (b *builder) setFailures(whole *diagnosisv1.Flow) {
 	verb, past := b.failureVerb(f)
 
 	b.setShare(failedOf(f), verb)
+
 	impact.Tone = diagnosisv1.Tone_TONE_FAILED
 	impact.Figures = []*diagnosisv1.FactRow{b.failureRow(f)}
 	impact.Total = b.totalOf(failedOf(f), b.incident.GetImpact().GetFailedRequests(), past)

@@ -48,8 +48,10 @@ func (b *builder) verbOf(f *diagnosisv1.Fact) string {
 		return b.tense("has errors", "had errors")
 	case kind == kindTime, kind == kindEntry && tone == diagnosisv1.Tone_TONE_SLOW:
 		return b.tense("is slow", "was slow")
+	case kind == kindCount && b.hasGrown(f):
+		return b.tense("has more traffic", "had more traffic")
 	case kind == kindCount, kind == kindEntry:
-		return b.tense("has unusual traffic", "had unusual traffic")
+		return b.tense("has less traffic", "had less traffic")
 	case kind == diagnosisv1.FactKind_FACT_KIND_UNFINISHED:
 		return b.tense("has waiting work", "had waiting work")
 	case kind == diagnosisv1.FactKind_FACT_KIND_REPLICA:
@@ -59,4 +61,11 @@ func (b *builder) verbOf(f *diagnosisv1.Fact) string {
 	}
 
 	return b.tense("has unusual metrics", "had unusual metrics")
+}
+
+// hasGrown reports whether the count of a fact has a higher rate in the period than in the baseline.
+func (b *builder) hasGrown(f *diagnosisv1.Fact) bool {
+	period, baseline := lengthOf(b.difference.GetPeriod()), lengthOf(b.difference.GetBaseline()...)
+
+	return f.GetFigure().GetValue()*baseline.Seconds() > f.GetBaselineFigure().GetValue()*period.Seconds()
 }

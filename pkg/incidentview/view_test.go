@@ -165,6 +165,23 @@ func TestTotalOfAnIncidentThatOutlastsItsFacts(t *testing.T) {
 	assert.Equal(t, "5,000 requests failed in all", Build(i).GetImpact().GetTotal())
 }
 
+func TestSummaryOfEffectsHasTheDirectionOfTraffic(t *testing.T) {
+	i := rotatedPassword()
+	i.Difference.Facts = nil
+
+	// The baseline is ten times as long as the period.
+	for id, count := range map[string]float64{"mail": 5, "search": 500} {
+		i.Difference.Facts = append(i.Difference.Facts, &diagnosisv1.Fact{
+			Kind: kindCount, Notable: true, EntityIds: []string{id},
+			Figure: &diagnosisv1.Figure{Value: count}, BaselineFigure: &diagnosisv1.Figure{Value: 1000},
+		})
+	}
+
+	summary := Build(i).GetGroups()[0].GetSummary()
+	assert.Contains(t, summary, "mail has less traffic.")
+	assert.Contains(t, summary, "search has more traffic.")
+}
+
 func TestStoppedCallsAreTheFigureOfStoppedWork(t *testing.T) {
 	i := rotatedPassword()
 	i.Impact = &diagnosisv1.Impact{Summary: "Background calls from web to cache have stopped."}

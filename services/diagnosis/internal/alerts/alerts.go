@@ -171,6 +171,7 @@ func selectFault(found *diagnosisv1.DiagnoseResponse, id, cause string) (fault *
 	if fault == nil {
 		return nil, "The faults at that time do not affect this entity."
 	}
+
 	fault = report.Summary(fault)
 	fault.View = nil
 
