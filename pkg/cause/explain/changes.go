@@ -139,6 +139,8 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 		return fmt.Sprintf("The fault began only %s after this change.", delay), 0
 	case c.Measured[next.Entity] && !isHarmed:
 		return "The metrics of the requests to " + name + " show no fault.", 0
+	case c.isRollback(next) && !isHarmed:
+		return fmt.Sprintf("This deploy restored version %s, and no work of %s fails or is slow.", next.Version, name), 0
 	case next.Kind == evidence.Deploy && c.hasRecoveredWith(next, lastHarm):
 		return fmt.Sprintf("The fault ended while version %s of %s continued to run.", next.Version, name), 0
 	case !next.Kind.IsEdit(), next.Edit != nil: // package change assesses each field of an edit
@@ -156,6 +158,14 @@ func (c *Case) assess(next evidence.Change, fault evidence.Range, lastHarm evide
 	}
 
 	return timing + ".", timingStrength
+}
+
+// isRollback reports whether a change is a deploy that restores the version before an earlier deploy.
+func (c *Case) isRollback(next evidence.Change) bool {
+	return slices.ContainsFunc(c.Scene.Changes, func(earlier evidence.Change) bool {
+		isOfService := earlier.Kind == evidence.Deploy && next.Kind == evidence.Deploy && earlier.Entity == next.Entity
+		return isOfService && earlier.Time < next.Time && next.Version != "" && earlier.Previous == next.Version
+	})
 }
 
 // versionOutcome is the result of comparing the version of a deploy with the other versions.
