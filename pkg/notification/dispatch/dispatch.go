@@ -181,7 +181,7 @@ func SendLate(i *diagnosisv1.Incident, now time.Time, flush bool, delay time.Dur
 	}
 
 	if IsPaging(i) {
-		markRepeatedAlerts(i)
+		markRepeatedAlerts(i, now)
 	}
 
 	for {

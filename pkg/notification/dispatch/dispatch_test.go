@@ -42,6 +42,10 @@ func TestAlertThatSaysNothingNewSendsNoMessage(t *testing.T) {
 		{name: "it also fails in its own service", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", OwnerId: "web", Kind: "failed"}},
 		{name: "another route has failed since before the page", alert: &diagnosisv1.IncidentAlert{Operation: "GET /a", StartTime: beforePage}},
 		{name: "the page has quoted its error", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", Error: "java.io.IOException: pool 2 is empty"}},
+		{
+			name:  "another error of the route has passed",
+			alert: &diagnosisv1.IncidentAlert{Operation: "GET /", Kind: "failed", Error: "refused", LastTime: timestamppb.New(start.Add(-passedTime))},
+		},
 		{name: "another route", alert: &diagnosisv1.IncidentAlert{Operation: "GET /a", OwnerId: "db", Kind: "failed"}, wantSpread: true},
 		{name: "another entity", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", OwnerId: "cache", Kind: "slow"}, wantSpread: true},
 		{name: "another error", alert: &diagnosisv1.IncidentAlert{Operation: "GET /", OwnerId: "web", Kind: "failed", Error: "full"}, wantSpread: true},

@@ -2,17 +2,22 @@ package dispatch
 
 import (
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/notification/event"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// failedKind is the kind of an alert about failed requests.
-const failedKind = "failed"
+const (
+	// failedKind is the kind of an alert about failed requests.
+	failedKind = "failed"
+	// passedTime is the time without a symptom after which another error of known requests is no news. It is a guess.
+	passedTime = 10 * time.Second
+)
 
 // markRepeatedAlerts marks the pending alerts as announced that would tell receivers nothing new: no further requests,
 // no further entity at fault and no further error.
-func markRepeatedAlerts(i *diagnosisv1.Incident) {
+func markRepeatedAlerts(i *diagnosisv1.Incident, now time.Time) {
 	pending, _ := unannounced(i)
 	sent := newLog(i)
 
@@ -34,7 +39,10 @@ func markRepeatedAlerts(i *diagnosisv1.Incident) {
 		isIncluded := slices.ContainsFunc(known, func(k *diagnosisv1.IncidentAlert) bool { return includes(k, a) })
 		hasKnownEntities := knownIDs[a.GetServiceId()] && knownIDs[a.GetOwnerId()]
 
-		a.Announced = (precedesPage || isIncluded) && hasKnownEntities && isErrorKnown(i, a)
+		// The restart for a fix gives the same requests another error for a moment.
+		hasPassed := isIncluded && a.GetLastTime() != nil && now.Sub(a.GetLastTime().AsTime()) >= passedTime
+
+		a.Announced = (precedesPage || isIncluded) && hasKnownEntities && (hasPassed || isErrorKnown(i, a))
 	}
 }
 
