@@ -201,6 +201,11 @@ func (c *comparison) timeFact(s slowdown, subject string) *Fact {
 		Figure: Figure{s.now.Mean(), s.now.Count}, Baseline: Figure{s.before.Mean(), s.before.Count}, harm: s.harm, weight: 1,
 	}
 
+	// The time of the failed spans is a part of their own fact.
+	if slices.ContainsFunc(c.spansOf(s.rows).current(), func(r *row) bool { return r.Outcome == summary.Failed }) {
+		measure += "successful "
+	}
+
 	fact.Row = spanRow(s.group, measure, "").withTimes(s.group)
 	fact.Row.Detail = phrase.Join(", ", fact.Row.Detail, concentration.detail)
 

@@ -66,7 +66,7 @@ func (b *builder) setCandidates(certainty diagnosisv1.Certainty, label string, c
 	b.causes = causes
 	b.view.Certainty = certainty
 	b.view.CertaintyLabel = label
-	b.view.Cohort = causes[0].GetCohort().GetStatement()
+	b.view.Cohort = describeCohort(causes[0].GetCohort())
 
 	for _, c := range causes {
 		candidate := b.candidateOf(c)
@@ -83,6 +83,18 @@ func (b *builder) setCandidates(certainty diagnosisv1.Certainty, label string, c
 
 		b.view.Candidates = append(b.view.Candidates, candidate)
 	}
+}
+
+// describeCohort gives only shares, because the counts are estimates from another period. c may be nil.
+func describeCohort(c *diagnosisv1.Cohort) string {
+	if c.GetCondition() == "" {
+		return c.GetStatement()
+	}
+
+	own := phrase.Percent(c.GetHarmedRequests() / max(1, c.GetRequests()))
+	others := phrase.Percent(c.GetOtherHarmedRequests() / max(1, c.GetOtherRequests()))
+
+	return "About " + own + " of requests with " + c.GetCondition() + " are affected, and " + others + " of others."
 }
 
 // errorsOf returns the messages of the notable failures and error logs of an entity, most important first.

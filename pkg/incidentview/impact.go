@@ -21,9 +21,14 @@ const (
 	// Failures replace a new error log as the impact from minFailures and minFailureShare.
 	minFailures     = 3
 	minFailureShare = 0.02
+	// minAddedSeconds is the added time that matters beside failures.
+	minAddedSeconds = 0.1
 	// periodMargin is the time by which a period may fall short of the incident that it covers.
 	periodMargin = 15 * time.Second
 )
+
+// pastTense converts the statements of alerts.
+var pastTense = strings.NewReplacer(" has stopped", " stopped", " have stopped", " stopped", " logs a new error", " logged a new error")
 
 // setImpact states the worst alert with the figures of the flow that shows it.
 func (b *builder) setImpact() {
@@ -162,7 +167,9 @@ func (b *builder) setFailures(whole *diagnosisv1.Flow) {
 	impact.Figures = []*diagnosisv1.FactRow{b.failureRow(f)}
 	impact.Total = b.totalOf(failedOf(f), b.incident.GetImpact().GetFailedRequests(), past)
 
-	if isSlower(f) && !f.GetSteady() && f.GetCallerId() == "" {
+	added := f.GetCounts().GetMeanSeconds() - f.GetBaselineCounts().GetMeanSeconds()
+
+	if isSlower(f) && added >= minAddedSeconds && f.GetCallerId() == "" {
 		impact.Figures = append(impact.Figures, b.timeRow(f))
 	}
 
@@ -284,6 +291,10 @@ func (b *builder) setStatement(kind, id string) {
 		}
 	}
 
+	if b.isResolved() {
+		statement = pastTense.Replace(statement)
+	}
+
 	impact.Title, impact.Detail = splitSentence(statement)
 	impact.Caption = impact.GetTitle()
 
@@ -299,7 +310,10 @@ func (b *builder) setStatement(kind, id string) {
 	}
 
 	if b.affected != nil {
-		impact.Figures = []*diagnosisv1.FactRow{b.rateRow(b.affected)}
+		rate := b.rateRow(b.affected)
+		rate.Now = strings.TrimSuffix(rate.GetNow(), "/min") + "/min"
+
+		impact.Figures = []*diagnosisv1.FactRow{rate}
 	} else {
 		b.affected = b.largest(anyAmount, requestsTo(id))
 	}

@@ -30,6 +30,8 @@ func (b *builder) setMitigation(c *diagnosisv1.Cause) {
 	for _, step := range c.GetSteps() {
 		if step.GetText() != c.GetMissingWitness() {
 			b.addStep(c.GetServiceId(), knowledge.View(step.GetView()), step.GetText())
+			b.addVersions(c)
+
 			return
 		}
 	}
@@ -39,6 +41,15 @@ func (b *builder) setMitigation(c *diagnosisv1.Cause) {
 		b.addStep(c.GetServiceId(), knowledge.TracesView, "Read the code at "+c.GetFrame()+". It raises the error.")
 	case hotspot.GetKind() == "statement" && hotspot.GetDurationDuring() != nil:
 		b.addStep(c.GetServiceId(), knowledge.TracesView, "Check the query plan of the slow statement. It is "+hotspot.GetName())
+	}
+}
+
+// addVersions adds the versions of a faulty deploy to a step that rolls it back.
+func (b *builder) addVersions(c *diagnosisv1.Cause) {
+	deploy, step := b.changeOf(c), b.view.GetStep()
+
+	if step.GetTitle() == "Roll back "+c.GetService() && deploy.GetPreviousVersion() != "" && deploy.GetVersion() == c.GetVersion() {
+		step.Title += " from " + deploy.GetVersion() + " to " + deploy.GetPreviousVersion()
 	}
 }
 

@@ -222,6 +222,24 @@ func TestOwnErrorOfTheCauseReplacesTheStatusOfItsCaller(t *testing.T) {
 	assert.Equal(t, denied, Build(i).GetCandidates()[0].GetError())
 }
 
+func TestCohortHasOnlyShares(t *testing.T) {
+	i := rotatedPassword()
+	i.Causes[0].Cohort = &diagnosisv1.Cohort{Condition: "customer.id=globex", HarmedRequests: 54, Requests: 57, OtherRequests: 89}
+
+	assert.Equal(t, "About 95% of requests with customer.id=globex are affected, and 0% of others.", Build(i).GetCohort())
+}
+
+func TestRollbackNamesBothVersions(t *testing.T) {
+	i := rotatedPassword()
+	i.Changes = []*diagnosisv1.Change{{Implicated: true, Version: "1.5.0", PreviousVersion: "1.4.0"}}
+	i.Causes[0] = &diagnosisv1.Cause{
+		Service: "orders", ServiceId: "orders", Kind: diagnosisv1.CauseKind_CAUSE_KIND_BAD_DEPLOY, Version: "1.5.0",
+		Steps: []*diagnosisv1.NextStep{{Text: "Roll back orders. Then review the changes."}},
+	}
+
+	assert.Equal(t, "Roll back orders from 1.5.0 to 1.4.0", Build(i).GetStep().GetTitle())
+}
+
 func TestCauseWithoutAStepHasNone(t *testing.T) {
 	i := rotatedPassword()
 	i.Causes[0].Steps = i.GetCauses()[0].GetSteps()[1:]

@@ -87,7 +87,7 @@ func Explain(s *evidence.Snapshot, worst Harm, owners []string, d result.Diagnos
 
 func tellCohort(c *result.Cause, p *partition, h Harm) {
 	c.Cohort = &result.Cohort{
-		Entity: p.entity, Key: p.key, Value: p.label(), Values: p.values(), Statement: p.describe(h),
+		Entity: p.entity, Key: p.key, Value: p.label(), Values: p.values(), Statement: p.describe(h), Condition: p.condition(),
 		Harmed: p.cohort.harmed, Requests: p.cohort.requests, OtherHarmed: p.rest.harmed, OtherRequests: p.rest.requests,
 	}
 

@@ -205,8 +205,9 @@ type Cohort struct {
 	// The counts are estimated from sampled traces. The other requests are those of the same entry.
 	Harmed, Requests           float64
 	OtherHarmed, OtherRequests float64
-	// Statement has the counts in one sentence.
+	// Statement has the counts in one sentence, and Condition the attributes in it.
 	Statement string
+	Condition string `json:",omitempty"`
 }
 
 // Step is one level of a 5-Why chain. No two steps of a chain have the same evidence.

@@ -131,7 +131,7 @@ func cohort(c *result.Cohort) *diagnosisv1.Cohort {
 		return nil
 	}
 	return &diagnosisv1.Cohort{
-		Key: c.Key, Value: c.Value, Values: c.Values, ServiceId: c.Entity, Statement: text(c.Statement),
+		Key: c.Key, Value: c.Value, Values: c.Values, ServiceId: c.Entity, Statement: text(c.Statement), Condition: text(c.Condition),
 		HarmedRequests: c.Harmed, Requests: c.Requests, OtherHarmedRequests: c.OtherHarmed, OtherRequests: c.OtherRequests,
 	}
 }
