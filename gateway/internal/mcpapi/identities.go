@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp/semconv"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -22,8 +23,8 @@ var serviceTerm = regexp.MustCompile(`(^|[\s(])service\s*=\s*("(?:[^"\\]|\\.)*"|
 // replicaAttributes can hold the name of a replica, and addressAttributes the host of a dependency.
 var (
 	replicaAttributes = []string{"service.instance.id", "k8s.pod.name", "host.name", "container.id"}
-	addressAttributes = []string{"server.address", "net.peer.name", "network.peer.address", "peer.service"}
-	systemAttributes  = []string{"db.system.name", "db.system", "messaging.system"}
+	addressAttributes = slices.Concat(semconv.ServerAddress.Keys(), semconv.PeerService.Keys(), semconv.PeerAddress.Keys())
+	systemAttributes  = slices.Concat(semconv.DBSystem.Keys(), semconv.MessagingSystem.Keys())
 )
 
 // namedEntity is an entity under a name that facts use. Searches know only the services that have sent telemetry.
