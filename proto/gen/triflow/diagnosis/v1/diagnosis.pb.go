@@ -9,10 +9,6 @@
 package diagnosisv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	v1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	_ "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
@@ -20,6 +16,9 @@ import (
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -8513,134 +8512,131 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescData
 }
 
-var (
-	file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes  = make([]protoimpl.MessageInfo, 89)
-	file_triflow_diagnosis_v1_diagnosis_proto_goTypes   = []any{
-		IncidentState(0),                     // 0: triflow.diagnosis.v1.IncidentState
-		CauseKind(0),                         // 1: triflow.diagnosis.v1.CauseKind
-		Verdict(0),                           // 2: triflow.diagnosis.v1.Verdict
-		Severity(0),                          // 3: triflow.diagnosis.v1.Severity
-		IncidentMessageKind(0),               // 4: triflow.diagnosis.v1.IncidentMessageKind
-		DispositionKind(0),                   // 5: triflow.diagnosis.v1.DispositionKind
-		TimelineEventKind(0),                 // 6: triflow.diagnosis.v1.TimelineEventKind
-		WitnessKind(0),                       // 7: triflow.diagnosis.v1.WitnessKind
-		Recovery(0),                          // 8: triflow.diagnosis.v1.Recovery
-		ChangeKind(0),                        // 9: triflow.diagnosis.v1.ChangeKind
-		HealthState(0),                       // 10: triflow.diagnosis.v1.HealthState
-		(*Incident)(nil),                     // 11: triflow.diagnosis.v1.Incident
-		(*IncidentAlert)(nil),                // 12: triflow.diagnosis.v1.IncidentAlert
-		(*HarmedOperation)(nil),              // 13: triflow.diagnosis.v1.HarmedOperation
-		(*Rule)(nil),                         // 14: triflow.diagnosis.v1.Rule
-		(*GetRulesRequest)(nil),              // 15: triflow.diagnosis.v1.GetRulesRequest
-		(*GetRulesResponse)(nil),             // 16: triflow.diagnosis.v1.GetRulesResponse
-		(*UpdateRulesRequest)(nil),           // 17: triflow.diagnosis.v1.UpdateRulesRequest
-		(*UpdateRulesResponse)(nil),          // 18: triflow.diagnosis.v1.UpdateRulesResponse
-		(*PreviewRulesRequest)(nil),          // 19: triflow.diagnosis.v1.PreviewRulesRequest
-		(*PreviewRulesResponse)(nil),         // 20: triflow.diagnosis.v1.PreviewRulesResponse
-		(*RuleEffect)(nil),                   // 21: triflow.diagnosis.v1.RuleEffect
-		(*IncidentMessage)(nil),              // 22: triflow.diagnosis.v1.IncidentMessage
-		(*Disposition)(nil),                  // 23: triflow.diagnosis.v1.Disposition
-		(*Downgrade)(nil),                    // 24: triflow.diagnosis.v1.Downgrade
-		(*History)(nil),                      // 25: triflow.diagnosis.v1.History
-		(*SimilarIncident)(nil),              // 26: triflow.diagnosis.v1.SimilarIncident
-		(*AddNoteRequest)(nil),               // 27: triflow.diagnosis.v1.AddNoteRequest
-		(*AddNoteResponse)(nil),              // 28: triflow.diagnosis.v1.AddNoteResponse
-		(*SetDispositionRequest)(nil),        // 29: triflow.diagnosis.v1.SetDispositionRequest
-		(*SetDispositionResponse)(nil),       // 30: triflow.diagnosis.v1.SetDispositionResponse
-		(*Mute)(nil),                         // 31: triflow.diagnosis.v1.Mute
-		(*CreateMuteRequest)(nil),            // 32: triflow.diagnosis.v1.CreateMuteRequest
-		(*CreateMuteResponse)(nil),           // 33: triflow.diagnosis.v1.CreateMuteResponse
-		(*ListMutesRequest)(nil),             // 34: triflow.diagnosis.v1.ListMutesRequest
-		(*ListMutesResponse)(nil),            // 35: triflow.diagnosis.v1.ListMutesResponse
-		(*EndMuteRequest)(nil),               // 36: triflow.diagnosis.v1.EndMuteRequest
-		(*EndMuteResponse)(nil),              // 37: triflow.diagnosis.v1.EndMuteResponse
-		(*GetIncidentReportRequest)(nil),     // 38: triflow.diagnosis.v1.GetIncidentReportRequest
-		(*GetIncidentReportResponse)(nil),    // 39: triflow.diagnosis.v1.GetIncidentReportResponse
-		(*UserAction)(nil),                   // 40: triflow.diagnosis.v1.UserAction
-		(*Impact)(nil),                       // 41: triflow.diagnosis.v1.Impact
-		(*ErrorGroup)(nil),                   // 42: triflow.diagnosis.v1.ErrorGroup
-		(*TimelineEvent)(nil),                // 43: triflow.diagnosis.v1.TimelineEvent
-		(*Feedback)(nil),                     // 44: triflow.diagnosis.v1.Feedback
-		(*NextStep)(nil),                     // 45: triflow.diagnosis.v1.NextStep
-		(*Cause)(nil),                        // 46: triflow.diagnosis.v1.Cause
-		(*KubernetesField)(nil),              // 47: triflow.diagnosis.v1.KubernetesField
-		(*Hotspot)(nil),                      // 48: triflow.diagnosis.v1.Hotspot
-		(*Witness)(nil),                      // 49: triflow.diagnosis.v1.Witness
-		(*Cohort)(nil),                       // 50: triflow.diagnosis.v1.Cohort
-		(*WhyStep)(nil),                      // 51: triflow.diagnosis.v1.WhyStep
-		(*RejectedCause)(nil),                // 52: triflow.diagnosis.v1.RejectedCause
-		(*Evidence)(nil),                     // 53: triflow.diagnosis.v1.Evidence
-		(*Chart)(nil),                        // 54: triflow.diagnosis.v1.Chart
-		(*UsualRange)(nil),                   // 55: triflow.diagnosis.v1.UsualRange
-		(*ChartPoint)(nil),                   // 56: triflow.diagnosis.v1.ChartPoint
-		(*EdgeEvidence)(nil),                 // 57: triflow.diagnosis.v1.EdgeEvidence
-		(*TraceEvidence)(nil),                // 58: triflow.diagnosis.v1.TraceEvidence
-		(*LogTemplateEvidence)(nil),          // 59: triflow.diagnosis.v1.LogTemplateEvidence
-		(*ListIncidentsRequest)(nil),         // 60: triflow.diagnosis.v1.ListIncidentsRequest
-		(*ListIncidentsResponse)(nil),        // 61: triflow.diagnosis.v1.ListIncidentsResponse
-		(*GetIncidentRequest)(nil),           // 62: triflow.diagnosis.v1.GetIncidentRequest
-		(*GetIncidentResponse)(nil),          // 63: triflow.diagnosis.v1.GetIncidentResponse
-		(*DiagnoseRequest)(nil),              // 64: triflow.diagnosis.v1.DiagnoseRequest
-		(*DiagnoseResponse)(nil),             // 65: triflow.diagnosis.v1.DiagnoseResponse
-		(*SubmitFeedbackRequest)(nil),        // 66: triflow.diagnosis.v1.SubmitFeedbackRequest
-		(*SubmitFeedbackResponse)(nil),       // 67: triflow.diagnosis.v1.SubmitFeedbackResponse
-		(*DeleteFeedbackRequest)(nil),        // 68: triflow.diagnosis.v1.DeleteFeedbackRequest
-		(*DeleteFeedbackResponse)(nil),       // 69: triflow.diagnosis.v1.DeleteFeedbackResponse
-		(*AcknowledgeIncidentRequest)(nil),   // 70: triflow.diagnosis.v1.AcknowledgeIncidentRequest
-		(*AcknowledgeIncidentResponse)(nil),  // 71: triflow.diagnosis.v1.AcknowledgeIncidentResponse
-		(*ResolveIncidentRequest)(nil),       // 72: triflow.diagnosis.v1.ResolveIncidentRequest
-		(*ResolveIncidentResponse)(nil),      // 73: triflow.diagnosis.v1.ResolveIncidentResponse
-		(*RecoverySignal)(nil),               // 74: triflow.diagnosis.v1.RecoverySignal
-		(*CheckRecoveryRequest)(nil),         // 75: triflow.diagnosis.v1.CheckRecoveryRequest
-		(*CheckRecoveryResponse)(nil),        // 76: triflow.diagnosis.v1.CheckRecoveryResponse
-		(*ReportActionRequest)(nil),          // 77: triflow.diagnosis.v1.ReportActionRequest
-		(*ReportActionResponse)(nil),         // 78: triflow.diagnosis.v1.ReportActionResponse
-		(*ReportOutcomeRequest)(nil),         // 79: triflow.diagnosis.v1.ReportOutcomeRequest
-		(*ReportOutcomeResponse)(nil),        // 80: triflow.diagnosis.v1.ReportOutcomeResponse
-		(*Change)(nil),                       // 81: triflow.diagnosis.v1.Change
-		(*Source)(nil),                       // 82: triflow.diagnosis.v1.Source
-		(*KubernetesObject)(nil),             // 83: triflow.diagnosis.v1.KubernetesObject
-		(*FieldChange)(nil),                  // 84: triflow.diagnosis.v1.FieldChange
-		(*ReportChangeRequest)(nil),          // 85: triflow.diagnosis.v1.ReportChangeRequest
-		(*ReportChangeResponse)(nil),         // 86: triflow.diagnosis.v1.ReportChangeResponse
-		(*ListChangesRequest)(nil),           // 87: triflow.diagnosis.v1.ListChangesRequest
-		(*ListChangesResponse)(nil),          // 88: triflow.diagnosis.v1.ListChangesResponse
-		(*ServiceState)(nil),                 // 89: triflow.diagnosis.v1.ServiceState
-		(*StatePosterior)(nil),               // 90: triflow.diagnosis.v1.StatePosterior
-		(*ListServiceStatesRequest)(nil),     // 91: triflow.diagnosis.v1.ListServiceStatesRequest
-		(*ListServiceStatesResponse)(nil),    // 92: triflow.diagnosis.v1.ListServiceStatesResponse
-		(*ListTenantsRequest)(nil),           // 93: triflow.diagnosis.v1.ListTenantsRequest
-		(*ListTenantsResponse)(nil),          // 94: triflow.diagnosis.v1.ListTenantsResponse
-		(*ListMetricMeaningsRequest)(nil),    // 95: triflow.diagnosis.v1.ListMetricMeaningsRequest
-		(*ListMetricMeaningsResponse)(nil),   // 96: triflow.diagnosis.v1.ListMetricMeaningsResponse
-		(*MetricMeaning)(nil),                // 97: triflow.diagnosis.v1.MetricMeaning
-		nil,                                  // 98: triflow.diagnosis.v1.ChartPoint.OwnersEntry
-		nil,                                  // 99: triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
-		(*timestamppb.Timestamp)(nil),        // 100: google.protobuf.Timestamp
-		(*v1.Anomaly)(nil),                   // 101: triflow.anomaly.v1.Anomaly
-		(*Difference)(nil),                   // 102: triflow.diagnosis.v1.Difference
-		(*SecondOpinion)(nil),                // 103: triflow.diagnosis.v1.SecondOpinion
-		(*IncidentView)(nil),                 // 104: triflow.diagnosis.v1.IncidentView
-		(*ModelAnswer)(nil),                  // 105: triflow.diagnosis.v1.ModelAnswer
-		(*durationpb.Duration)(nil),          // 106: google.protobuf.Duration
-		(*Fact)(nil),                         // 107: triflow.diagnosis.v1.Fact
-		(*IdentityLink)(nil),                 // 108: triflow.diagnosis.v1.IdentityLink
-		(*DiffRequest)(nil),                  // 109: triflow.diagnosis.v1.DiffRequest
-		(*GetPromptRequest)(nil),             // 110: triflow.diagnosis.v1.GetPromptRequest
-		(*RequestSecondOpinionRequest)(nil),  // 111: triflow.diagnosis.v1.RequestSecondOpinionRequest
-		(*ListIdentitiesRequest)(nil),        // 112: triflow.diagnosis.v1.ListIdentitiesRequest
-		(*CreateIdentityLinkRequest)(nil),    // 113: triflow.diagnosis.v1.CreateIdentityLinkRequest
-		(*DeleteIdentityLinkRequest)(nil),    // 114: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-		(*DiffResponse)(nil),                 // 115: triflow.diagnosis.v1.DiffResponse
-		(*GetPromptResponse)(nil),            // 116: triflow.diagnosis.v1.GetPromptResponse
-		(*RequestSecondOpinionResponse)(nil), // 117: triflow.diagnosis.v1.RequestSecondOpinionResponse
-		(*ListIdentitiesResponse)(nil),       // 118: triflow.diagnosis.v1.ListIdentitiesResponse
-		(*CreateIdentityLinkResponse)(nil),   // 119: triflow.diagnosis.v1.CreateIdentityLinkResponse
-		(*DeleteIdentityLinkResponse)(nil),   // 120: triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	}
-)
-
+var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
+	(IncidentState)(0),                   // 0: triflow.diagnosis.v1.IncidentState
+	(CauseKind)(0),                       // 1: triflow.diagnosis.v1.CauseKind
+	(Verdict)(0),                         // 2: triflow.diagnosis.v1.Verdict
+	(Severity)(0),                        // 3: triflow.diagnosis.v1.Severity
+	(IncidentMessageKind)(0),             // 4: triflow.diagnosis.v1.IncidentMessageKind
+	(DispositionKind)(0),                 // 5: triflow.diagnosis.v1.DispositionKind
+	(TimelineEventKind)(0),               // 6: triflow.diagnosis.v1.TimelineEventKind
+	(WitnessKind)(0),                     // 7: triflow.diagnosis.v1.WitnessKind
+	(Recovery)(0),                        // 8: triflow.diagnosis.v1.Recovery
+	(ChangeKind)(0),                      // 9: triflow.diagnosis.v1.ChangeKind
+	(HealthState)(0),                     // 10: triflow.diagnosis.v1.HealthState
+	(*Incident)(nil),                     // 11: triflow.diagnosis.v1.Incident
+	(*IncidentAlert)(nil),                // 12: triflow.diagnosis.v1.IncidentAlert
+	(*HarmedOperation)(nil),              // 13: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                         // 14: triflow.diagnosis.v1.Rule
+	(*GetRulesRequest)(nil),              // 15: triflow.diagnosis.v1.GetRulesRequest
+	(*GetRulesResponse)(nil),             // 16: triflow.diagnosis.v1.GetRulesResponse
+	(*UpdateRulesRequest)(nil),           // 17: triflow.diagnosis.v1.UpdateRulesRequest
+	(*UpdateRulesResponse)(nil),          // 18: triflow.diagnosis.v1.UpdateRulesResponse
+	(*PreviewRulesRequest)(nil),          // 19: triflow.diagnosis.v1.PreviewRulesRequest
+	(*PreviewRulesResponse)(nil),         // 20: triflow.diagnosis.v1.PreviewRulesResponse
+	(*RuleEffect)(nil),                   // 21: triflow.diagnosis.v1.RuleEffect
+	(*IncidentMessage)(nil),              // 22: triflow.diagnosis.v1.IncidentMessage
+	(*Disposition)(nil),                  // 23: triflow.diagnosis.v1.Disposition
+	(*Downgrade)(nil),                    // 24: triflow.diagnosis.v1.Downgrade
+	(*History)(nil),                      // 25: triflow.diagnosis.v1.History
+	(*SimilarIncident)(nil),              // 26: triflow.diagnosis.v1.SimilarIncident
+	(*AddNoteRequest)(nil),               // 27: triflow.diagnosis.v1.AddNoteRequest
+	(*AddNoteResponse)(nil),              // 28: triflow.diagnosis.v1.AddNoteResponse
+	(*SetDispositionRequest)(nil),        // 29: triflow.diagnosis.v1.SetDispositionRequest
+	(*SetDispositionResponse)(nil),       // 30: triflow.diagnosis.v1.SetDispositionResponse
+	(*Mute)(nil),                         // 31: triflow.diagnosis.v1.Mute
+	(*CreateMuteRequest)(nil),            // 32: triflow.diagnosis.v1.CreateMuteRequest
+	(*CreateMuteResponse)(nil),           // 33: triflow.diagnosis.v1.CreateMuteResponse
+	(*ListMutesRequest)(nil),             // 34: triflow.diagnosis.v1.ListMutesRequest
+	(*ListMutesResponse)(nil),            // 35: triflow.diagnosis.v1.ListMutesResponse
+	(*EndMuteRequest)(nil),               // 36: triflow.diagnosis.v1.EndMuteRequest
+	(*EndMuteResponse)(nil),              // 37: triflow.diagnosis.v1.EndMuteResponse
+	(*GetIncidentReportRequest)(nil),     // 38: triflow.diagnosis.v1.GetIncidentReportRequest
+	(*GetIncidentReportResponse)(nil),    // 39: triflow.diagnosis.v1.GetIncidentReportResponse
+	(*UserAction)(nil),                   // 40: triflow.diagnosis.v1.UserAction
+	(*Impact)(nil),                       // 41: triflow.diagnosis.v1.Impact
+	(*ErrorGroup)(nil),                   // 42: triflow.diagnosis.v1.ErrorGroup
+	(*TimelineEvent)(nil),                // 43: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                     // 44: triflow.diagnosis.v1.Feedback
+	(*NextStep)(nil),                     // 45: triflow.diagnosis.v1.NextStep
+	(*Cause)(nil),                        // 46: triflow.diagnosis.v1.Cause
+	(*KubernetesField)(nil),              // 47: triflow.diagnosis.v1.KubernetesField
+	(*Hotspot)(nil),                      // 48: triflow.diagnosis.v1.Hotspot
+	(*Witness)(nil),                      // 49: triflow.diagnosis.v1.Witness
+	(*Cohort)(nil),                       // 50: triflow.diagnosis.v1.Cohort
+	(*WhyStep)(nil),                      // 51: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),                // 52: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                     // 53: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                        // 54: triflow.diagnosis.v1.Chart
+	(*UsualRange)(nil),                   // 55: triflow.diagnosis.v1.UsualRange
+	(*ChartPoint)(nil),                   // 56: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),                 // 57: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),                // 58: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),          // 59: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),         // 60: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),        // 61: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),           // 62: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),          // 63: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),              // 64: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),             // 65: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),        // 66: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),       // 67: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*DeleteFeedbackRequest)(nil),        // 68: triflow.diagnosis.v1.DeleteFeedbackRequest
+	(*DeleteFeedbackResponse)(nil),       // 69: triflow.diagnosis.v1.DeleteFeedbackResponse
+	(*AcknowledgeIncidentRequest)(nil),   // 70: triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	(*AcknowledgeIncidentResponse)(nil),  // 71: triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	(*ResolveIncidentRequest)(nil),       // 72: triflow.diagnosis.v1.ResolveIncidentRequest
+	(*ResolveIncidentResponse)(nil),      // 73: triflow.diagnosis.v1.ResolveIncidentResponse
+	(*RecoverySignal)(nil),               // 74: triflow.diagnosis.v1.RecoverySignal
+	(*CheckRecoveryRequest)(nil),         // 75: triflow.diagnosis.v1.CheckRecoveryRequest
+	(*CheckRecoveryResponse)(nil),        // 76: triflow.diagnosis.v1.CheckRecoveryResponse
+	(*ReportActionRequest)(nil),          // 77: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),         // 78: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),         // 79: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),        // 80: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                       // 81: triflow.diagnosis.v1.Change
+	(*Source)(nil),                       // 82: triflow.diagnosis.v1.Source
+	(*KubernetesObject)(nil),             // 83: triflow.diagnosis.v1.KubernetesObject
+	(*FieldChange)(nil),                  // 84: triflow.diagnosis.v1.FieldChange
+	(*ReportChangeRequest)(nil),          // 85: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),         // 86: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),           // 87: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),          // 88: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                 // 89: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),               // 90: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),     // 91: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),    // 92: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),           // 93: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),          // 94: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),    // 95: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),   // 96: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),                // 97: triflow.diagnosis.v1.MetricMeaning
+	nil,                                  // 98: triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	nil,                                  // 99: triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
+	(*timestamppb.Timestamp)(nil),        // 100: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                   // 101: triflow.anomaly.v1.Anomaly
+	(*Difference)(nil),                   // 102: triflow.diagnosis.v1.Difference
+	(*SecondOpinion)(nil),                // 103: triflow.diagnosis.v1.SecondOpinion
+	(*IncidentView)(nil),                 // 104: triflow.diagnosis.v1.IncidentView
+	(*ModelAnswer)(nil),                  // 105: triflow.diagnosis.v1.ModelAnswer
+	(*durationpb.Duration)(nil),          // 106: google.protobuf.Duration
+	(*Fact)(nil),                         // 107: triflow.diagnosis.v1.Fact
+	(*IdentityLink)(nil),                 // 108: triflow.diagnosis.v1.IdentityLink
+	(*DiffRequest)(nil),                  // 109: triflow.diagnosis.v1.DiffRequest
+	(*GetPromptRequest)(nil),             // 110: triflow.diagnosis.v1.GetPromptRequest
+	(*RequestSecondOpinionRequest)(nil),  // 111: triflow.diagnosis.v1.RequestSecondOpinionRequest
+	(*ListIdentitiesRequest)(nil),        // 112: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*CreateIdentityLinkRequest)(nil),    // 113: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*DeleteIdentityLinkRequest)(nil),    // 114: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DiffResponse)(nil),                 // 115: triflow.diagnosis.v1.DiffResponse
+	(*GetPromptResponse)(nil),            // 116: triflow.diagnosis.v1.GetPromptResponse
+	(*RequestSecondOpinionResponse)(nil), // 117: triflow.diagnosis.v1.RequestSecondOpinionResponse
+	(*ListIdentitiesResponse)(nil),       // 118: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*CreateIdentityLinkResponse)(nil),   // 119: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkResponse)(nil),   // 120: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+}
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
 	100, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
