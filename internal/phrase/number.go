@@ -45,7 +45,7 @@ func Percent(share float64) string {
 // Rate returns the rate of a count in some seconds, such as "3.5/min".
 func Rate(count, seconds float64) string {
 	if count == 0 || seconds == 0 {
-		return "0"
+		return "0/min"
 	}
 
 	rate := 60 * count / seconds

@@ -14,7 +14,7 @@ func TestNumbers(t *testing.T) {
 	assert.Equal(t, "0 of 1,103", Part(0.2, 1103))
 	assert.Equal(t, []string{"0%", "<0.1%", "0.4%", "38%", "99%", "100%"},
 		[]string{Percent(0), Percent(0.0001), Percent(0.004), Percent(0.384), Percent(0.999), Percent(1)})
-	assert.Equal(t, []string{"0", "3.5/min", "1,098/min"}, []string{Rate(0, 60), Rate(7, 120), Rate(10980, 600)})
+	assert.Equal(t, []string{"0/min", "3.5/min", "1,098/min"}, []string{Rate(0, 60), Rate(7, 120), Rate(10980, 600)})
 	assert.Equal(t, []string{"4.3 ms", "433 ms", "1.9 s", "23 s"}, []string{Seconds(0.0043), Seconds(0.433), Seconds(1.94), Seconds(23)})
 	assert.Equal(t, []string{"512 B", "1.5 MiB"}, []string{Bytes(512), Bytes(1.5 * (1 << 20))})
 }

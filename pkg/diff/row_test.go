@@ -44,7 +44,7 @@ func TestRowOfTheFirstFact(t *testing.T) {
 		{
 			name:   "jobs stop",
 			change: func(s *shop) { s.job.perMinute = 0 },
-			want:   Row{Entity: "worker", Signal: "Requests", Before: "60/min", Now: "0"},
+			want:   Row{Entity: "worker", Signal: "Requests", Before: "60/min", Now: "0/min"},
 		},
 		{
 			name:   "an error is logged",

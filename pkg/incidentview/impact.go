@@ -310,10 +310,7 @@ func (b *builder) setStatement(kind, id string) {
 	}
 
 	if b.affected != nil {
-		rate := b.rateRow(b.affected)
-		rate.Now = strings.TrimSuffix(rate.GetNow(), "/min") + "/min"
-
-		impact.Figures = []*diagnosisv1.FactRow{rate}
+		impact.Figures = []*diagnosisv1.FactRow{b.rateRow(b.affected)}
 	} else {
 		b.affected = b.largest(anyAmount, requestsTo(id))
 	}
