@@ -32,7 +32,7 @@ jobs:
           cache: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: azure/setup-helm@v4
         with:
           version: v4.2.0

@@ -1,6 +1,6 @@
 module github.com/triflow/triflow/tools/consul
 
-go 1.26
+go 1.27.0
 
 tool github.com/hashicorp/consul
 

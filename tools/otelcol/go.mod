@@ -1,6 +1,6 @@
 module github.com/triflow/triflow/tools/otelcol
 
-go 1.26.7
+go 1.27.0
 
 require (
 	github.com/open-telemetry/opentelemetry-collector-contrib/exporter/clickhouseexporter v0.165.1

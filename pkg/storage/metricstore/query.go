@@ -46,7 +46,7 @@ func sampleLimit(memory *membudget.Budget) int {
 // InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero
 // lookback means five minutes. An error indicates an invalid query.
 func (s *Store) InstantQuery(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
-	return s.engine.NewInstantQuery(ctx, s.source(ctx), promql.NewPrometheusQueryOpts(false, lookback), query, at)
+	return s.engine.NewInstantQuery(ctx, s.source(ctx), promql.NewPrometheusQueryOpts(false, lookback, nil), query, at)
 }
 
 // Range is the inclusive time range and resolution of a range query.
@@ -57,7 +57,7 @@ type Range struct {
 
 // RangeQuery is like InstantQuery for a range query.
 func (s *Store) RangeQuery(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
-	return s.engine.NewRangeQuery(ctx, s.source(ctx), promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
+	return s.engine.NewRangeQuery(ctx, s.source(ctx), promql.NewPrometheusQueryOpts(false, lookback, nil), query, r.Start, r.End, r.Step)
 }
 
 // Parse parses a PromQL expression. The text of a user must first pass querylimit.CheckText.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
 	"github.com/triflow/triflow/internal/phrase"

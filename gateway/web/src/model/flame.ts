@@ -85,7 +85,7 @@ export interface Box {
 export function visibleBoxes(f: Flame, view: Viewport, minFraction: number): Box[] {
   const out: Box[] = [];
   const width = view.to - view.from;
-  for (let row = 0; row < f.frames.length; ) {
+  for (let row = 0; row < f.frames.length;) {
     const from = Math.max(f.left[row]!, view.from);
     const to = Math.min(f.left[row]! + f.total[row]!, view.to);
     if (!(to - from > width * 1e-9)) {

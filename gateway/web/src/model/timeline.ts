@@ -10,7 +10,7 @@ import type { Trace } from "./trace";
 export function visibleRows(trace: Trace, collapsed: ReadonlySet<number>): Int32Array {
   const out = new Int32Array(trace.size);
   let n = 0;
-  for (let row = 0; row < trace.size; ) {
+  for (let row = 0; row < trace.size;) {
     out[n++] = row;
     row += collapsed.has(row) ? trace.subtree[row]! : 1;
   }

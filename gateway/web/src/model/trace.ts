@@ -121,7 +121,7 @@ function preorder(sources: SpanData[], parents: Int32Array): number[] {
   for (const c of [roots, ...children]) if (c.length > 1) c.sort(byStart);
 
   const order: number[] = [];
-  for (const stack = roots.reverse(); stack.length > 0; ) {
+  for (const stack = roots.reverse(); stack.length > 0;) {
     const i = stack.pop()!;
     order.push(i);
     const c = children[i]!;
