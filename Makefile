@@ -13,7 +13,7 @@ VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo un
 IMAGE     := triflow
 LDFLAGS   := -s -w -X main.version=$(VERSION)
 PLUGINS   := $(addprefix $(BIN)/protoc-gen-,go go-grpc connect-go grpc-gateway openapiv2)
-GO_TOOLS  := $(PLUGINS) $(BIN)/actionlint $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
+GO_TOOLS  := $(PLUGINS) $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
 
 # Tests and linters use Go's defaults, and so share their build cache with a plain "go test". Binaries and tools use STATIC_GO.
 STATIC_GO   := $(CURDIR)/tools/static-go
@@ -315,10 +315,14 @@ check-darwin: $(BIN)/gotype
 ##### Tools and test prerequisites
 
 .PHONY: tools
-tools: $(GO_TOOLS) $(BIN)/golangci-lint $(BUF_DEPS) $(WEB_DEPS) ## Install the pinned development tools
+tools: $(GO_TOOLS) $(BIN)/actionlint $(BIN)/golangci-lint $(BUF_DEPS) $(WEB_DEPS) ## Install the pinned development tools
 
 $(GO_TOOLS): tools/go.mod tools/go.sum
 	$(STATIC_GO) -C tools build -o $@ $$(GOWORK=off go -C tools list tool | grep '/$(@F)$$')
+	@touch $@
+
+$(BIN)/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
+	$(STATIC_GO) -C tools/actionlint build -o $@ tool
 	@touch $@
 
 $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
