@@ -24,6 +24,9 @@ function handlers(signal: string): Handlers {
     lastTime: at(10),
     serviceIds: [id],
     causes: [{ serviceId: id }],
+    impact: {
+      chart: { title: "web: errors", unit: "1", points: [0, 5, 10].map((s) => ({ time: at(s), value: s / 10 })) },
+    },
     view,
   };
 
@@ -53,6 +56,12 @@ test.each([
   const page = await open("/incidents/i1", handlers(signal));
 
   await page.getByRole("region", { name: "Next step" }).getByRole("link", { name: step }).waitFor();
+});
+
+test("an incident without spans has the chart of its metric", async () => {
+  const page = await open("/incidents/i1", handlers("metrics"));
+
+  await page.getByRole("region", { name: "web: errors" }).locator("canvas").waitFor();
 });
 
 test("lists a service without spans and shows its page", async () => {

@@ -7,6 +7,7 @@ import { Cause } from "./cause";
 import { RequestChart } from "./chart";
 import { Facts } from "./facts";
 import { Impact } from "./impact";
+import { MetricChart } from "./metric-chart";
 import { Path } from "./path";
 import "./incident.css";
 import "./answer.css";
@@ -39,7 +40,11 @@ export function Report({
       </div>
       <div class="incident-notes incident-stack">{children}</div>
       <div class="incident-story">
-        <RequestChart incident={incident} frame={frame} periodName={periodName} />
+        {incident.view?.chart ? (
+          <RequestChart incident={incident} frame={frame} periodName={periodName} />
+        ) : (
+          <MetricChart incident={incident} frame={frame} />
+        )}
         <Path incident={incident} />
       </div>
       <Facts incident={incident} frame={frame} periodName={periodName} />
