@@ -108,3 +108,12 @@ func Join(separator string, parts ...string) string {
 
 	return strings.Join(kept, separator)
 }
+
+// List joins some names, as in "a, b and c".
+func List(names []string) string {
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}

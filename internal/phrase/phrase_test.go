@@ -19,6 +19,10 @@ func TestNumbers(t *testing.T) {
 	assert.Equal(t, []string{"512 B", "1.5 MiB"}, []string{Bytes(512), Bytes(1.5 * (1 << 20))})
 }
 
+func TestList(t *testing.T) {
+	assert.Equal(t, []string{"", "a", "a, b and c"}, []string{List(nil), List([]string{"a"}), List([]string{"a", "b", "c"})})
+}
+
 func TestRoute(t *testing.T) {
 	for name, want := range map[string]string{
 		"http post /api/runtime/process-instances": "POST /api/runtime/process-instances",

@@ -97,9 +97,6 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 		case !f.IsClear(), isMinor, kind == fact.Working:
 			continue
 		case f.Entity == c.Entity:
-			if kind == fact.CallErrors && f.IsAnswered() && fs.Entities[c.Entity].Kind == evidence.Database {
-				kind = fact.FailedCalls
-			}
 		case f.Caller == c.Entity && f.Harm > 0 && callShare > ownShare:
 			kind = asCaller(f)
 		case kind == fact.TrafficUp && f.Caller == "" && fs.hasSlowCalls(f.Entity, c.Entity): // a store has no requests of its own
@@ -107,6 +104,12 @@ func (fs *facts) symptomsOf(c *Candidate) symptoms {
 			kind = fact.CallErrors
 		default:
 			continue
+		}
+
+		// A dependency that gives a reason is running.
+		dependency := fs.Entities[c.Entity].Kind
+		if kind == fact.CallErrors && f.IsAnswered() && (dependency == evidence.Database || dependency == evidence.External) {
+			kind = fact.FailedCalls
 		}
 
 		// Every fault has error logs, so only their texts tell its type.

@@ -119,7 +119,7 @@ func (c *comparison) compareCallsPerRequest(calls []*row) {
 			fact := &Fact{
 				Kind: KindCount,
 				Text: fmt.Sprintf("Each request %s makes %s %s. Before: %s.",
-					step{name: op.name}.title(), formatNumber(now), describe(g.current()), formatNumber(before)),
+					step{name: op.name}.title(), phrase.Number(now), describe(g.current()), phrase.Number(before)),
 				Notable: g.now.ActiveSlots() >= minNotableSlots && served.now.Count >= 2*minBaselineCount, Entities: e.entities(), Source: g.source(),
 				Figure: Figure{g.now.Count, served.now.Count}, Baseline: Figure{g.before.Count, served.before.Count},
 				harm: max(minListedHarm, (now-before)*served.now.Count*g.now.Mean()/harmfulSeconds), weight: 1,

@@ -106,7 +106,7 @@ func (c *comparison) reportLogs(found []*finding) {
 		}
 
 		fact.weight *= saturate(excess, 1)
-		fact.Text = fmt.Sprintf("%s logs %s%s.", replicaOf(f.group), plural(f.now.Count, source.noun()), f.quotation())
+		fact.Text = fmt.Sprintf("%s logs %s%s.", replicaOf(f.group), phrase.Plural(f.now.Count, source.noun()), f.quotation())
 
 		if c.hasBaseline() {
 			fact.Text += c.formatUsual(f.before.Count)

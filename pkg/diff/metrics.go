@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/identity"
 	"github.com/triflow/triflow/pkg/otlp/semantics"
@@ -196,7 +197,7 @@ func (s shift) describe(e *identity.Entity) string {
 		name += " on " + s.Replica
 	}
 
-	text := fmt.Sprintf("%s goes from %s to %s", name, formatNumber(s.usual), formatNumber(s.level))
+	text := fmt.Sprintf("%s goes from %s to %s", name, phrase.Number(s.usual), phrase.Number(s.level))
 	if unit := unitName(s.Unit); unit != "" && !s.IsCount {
 		text += " " + unit
 	}

@@ -2,10 +2,8 @@ package diff
 
 import (
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -112,7 +110,7 @@ func describe(rows []*row) string {
 		return top.description(rows)
 	}
 
-	return fmt.Sprintf("%s (%s, and %s)", top.subject(rows), top.title(), plural(float64(len(steps.keys)-1), "other operation"))
+	return fmt.Sprintf("%s (%s, and %s)", top.subject(rows), top.title(), phrase.Plural(float64(len(steps.keys)-1), "other operation"))
 }
 
 func quote(text string) string {
@@ -121,22 +119,6 @@ func quote(text string) string {
 	}
 
 	return `"` + summary.Shorten(text, maxQuoteBytes) + `"`
-}
-
-func plural(n float64, noun string) string {
-	if math.Round(n) == 1 {
-		return "1 " + noun
-	}
-
-	return fmt.Sprintf("%.0f %ss", n, noun)
-}
-
-func formatNumber(f float64) string {
-	if math.Abs(f) >= 100 && math.Abs(f) < 1e12 {
-		return strconv.FormatFloat(f, 'f', 0, 64)
-	}
-
-	return strconv.FormatFloat(f, 'g', 3, 64)
 }
 
 func formatMillis(ms int64) string {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/alert"
 	"github.com/triflow/triflow/pkg/detect"
 )
@@ -166,7 +167,7 @@ func (h *Harm) String() string {
 		return h.Name() + " has the symptom " + strings.ReplaceAll(string(h.Kind), "_", " ") + "."
 	case h.Kind == detect.Slow && t.Timed > 0:
 		const format = "%.0f %s took %s on average instead of %s."
-		return fmt.Sprintf(format, t.Timed, h.subject(), FormatSeconds(t.Seconds/t.Timed), FormatSeconds(t.UsualSeconds/t.Timed))
+		return fmt.Sprintf(format, t.Timed, h.subject(), phrase.Seconds(t.Seconds/t.Timed), phrase.Seconds(t.UsualSeconds/t.Timed))
 	}
 
 	return fmt.Sprintf("%.0f of %.0f %s %s.", t.Harmed, t.Requests, h.subject(), h.outcome())
@@ -209,16 +210,4 @@ func (h *Harm) outcome() string {
 	default:
 		return "failed"
 	}
-}
-
-// FormatSeconds returns a duration with about three significant digits.
-func FormatSeconds(seconds float64) string {
-	if seconds < 1 {
-		return fmt.Sprintf("%.3g ms", 1000*seconds)
-	}
-	if seconds < 100 {
-		return fmt.Sprintf("%.3g s", seconds)
-	}
-
-	return fmt.Sprintf("%.0f s", seconds)
 }

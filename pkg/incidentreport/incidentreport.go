@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/incidentview"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -45,13 +46,15 @@ func OtherErrors(i *diagnosisv1.Incident) (patterns []string) {
 // RecoveryPrefix precedes the title of a plan in the timeline event about its verified recovery.
 const RecoveryPrefix = "Recovery verified: "
 
-// StepLabel returns the label of the next step. After a verified recovery, the step must not ask for the fix again.
+// StepLabel returns the label of the next step. After a fix, the step must not ask for it again.
 func StepLabel(i *diagnosisv1.Incident) string {
 	isRecovery := func(e *diagnosisv1.TimelineEvent) bool {
 		return e.GetKind() == diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION && strings.HasPrefix(e.GetDescription(), RecoveryPrefix)
 	}
 
-	if i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED && slices.ContainsFunc(i.GetTimeline(), isRecovery) {
+	isFixed := slices.ContainsFunc(i.GetTimeline(), isRecovery) || incidentview.Of(i).GetEnding() != ""
+
+	if i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED && isFixed {
 		return "If it returns"
 	}
 

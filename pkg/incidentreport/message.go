@@ -1,9 +1,12 @@
 package incidentreport
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
@@ -52,6 +55,9 @@ func messagesOf(i *diagnosisv1.Incident) (messages []Message) {
 	}
 	return messages
 }
+
+// SendTime returns the time at which m was sent or, if its incident is not live, would have been due.
+func (m Message) SendTime() *timestamppb.Timestamp { return cmp.Or(m.GetCreateTime(), m.GetTime()) }
 
 // Label returns the kind of m in words, such as "cause changed" or "opened (page)".
 func (m Message) Label() string {

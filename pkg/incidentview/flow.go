@@ -63,10 +63,14 @@ func anyAmount(f *diagnosisv1.Flow) float64 {
 
 // hasStopped reports whether a flow has less than stoppedShare of its usual rate, by which it would have had minExpected spans.
 func (b *builder) hasStopped(f *diagnosisv1.Flow) bool {
-	baseline := max(time.Second, lengthOf(b.difference.GetBaseline()...))
-	expected := f.GetBaselineCounts().GetTotal() * lengthOf(b.difference.GetPeriod()).Seconds() / baseline.Seconds()
+	return b.expected(f) >= minExpected && f.GetCounts().GetTotal() < stoppedShare*b.expected(f)
+}
 
-	return expected >= minExpected && f.GetCounts().GetTotal() < stoppedShare*expected
+// expected returns the number of spans that a flow would have in the period at the rate of its baseline.
+func (b *builder) expected(f *diagnosisv1.Flow) float64 {
+	baseline := max(time.Second, lengthOf(b.difference.GetBaseline()...))
+
+	return f.GetBaselineCounts().GetTotal() * lengthOf(b.difference.GetPeriod()).Seconds() / baseline.Seconds()
 }
 
 // stoppedRank prefers requests to the calls that follow from them, and then the flows that were large.

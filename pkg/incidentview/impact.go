@@ -16,8 +16,11 @@ import (
 const (
 	// minRouteShare is the share of the failed or slow requests from which a route is affected. A stray error adds no route.
 	minRouteShare = 0.03
-	// soleRouteShare is the share from which one route stands for the incident.
-	soleRouteShare = 0.9
+	// One route stands for the incident from soleRouteShare. From mainRouteShare, it must also be affected mainRouteFactor
+	// times as often as the other requests. A restart for a deploy fails a few requests of every route.
+	soleRouteShare  = 0.9
+	mainRouteShare  = 2.0 / 3
+	mainRouteFactor = 4
 	// Failures replace a new error log as the impact from minFailures and minFailureShare.
 	minFailures     = 3
 	minFailureShare = 0.02
@@ -129,7 +132,7 @@ func (b *builder) narrow(whole *diagnosisv1.Flow, amountOf func(*diagnosisv1.Flo
 
 	slices.SortStableFunc(routes, func(x, y *diagnosisv1.Flow) int { return cmp.Compare(amountOf(y), amountOf(x)) })
 
-	if len(routes) > 0 && amountOf(routes[0]) >= soleRouteShare*amountOf(whole) {
+	if len(routes) > 0 && standsFor(routes[0], whole, amountOf) {
 		b.affected = routes[0]
 	}
 	if important := b.importantRoute(routes); important != nil {
@@ -137,6 +140,16 @@ func (b *builder) narrow(whole *diagnosisv1.Flow, amountOf func(*diagnosisv1.Flo
 	}
 
 	return routes
+}
+
+// standsFor reports whether the failed or slow requests of a service are essentially the requests of one route.
+func standsFor(route, whole *diagnosisv1.Flow, amountOf func(*diagnosisv1.Flow) float64) bool {
+	share := amountOf(route) / amountOf(whole)
+
+	ownRatio := amountOf(route) / route.GetCounts().GetTotal()
+	otherRatio := (amountOf(whole) - amountOf(route)) / max(1, whole.GetCounts().GetTotal()-route.GetCounts().GetTotal())
+
+	return share >= soleRouteShare || share >= mainRouteShare && ownRatio >= mainRouteFactor*otherRatio
 }
 
 // importantRoute returns the route that a rule has put before the worst one, or nil.
@@ -231,19 +244,24 @@ func (b *builder) setShare(part float64, verb string) {
 
 // totalOf returns ImpactView.total. Only the alerts have counted an incident that is longer than its period.
 func (b *builder) totalOf(inPeriod, inAlerts float64, verb string) string {
-	i, period := b.incident, b.difference.GetPeriod()
-
-	beginsInTime := period.GetStartTime().AsTime().Sub(i.GetStartTime().AsTime()) <= periodMargin
-	endsInTime := i.GetLastTime().AsTime().Sub(period.GetEndTime().AsTime()) <= periodMargin
-
 	switch {
-	case beginsInTime && endsInTime && inPeriod > 0:
+	case b.coversIncident() && inPeriod > 0:
 		return phrase.Part(inPeriod, b.affected.GetCounts().GetTotal()) + " " + b.affected.GetNoun() + " " + verb
 	case inAlerts > inPeriod:
 		return phrase.Count(inAlerts) + " requests " + verb + " in all"
 	}
 
 	return ""
+}
+
+// coversIncident reports whether the period of the facts is the whole incident.
+func (b *builder) coversIncident() bool {
+	i, period := b.incident, b.difference.GetPeriod()
+
+	beginsInTime := period.GetStartTime().AsTime().Sub(i.GetStartTime().AsTime()) <= periodMargin
+	endsInTime := i.GetLastTime().AsTime().Sub(period.GetEndTime().AsTime()) <= periodMargin
+
+	return beginsInTime && endsInTime
 }
 
 // setRoutes names the affected routes after a status, which may be empty.
@@ -311,6 +329,10 @@ func (b *builder) setStatement(kind, id string) {
 
 	if b.affected != nil {
 		impact.Figures = []*diagnosisv1.FactRow{b.rateRow(b.affected)}
+
+		if missing := b.expected(b.affected) - b.affected.GetCounts().GetTotal(); b.coversIncident() {
+			impact.Total = "about " + phrase.Count(missing) + " usual " + b.affected.GetNoun() + " were missing"
+		}
 	} else {
 		b.affected = b.largest(anyAmount, requestsTo(id))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/phrase"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -34,7 +35,7 @@ func (b *builder) summarize(facts []*diagnosisv1.Fact) string {
 	}
 
 	for _, id := range ids[:min(len(ids), maxSummarized)] {
-		sentences = append(sentences, b.name(id)+" "+listOf(verbs[id])+".")
+		sentences = append(sentences, b.name(id)+" "+phrase.List(verbs[id])+".")
 	}
 
 	return cmp.Or(strings.Join(sentences, " "), "Only minor differences.")

@@ -6,7 +6,6 @@
 package incidentview
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -40,6 +39,7 @@ func Build(i *diagnosisv1.Incident) *diagnosisv1.IncidentView {
 	b.setGroups()
 	b.setPath()
 	b.setStep()
+	b.setEnding()
 
 	return b.view
 }
@@ -135,13 +135,4 @@ func splitSentence(text string) (first, rest string) {
 	}
 
 	return strings.TrimSuffix(text, "."), ""
-}
-
-// listOf joins some names, as in "a, b and c".
-func listOf(names []string) string {
-	if len(names) < 2 {
-		return cmp.Or(names...)
-	}
-
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }

@@ -142,6 +142,10 @@ func TestTitleOfTheImpact(t *testing.T) {
 			i.Difference.Flows[0].Counts.Failed = 62
 			i.Difference.Flows[1].Counts.Failed = 0
 		},
+		"100% of POST /orders requests fail": func(i *diagnosisv1.Incident) { // a restart has failed other requests too
+			i.Difference.Flows[1].Counts.Failed = 21
+			i.Difference.Flows[2].Counts.Failed = 70
+		},
 		"50% of GET /cart requests fail": func(i *diagnosisv1.Incident) {
 			i.Impact.Operation = "POST /orders"
 			i.HarmedOperations = []*diagnosisv1.HarmedOperation{{ServiceId: "web", Operation: "http get /cart", Importance: "critical"}}
@@ -192,6 +196,7 @@ func TestStoppedCallsAreTheFigureOfStoppedWork(t *testing.T) {
 	v := Build(i)
 	assert.Equal(t, "Background calls from web to cache have stopped", v.GetImpact().GetTitle())
 	assert.Equal(t, "200/min", v.GetImpact().GetFigures()[0].GetBefore())
+	assert.Equal(t, "about 200 usual calls were missing", v.GetImpact().GetTotal())
 	assert.Equal(t, "Calls from web to cache", v.GetChart().GetTitle())
 }
 
@@ -231,13 +236,19 @@ func TestCohortHasOnlyShares(t *testing.T) {
 
 func TestRollbackNamesBothVersions(t *testing.T) {
 	i := rotatedPassword()
-	i.Changes = []*diagnosisv1.Change{{Implicated: true, Version: "1.5.0", PreviousVersion: "1.4.0"}}
+	i.Changes = []*diagnosisv1.Change{{ServiceId: "orders", Implicated: true, Version: "1.5.0", PreviousVersion: "1.4.0"}}
 	i.Causes[0] = &diagnosisv1.Cause{
 		Service: "orders", ServiceId: "orders", Kind: diagnosisv1.CauseKind_CAUSE_KIND_BAD_DEPLOY, Version: "1.5.0",
 		Steps: []*diagnosisv1.NextStep{{Text: "Roll back orders. Then review the changes."}},
 	}
 
 	assert.Equal(t, "Roll back orders from 1.5.0 to 1.4.0", Build(i).GetStep().GetTitle())
+
+	i.Changes = append(i.Changes, &diagnosisv1.Change{ServiceId: "orders", Time: at(55), Version: "1.4.0", PreviousVersion: "1.5.0"})
+	assert.Empty(t, Build(i).GetEnding(), "the incident is open")
+
+	i.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
+	assert.Equal(t, "the rollback of orders to 1.4.0", Build(i).GetEnding())
 }
 
 func TestCauseWithoutAStepHasNone(t *testing.T) {

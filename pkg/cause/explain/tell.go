@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/cause"
 	"github.com/triflow/triflow/pkg/cause/cohort"
 	"github.com/triflow/triflow/pkg/cause/evidence"
@@ -386,5 +387,5 @@ func listNames(ids []string) string {
 		names = append(names, entity.ServiceName(id))
 	}
 
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+	return phrase.List(names)
 }

@@ -35,7 +35,7 @@ symptoms:
   # Symptoms that are derived from other symptoms and from changes.
   - name: held_locks
     description: many locks
-    title: '{entity} responds slowly, and has many locks'
+    title: '{entity} responds slowly, and has more locks than usual'
     next_steps: [signals: 'Look for a blocking transaction in {entity}. If there is none, the locks only belong to slow queries.']
   - name: failed_calls
     description: calls that are answered with an error

@@ -102,6 +102,10 @@ func TestResolutionHasTheDurationAndTheTotal(t *testing.T) {
 	m.Incident.EndTime = time.Unix(3685, 0)
 
 	require.Equal(t, "Resolved: All requests fail · It lasted 1m25s, and 101 of 124 requests failed · Likely cause: db denies access", m.String())
+	require.Equal(t, "Resolved: All requests fail · Likely cause: db denies access", m.Summary())
+
+	m.Incident.View.Ending = "the rollback of db to 17"
+	require.Contains(t, m.String(), " · Ended after: the rollback of db to 17")
 }
 
 func TestViewIsMasked(t *testing.T) {

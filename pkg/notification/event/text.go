@@ -37,13 +37,18 @@ func (m Message) String() string {
 	return m.Update()
 }
 
-// Summary returns the subject of e on one line.
+// Summary returns the subject of e on one line, with the cause of its incident.
 func (e Event) Summary() string {
-	if e.isNewError() {
-		return e.subject(result.WithQuote(result.WithoutQuote(e.Incident.Title), e.Errors[0]))
-	}
+	m := Message{Event: e}
 
-	return e.subject(e.Incident.Title)
+	switch {
+	case e.isNewError():
+		return e.subject(result.WithQuote(result.WithoutQuote(m.title()), e.Errors[0]))
+	case e.Type == Opened, e.Type == CauseChanged, e.Type == Escalated, e.Type == Resolved:
+		return join(e.subject(m.title()), m.Cause())
+	default:
+		return e.subject(m.title())
+	}
 }
 
 // subject says what has happened to the plan, to Triflow, or to the incident with a title.
@@ -135,10 +140,10 @@ func (m Message) news() []string {
 	case Resolved:
 		parts := []string{in.total(), m.Cause(), labeled("Resolved by", in.ResolvedBy), in.UndoneRevert}
 		if in.Fix.IsApplied() {
-			parts = append(parts, labeled("Fix", in.Fix.Title))
+			return append(parts, labeled("Fix", in.Fix.Title))
 		}
 
-		return parts
+		return append(parts, labeled("Ended after", in.View.Ending))
 	case ApprovalRequired:
 		if len(m.Plan.Warnings) > 0 {
 			return []string{labeled("Warning", m.Plan.Warnings[0])}

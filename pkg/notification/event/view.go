@@ -27,6 +27,8 @@ type View struct {
 	Cohort     string      `json:",omitempty"`
 	// Step is the title of the next step, and StepDetail its further sentences.
 	Step, StepDetail string `json:",omitempty"`
+	// Ending is the change with which the incident has ended. It may be empty.
+	Ending string `json:",omitempty"`
 }
 
 // Candidate is a cause in words. Only Label and Title are always set.
@@ -42,7 +44,7 @@ func summarizeView(in *diagnosisv1.Incident) View {
 	out := View{
 		Title: Clip(impact.GetTitle()), Total: Clip(impact.GetTotal()), Onset: incidentreport.Onset(in, view),
 		Certainty: view.GetCertaintyLabel(), Cohort: Clip(view.GetCohort()),
-		Step: Clip(view.GetStep().GetTitle()), StepDetail: Clip(view.GetStep().GetDetail()),
+		Step: Clip(view.GetStep().GetTitle()), StepDetail: Clip(view.GetStep().GetDetail()), Ending: Clip(view.GetEnding()),
 	}
 
 	out.Now, out.Before = countOf(impact)
@@ -92,7 +94,7 @@ func (v View) withoutDetails() View {
 
 // viewTexts returns the strings of v that may quote telemetry.
 func viewTexts(v *View) []*string {
-	all := []*string{&v.Title, &v.Now, &v.Before, &v.Total, &v.Cohort, &v.Step, &v.StepDetail}
+	all := []*string{&v.Title, &v.Now, &v.Before, &v.Total, &v.Cohort, &v.Step, &v.StepDetail, &v.Ending}
 
 	for i := range v.Candidates {
 		c := &v.Candidates[i]

@@ -140,7 +140,7 @@ func timeline(events []*diagnosisv1.TimelineEvent) (t cli.Table) {
 
 func (f ViewFlags) messages(i *diagnosisv1.Incident) (t cli.Table) {
 	for _, m := range incidentreport.Messages(i) {
-		t.Row(incidentreport.FormatTime(m.GetTime()), m.Label()+", "+incidentreport.EnumWord(m.GetSeverity()))
+		t.Row(incidentreport.FormatTime(m.SendTime()), m.Label()+", "+incidentreport.EnumWord(m.GetSeverity()))
 
 		if f.All {
 			t.Field("", strings.Split(m.GetText(), "\n")...)

@@ -107,7 +107,7 @@ export function chartMarkers({ view, messages, timeline, live }: Incident): Mark
   const pages: Marker[] = [];
   const page = messages.find((m) => m.severity > Severity.INFO);
   if (page) {
-    const time = millis(page.time);
+    const time = millis(page.createTime ?? page.time);
     pages.push({ time, kind: "page", title: "", text: `${live ? "Paged" : "Would page"} at ${formatTime(time)}` });
   }
 

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
+	"github.com/triflow/triflow/pkg/incidentview"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -16,8 +16,6 @@ import (
 const (
 	// maxQuoteBytes limits each text that a Precedent keeps in memory.
 	maxQuoteBytes = 200
-	// A change ended an incident if it is at most maxFixLead before the last symptom, or maxFixLag after it.
-	maxFixLead, maxFixLag = 3 * time.Minute, 30 * time.Second
 )
 
 // Precedent is what later incidents need to know of an incident. It is small and immutable.
@@ -159,17 +157,10 @@ func fixOf(record *diagnosisv1.IncidentRecord) (fix string, isVerified bool) {
 		return "", false
 	}
 
-	cause := cmp.Or(i.GetFeedback().GetServiceId(), report.FirstCause(i).GetServiceId())
-	for _, c := range slices.Backward(i.GetChanges()) {
-		at := c.GetTime().AsTime()
-		lead := i.GetLastTime().AsTime().Sub(at)
-		isAtEnd := at.After(i.GetStartTime().AsTime()) && lead <= maxFixLead && lead >= -maxFixLag
-
-		isAttempt := c.GetServiceId() == cause && !c.GetImplicated() && c.GetKind() != diagnosisv1.ChangeKind_CHANGE_KIND_EVENT
-		if isAttempt && isAtEnd && followsUndo(i, at) {
-			return report.DescribeChange(c), false
-		}
+	if c := incidentview.EndingChange(i); c != nil && followsUndo(i, c.GetTime().AsTime()) {
+		return report.DescribeChange(c), false
 	}
+
 	return "", false
 }
 

@@ -53,7 +53,7 @@ func (p Policy) Dispatch(record *diagnosisv1.IncidentRecord, at evidence.Time, f
 		i.UpdateTime = timestamppb.New(p.Now)
 	}
 
-	i.Messages = public.GetMessages()
+	p.setMessages(i, public.GetMessages())
 	i.Alerts = public.GetAlerts()
 	report.AddWithheld(i, at, next.Withheld)
 
@@ -62,6 +62,19 @@ func (p Policy) Dispatch(record *diagnosisv1.IncidentRecord, at evidence.Time, f
 	}
 
 	return evidence.TimeOf(next.Due)
+}
+
+// setMessages replaces the messages of an incident, and dates the new ones if it is live.
+func (p Policy) setMessages(i *diagnosisv1.Incident, messages []*diagnosisv1.IncidentMessage) {
+	known := dispatch.Last(i).GetSequence()
+
+	for _, m := range messages {
+		if i.GetLive() && m.GetSequence() > known {
+			m.CreateTime = timestamppb.New(p.Now)
+		}
+	}
+
+	i.Messages = messages
 }
 
 // DispatchOpinion adds the message for a second opinion to a record, and reports whether one was due.
@@ -73,7 +86,7 @@ func (p Policy) DispatchOpinion(record *diagnosisv1.IncidentRecord, o *diagnosis
 		return false
 	}
 
-	record.Incident.Messages = public.GetMessages()
+	p.setMessages(record.GetIncident(), public.GetMessages())
 	record.Incident.UpdateTime = timestamppb.New(p.Now)
 
 	return true

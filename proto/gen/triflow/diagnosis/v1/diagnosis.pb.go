@@ -2062,7 +2062,9 @@ type IncidentMessage struct {
 	// For a page of an incident that is not live, the facts as they were known at its time. Lists omit them.
 	Difference *Difference `protobuf:"bytes,15,opt,name=difference,proto3" json:"difference,omitempty"`
 	// Set if Triflow was at least a minute behind its telemetry: the time by which the message is late.
-	Delay         *durationpb.Duration `protobuf:"bytes,16,opt,name=delay,proto3" json:"delay,omitempty"`
+	Delay *durationpb.Duration `protobuf:"bytes,16,opt,name=delay,proto3" json:"delay,omitempty"`
+	// For a live incident, the wall-clock time at which the message was stored for delivery.
+	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2205,6 +2207,13 @@ func (x *IncidentMessage) GetDifference() *Difference {
 func (x *IncidentMessage) GetDelay() *durationpb.Duration {
 	if x != nil {
 		return x.Delay
+	}
+	return nil
+}
+
+func (x *IncidentMessage) GetCreateTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CreateTime
 	}
 	return nil
 }
@@ -7869,7 +7878,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12G\n" +
 	"\x0fseverity_before\x18\x04 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\x0eseverityBefore\x12E\n" +
 	"\x0eseverity_after\x18\x05 \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\rseverityAfter\x12 \n" +
-	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xaf\x05\n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"\xec\x05\n" +
 	"\x0fIncidentMessage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12=\n" +
 	"\x04kind\x18\x02 \x01(\x0e2).triflow.diagnosis.v1.IncidentMessageKindR\x04kind\x12:\n" +
@@ -7892,7 +7901,9 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"difference\x18\x0f \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
 	"difference\x12/\n" +
-	"\x05delay\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"\xa5\x01\n" +
+	"\x05delay\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12;\n" +
+	"\vcreate_time\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"createTime\"\xa5\x01\n" +
 	"\vDisposition\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.triflow.diagnosis.v1.DispositionKindR\x04kind\x12!\n" +
 	"\fduplicate_of\x18\x02 \x01(\tR\vduplicateOf\x128\n" +
@@ -8686,171 +8697,172 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	105, // 45: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
 	102, // 46: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
 	106, // 47: triflow.diagnosis.v1.IncidentMessage.delay:type_name -> google.protobuf.Duration
-	5,   // 48: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	40,  // 49: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
-	40,  // 50: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
-	3,   // 51: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
-	26,  // 52: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	100, // 53: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	100, // 54: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	44,  // 55: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	23,  // 56: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	40,  // 57: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	11,  // 58: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	5,   // 59: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	11,  // 60: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	100, // 61: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	100, // 62: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	100, // 63: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
-	31,  // 64: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 65: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 66: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	100, // 67: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	54,  // 68: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	106, // 69: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	42,  // 70: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	100, // 71: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
-	6,   // 72: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
-	1,   // 73: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	100, // 74: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	45,  // 75: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	107, // 76: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
-	108, // 77: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
-	1,   // 78: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	53,  // 79: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 80: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	51,  // 81: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	83,  // 82: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	50,  // 83: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	45,  // 84: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	48,  // 85: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
-	49,  // 86: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
-	47,  // 87: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	83,  // 88: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	106, // 89: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	106, // 90: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
-	7,   // 91: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
-	53,  // 92: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	1,   // 93: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	101, // 94: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	57,  // 95: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	58,  // 96: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	59,  // 97: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	54,  // 98: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	56,  // 99: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	55,  // 100: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	100, // 101: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	98,  // 102: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	0,   // 103: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	100, // 104: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 105: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 106: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	100, // 107: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	100, // 108: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
-	11,  // 109: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	100, // 110: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 111: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 112: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 113: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 114: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	11,  // 115: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 116: triflow.diagnosis.v1.DeleteFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 117: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 118: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,   // 119: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	100, // 120: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	106, // 121: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	100, // 122: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	100, // 123: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
-	8,   // 124: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	74,  // 125: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	100, // 126: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	100, // 127: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	9,   // 128: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	83,  // 129: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	84,  // 130: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	82,  // 131: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
-	81,  // 132: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	83,  // 133: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	100, // 134: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 135: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	100, // 136: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	81,  // 137: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	100, // 138: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 139: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	81,  // 140: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	10,  // 141: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	90,  // 142: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	89,  // 143: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	106, // 144: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	106, // 145: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	99,  // 146: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
-	97,  // 147: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	60,  // 148: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	62,  // 149: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	38,  // 150: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	64,  // 151: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	109, // 152: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
-	110, // 153: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
-	111, // 154: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
-	112, // 155: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
-	113, // 156: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
-	114, // 157: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	66,  // 158: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	68,  // 159: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
-	70,  // 160: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	72,  // 161: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	27,  // 162: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	29,  // 163: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	75,  // 164: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	77,  // 165: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	79,  // 166: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	85,  // 167: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	87,  // 168: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	32,  // 169: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	34,  // 170: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	36,  // 171: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	15,  // 172: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
-	17,  // 173: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
-	19,  // 174: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
-	91,  // 175: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	95,  // 176: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	93,  // 177: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	61,  // 178: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	63,  // 179: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	39,  // 180: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	65,  // 181: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	115, // 182: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
-	116, // 183: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
-	117, // 184: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
-	118, // 185: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
-	119, // 186: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
-	120, // 187: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	67,  // 188: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	69,  // 189: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
-	71,  // 190: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	73,  // 191: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	28,  // 192: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	30,  // 193: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	76,  // 194: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	78,  // 195: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	80,  // 196: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	86,  // 197: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	88,  // 198: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	33,  // 199: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	35,  // 200: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	37,  // 201: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	16,  // 202: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
-	18,  // 203: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
-	20,  // 204: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
-	92,  // 205: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	96,  // 206: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	94,  // 207: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	178, // [178:208] is the sub-list for method output_type
-	148, // [148:178] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	100, // 48: triflow.diagnosis.v1.IncidentMessage.create_time:type_name -> google.protobuf.Timestamp
+	5,   // 49: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	40,  // 50: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
+	40,  // 51: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
+	3,   // 52: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
+	26,  // 53: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
+	100, // 54: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	100, // 55: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	44,  // 56: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	23,  // 57: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	40,  // 58: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	11,  // 59: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	5,   // 60: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
+	11,  // 61: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	100, // 62: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	100, // 63: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	100, // 64: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	31,  // 65: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 66: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	31,  // 67: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	100, // 68: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	54,  // 69: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	106, // 70: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	42,  // 71: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	100, // 72: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	6,   // 73: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,   // 74: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	100, // 75: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	45,  // 76: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	107, // 77: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
+	108, // 78: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
+	1,   // 79: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	53,  // 80: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 81: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	51,  // 82: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	83,  // 83: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	50,  // 84: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	45,  // 85: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	48,  // 86: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
+	49,  // 87: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
+	47,  // 88: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
+	83,  // 89: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	106, // 90: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	106, // 91: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	7,   // 92: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
+	53,  // 93: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,   // 94: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	101, // 95: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	57,  // 96: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	58,  // 97: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	59,  // 98: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	54,  // 99: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	56,  // 100: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	55,  // 101: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
+	100, // 102: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	98,  // 103: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	0,   // 104: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	100, // 105: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	100, // 106: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 107: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	100, // 108: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	100, // 109: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	11,  // 110: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	100, // 111: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	100, // 112: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	11,  // 113: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 114: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 115: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	11,  // 116: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 117: triflow.diagnosis.v1.DeleteFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 118: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	11,  // 119: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	8,   // 120: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	100, // 121: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	106, // 122: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	100, // 123: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	100, // 124: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	8,   // 125: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	74,  // 126: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	100, // 127: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	100, // 128: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	9,   // 129: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	83,  // 130: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	84,  // 131: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	82,  // 132: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	81,  // 133: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
+	83,  // 134: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	100, // 135: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	9,   // 136: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	100, // 137: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	81,  // 138: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	100, // 139: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	100, // 140: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	81,  // 141: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	10,  // 142: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	90,  // 143: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	89,  // 144: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	106, // 145: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	106, // 146: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	99,  // 147: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
+	97,  // 148: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	60,  // 149: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	62,  // 150: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	38,  // 151: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	64,  // 152: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	109, // 153: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
+	110, // 154: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
+	111, // 155: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
+	112, // 156: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
+	113, // 157: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
+	114, // 158: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	66,  // 159: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	68,  // 160: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
+	70,  // 161: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	72,  // 162: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	27,  // 163: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	29,  // 164: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	75,  // 165: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	77,  // 166: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	79,  // 167: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	85,  // 168: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	87,  // 169: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	32,  // 170: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	34,  // 171: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	36,  // 172: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	15,  // 173: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	17,  // 174: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	19,  // 175: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	91,  // 176: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	95,  // 177: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	93,  // 178: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	61,  // 179: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	63,  // 180: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	39,  // 181: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	65,  // 182: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	115, // 183: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
+	116, // 184: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
+	117, // 185: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
+	118, // 186: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
+	119, // 187: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
+	120, // 188: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	67,  // 189: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	69,  // 190: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
+	71,  // 191: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	73,  // 192: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	28,  // 193: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	30,  // 194: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	76,  // 195: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	78,  // 196: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	80,  // 197: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	86,  // 198: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	88,  // 199: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	33,  // 200: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	35,  // 201: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	37,  // 202: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	16,  // 203: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	18,  // 204: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	20,  // 205: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	92,  // 206: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	96,  // 207: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	94,  // 208: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	179, // [179:209] is the sub-list for method output_type
+	149, // [149:179] is the sub-list for method input_type
+	149, // [149:149] is the sub-list for extension type_name
+	149, // [149:149] is the sub-list for extension extendee
+	0,   // [0:149] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }

@@ -180,7 +180,10 @@ type IncidentView struct {
 	// The number of facts that no group has because of a limit.
 	OmittedFacts int32 `protobuf:"varint,14,opt,name=omitted_facts,json=omittedFacts,proto3" json:"omitted_facts,omitempty"`
 	// A sentence about the requests to which the fault is confined. It may be empty.
-	Cohort        string `protobuf:"bytes,15,opt,name=cohort,proto3" json:"cohort,omitempty"`
+	Cohort string `protobuf:"bytes,15,opt,name=cohort,proto3" json:"cohort,omitempty"`
+	// For a resolved incident, the change of its cause with which it has ended, such as "the rollback of orders to 1.4.0".
+	// It may be empty.
+	Ending        string `protobuf:"bytes,16,opt,name=ending,proto3" json:"ending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +319,13 @@ func (x *IncidentView) GetOmittedFacts() int32 {
 func (x *IncidentView) GetCohort() string {
 	if x != nil {
 		return x.Cohort
+	}
+	return ""
+}
+
+func (x *IncidentView) GetEnding() string {
+	if x != nil {
+		return x.Ending
 	}
 	return ""
 }
@@ -967,7 +977,7 @@ var File_triflow_diagnosis_v1_view_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_view_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/diagnosis/v1/view.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\x88\x06\n" +
+	"\x1ftriflow/diagnosis/v1/view.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xa0\x06\n" +
 	"\fIncidentView\x128\n" +
 	"\x06impact\x18\x01 \x01(\v2 .triflow.diagnosis.v1.ImpactViewR\x06impact\x12=\n" +
 	"\tcertainty\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CertaintyR\tcertainty\x12'\n" +
@@ -986,7 +996,8 @@ const file_triflow_diagnosis_v1_view_proto_rawDesc = "" +
 	"\x04path\x18\f \x03(\v2\x1e.triflow.diagnosis.v1.PathNodeR\x04path\x127\n" +
 	"\x06groups\x18\r \x03(\v2\x1f.triflow.diagnosis.v1.FactGroupR\x06groups\x12#\n" +
 	"\romitted_facts\x18\x0e \x01(\x05R\fomittedFacts\x12\x16\n" +
-	"\x06cohort\x18\x0f \x01(\tR\x06cohort\"\xd7\x02\n" +
+	"\x06cohort\x18\x0f \x01(\tR\x06cohort\x12\x16\n" +
+	"\x06ending\x18\x10 \x01(\tR\x06ending\"\xd7\x02\n" +
 	"\n" +
 	"ImpactView\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x16\n" +
