@@ -101,6 +101,7 @@ var Messages = [...]Message{
 		14: scalar("dropped_links_count", KindUint32),
 		15: object("status", SpanStatus),
 		16: scalar("flags", KindFixed32),
+		17: scalar("type", KindString),
 	}},
 	SpanEvent: {Fields: []Field{
 		1: scalar("time_unix_nano", KindFixed64),

@@ -94,7 +94,7 @@ const (
 )
 
 // MaxFields exceeds every field number in the schema.
-const MaxFields = 17
+const MaxFields = 18
 
 // Lookup returns the number of the field with the given JSON or protobuf name, or 0.
 func (m *Message) Lookup(key []byte) int {

@@ -222,8 +222,10 @@ func fill(t *rapid.T, m protoreflect.Message, depth int) {
 	for i := range fields.Len() {
 		fd := fields.Get(i)
 		isStringIndex := strings.HasSuffix(string(fd.Name()), "_strindex")
+		isUnknownToPdata := fd.FullName() == "opentelemetry.proto.trace.v1.Span.type"
+
 		switch {
-		case depth > 9 || fd.IsMap() || isStringIndex:
+		case depth > 9, fd.IsMap(), isStringIndex, isUnknownToPdata:
 		case fd.IsList() && fd.Message() != nil:
 			for range rapid.IntRange(0, 2).Draw(t, "n") {
 				fill(t, m.Mutable(fd).List().AppendMutable().Message(), depth+1)

@@ -40,7 +40,7 @@ func TestWebhookIsSigned(t *testing.T) {
 		assert.NoError(t, signature.Verify(r.Header, signature.Key("key"), time.Now(), body))
 		assert.Equal(t, "e1", r.Header.Get(signature.HeaderID))
 		assert.JSONEq(t, `{"id": "e1", "type": "incident.opened", "timestamp": "2025-01-02T03:04:05Z", "tenant": "acme",
-			"summary": "Incident: cart is down", "text": "WARNING · tenant acme · 9 requests fail",
+			"summary": "Incident: 9 requests fail", "text": "WARNING · tenant acme · 9 requests fail",
 			"url": "https://triflow.example/incidents/i1?tenant=acme",
 			"incident": {"id": "i1", "title": "cart is down", "severity": "warning", "verdict": "likely",
 				"impact": "9 requests failed", "startTime": "2025-01-02T03:04:05Z",
