@@ -63,6 +63,9 @@ linters:
       # net.Listen does not block, so it needs no context.
       - text: net\.Listen must not be called
         linters: [noctx]
+      # S2 is part of the stored formats, and of the messages between services of different versions.
+      - text: S2 is superseded by
+        linters: [staticcheck]
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

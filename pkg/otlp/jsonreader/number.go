@@ -2,10 +2,9 @@ package jsonreader
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strconv"
 	"strings"
-
-	"encoding/json/jsontext"
 )
 
 // Integer parses a JSON number in [low, high] without loss of precision. Negative values are

@@ -4,12 +4,11 @@ package jsonreader
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"unicode/utf8"
-
-	"encoding/json/jsontext"
 )
 
 // Error describes invalid or unexpected JSON.

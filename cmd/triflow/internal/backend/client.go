@@ -3,6 +3,8 @@ package backend
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +17,6 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
-	"encoding/json/v2"
-	"encoding/json/jsontext"
 	"golang.org/x/time/rate"
 
 	"github.com/triflow/triflow/pkg/config/settings"

@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +15,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"encoding/json/jsontext"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/backend"
 	"github.com/triflow/triflow/internal/phrase"

@@ -3,12 +3,12 @@ package dataset
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"encoding/json/jsontext"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/triflow/triflow/pkg/otlp"
