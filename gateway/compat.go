@@ -73,10 +73,10 @@ func mountPrefixed(mux *route.Mux, prefix string, mount func(*route.Mux, string)
 	return handler
 }
 
-// alertsRoute receives Alertmanager's webhook. It is the only route for the send role.
+// alertsRoute receives the webhooks of Alertmanager and Grafana. It is the only route for the send role.
 const alertsRoute = "POST /api/v1/alerts"
 
-// receiveAlerts is not a REST binding, because those reject the fields that Alertmanager may add.
+// receiveAlerts is not a REST binding, because those reject the fields that senders may add.
 func receiveAlerts(conn grpc.ClientConnInterface) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		in := new(diagnosisv1.ReceiveAlertsRequest)
@@ -85,8 +85,17 @@ func receiveAlerts(conn grpc.ClientConnInterface) http.HandlerFunc {
 			err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(body, in)
 		}
 		if err != nil {
-			writeAuthError(w, r, status.Errorf(codes.InvalidArgument, "read Alertmanager webhook: %v", err))
-		} else if _, err := diagnosisv1.NewAlertServiceClient(conn).ReceiveAlerts(r.Context(), in); err != nil {
+			writeAuthError(w, r, status.Errorf(codes.InvalidArgument, "read the webhook of Alertmanager or Grafana: %v", err))
+			return
+		}
+
+		_, err = diagnosisv1.NewAlertServiceClient(conn).ReceiveAlerts(r.Context(), in)
+
+		// Alertmanager retries a 503 at once, but after a 429 it waits for its group_interval.
+		if s := status.Convert(err); s.Code() == codes.ResourceExhausted {
+			err = status.Error(codes.Unavailable, s.Message())
+		}
+		if err != nil {
 			writeAuthError(w, r, err)
 		}
 	}

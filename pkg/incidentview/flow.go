@@ -25,6 +25,12 @@ func isSlower(f *diagnosisv1.Flow) bool {
 	return usual > 0 && f.GetCounts().GetMeanSeconds() >= slowerFactor*usual
 }
 
+// failsMore reports whether a flow has a notable number of failures, at more than twice the usual share.
+func failsMore(f *diagnosisv1.Flow) bool {
+	usual := f.GetBaselineCounts().GetFailed() / max(1, f.GetBaselineCounts().GetTotal())
+	return failedOf(f) >= max(minFailures, max(minFailureShare, 2*usual)*f.GetCounts().GetTotal())
+}
+
 // isRejected reports whether the frequent status codes of a flow blame the request.
 func isRejected(f *diagnosisv1.Flow) bool {
 	isOther := func(status string) bool { return len(status) != len("404") || status[0] != '4' }

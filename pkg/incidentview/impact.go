@@ -36,6 +36,10 @@ var pastTense = strings.NewReplacer(" has stopped", " stopped", " have stopped",
 // setImpact states the worst alert with the figures of the flow that shows it.
 func (b *builder) setImpact() {
 	kind, id := b.worstAlert()
+	if isReport := b.incident.GetTitle() == "" && kind == ""; isReport {
+		kind, id = b.worstFlow(id)
+	}
+
 	b.view.Impact = &diagnosisv1.ImpactView{Entity: b.name(id), EntityId: id}
 
 	if f := b.slowFlow(kind, id); f != nil {
@@ -75,6 +79,22 @@ func (b *builder) worstAlert() (kind, id string) {
 	}
 
 	return cmp.Or(found.GetKind(), kind), b.entity(worst.GetServiceId()).GetId()
+}
+
+// worstFlow is like worstAlert for the report of another system's alert, which states no harm. id may be empty.
+func (b *builder) worstFlow(id string) (kind, entityID string) {
+	hasChanged := func(f *diagnosisv1.Flow) bool {
+		return !f.GetSteady() && f.GetCallerId() == "" && f.GetRoute() == "" && (id == "" || f.GetEntityId() == id)
+	}
+
+	if f := b.largest(failedOf, func(f *diagnosisv1.Flow) bool { return hasChanged(f) && failsMore(f) }); f != nil {
+		return "failed", f.GetEntityId()
+	}
+	if f := b.largest(anyAmount, func(f *diagnosisv1.Flow) bool { return hasChanged(f) && isSlower(f) }); f != nil {
+		return "slow", f.GetEntityId()
+	}
+
+	return "", id
 }
 
 // slowFlow returns the flow that shows an alert about waiting, or nil.
@@ -299,6 +319,9 @@ func (b *builder) setStatement(kind, id string) {
 	i, impact := b.incident, b.view.GetImpact()
 
 	statement := cmp.Or(i.GetImpact().GetSummary(), result.WithoutQuote(i.GetTitle()))
+	if statement == "" && len(b.difference.GetFacts()) > 0 {
+		statement = b.summarize(b.difference.GetFacts())
+	}
 	if i.GetTelemetryLost() {
 		statement = i.GetTitle() + ". " + i.GetImpact().GetSummary()
 	}

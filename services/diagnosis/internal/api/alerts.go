@@ -4,17 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/internal/truncate"
-	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/incidentview"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -24,81 +21,57 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
-const maxLabels, maxLabelBytes = 64, 256
-
 func (srv *server) ReceiveAlerts(ctx context.Context, in *diagnosisv1.ReceiveAlertsRequest) (*diagnosisv1.ReceiveAlertsResponse, error) {
-	if in.GetVersion() != "4" {
-		return nil, rpc.InvalidArgument("version", fmt.Sprintf(`must be "4", as in the webhook of Alertmanager, got %.20q`, in.GetVersion()))
+	if in.GetVersion() != "4" && in.GetVersion() != "1" {
+		return nil, rpc.InvalidArgument("version", fmt.Sprintf(`must be "4", as in the webhook of Alertmanager, or "1", as in the webhook of Grafana, got %.20q`, in.GetVersion()))
 	}
 
-	var received []*diagnosisv1.Alert
 	for i, e := range in.GetAlerts() {
 		if e.GetStartsAt() == nil || checkTime(e.GetStartsAt()) != nil {
 			return nil, rpc.InvalidArgument(fmt.Sprintf("alerts[%d].startsAt", i), "must be between the years 1970 and 2262")
 		}
-		// Alerts without a severity, such as Watchdog, always fire.
-		if !strings.HasPrefix(e.GetLabels()["alertname"], "Triflow") && e.GetLabels()["severity"] != "none" {
-			received = append(received, newAlert(e, srv.Now()))
+		if !alerts.IsFingerprint(e.GetFingerprint()) {
+			return nil, rpc.InvalidArgument(fmt.Sprintf("alerts[%d].fingerprint", i), "must have at most 64 letters and digits")
 		}
 	}
 
-	err := srv.Store.MergeAlerts(tenant.FromContext(ctx), received, func(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
-		if stored == nil {
-			return proto.CloneOf(next)
-		}
-
-		merged := proto.CloneOf(stored)
-		merged.EndTime = next.GetEndTime()
-		return merged
-	})
-	if err != nil {
+	if err := srv.Store.MergeAlerts(tenant.FromContext(ctx), alerts.FromWebhook(in, srv.Now()), nil, alerts.Repeat); err != nil {
 		return nil, writeError(err)
 	}
+
 	return new(diagnosisv1.ReceiveAlertsResponse), nil
-}
-
-func newAlert(e *diagnosisv1.ReceiveAlertsRequest_Entry, now time.Time) *diagnosisv1.Alert {
-	clip := func(s string) string { return truncate.Valid(s, maxLabelBytes) }
-	start := e.GetStartsAt().AsTime()
-	labels := e.GetLabels()
-	summary := e.GetAnnotations()["summary"]
-	if summary == "" {
-		summary = e.GetAnnotations()["description"]
-	}
-
-	a := &diagnosisv1.Alert{
-		Id: id.New(start, crc32.ChecksumIEEE(fmt.Appendf(nil, "%q", labels))), Name: clip(labels["alertname"]), Labels: map[string]string{},
-		Summary:   clip(summary),
-		StartTime: e.GetStartsAt(), FocusTime: e.GetStartsAt(), Reason: "The diagnosis is pending.",
-	}
-	for _, name := range slices.Sorted(maps.Keys(labels))[:min(len(labels), maxLabels)] {
-		a.Labels[clip(name)] = clip(labels[name])
-	}
-
-	if e.GetStatus() == "resolved" {
-		a.EndTime = e.GetEndsAt()
-	}
-	if start.After(now) {
-		a.FocusTime = timestamppb.New(now)
-	}
-	return a
 }
 
 func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsRequest) (*diagnosisv1.ListAlertsResponse, error) {
 	var violations rpc.Violations
+
 	size, before := pagination.Parse(&violations, in, defaultPage, maxPage)
+	violations.Check("analyzed_after", checkTime(in.GetAnalyzedAfter()))
+
+	if _, known := diagnosisv1.AlertState_name[int32(in.GetState())]; !known {
+		violations.Add("state", fmt.Sprintf("unknown AlertState %d", in.GetState()))
+	}
+
+	for _, label := range in.GetLabels() {
+		if !strings.Contains(label, "=") {
+			violations.Add("labels", fmt.Sprintf("must have the form NAME=VALUE, got %.64q", label))
+		}
+	}
+
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 
 	name := tenant.FromContext(ctx)
 	view := srv.Store.View(name)
-	page, next, err := srv.Store.ListAlerts(name, before, size, nil)
+
+	page, next, err := srv.Store.ListAlerts(name, before, size, func(a *diagnosisv1.Alert) bool { return selectsAlert(in, a) })
 	if err != nil {
 		return nil, writeError(err)
 	}
 
 	precedents := view.Precedents()
+
 	for _, a := range page {
 		if record, err := srv.Store.Get(name, alerts.MatchIncident(view, a)); err == nil {
 			a.Diagnosis, a.Reason = summarize(record, precedents), ""
@@ -107,8 +80,58 @@ func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsReq
 		} else if a.GetDiagnosis() != nil {
 			a.Diagnosis = report.Summary(a.GetDiagnosis())
 		}
+
+		if in.GetFingerprint() != "" || in.GetId() != "" {
+			if err := srv.addReport(name, a); err != nil {
+				return nil, status.Error(codes.Internal, err.Error())
+			}
+		}
 	}
+
 	return &diagnosisv1.ListAlertsResponse{Alerts: page, NextPageToken: pagination.Encode(in, next)}, nil
+}
+
+func selectsAlert(in *diagnosisv1.ListAlertsRequest, a *diagnosisv1.Alert) bool {
+	for _, label := range in.GetLabels() {
+		if name, value, _ := strings.Cut(label, "="); a.GetLabels()[name] != value {
+			return false
+		}
+	}
+
+	wantsFiring := in.GetState() == diagnosisv1.AlertState_ALERT_STATE_FIRING
+
+	switch {
+	case in.GetId() != "" && in.GetId() != a.GetId():
+		return false
+	case in.GetFingerprint() != "" && in.GetFingerprint() != a.GetFingerprint():
+		return false
+	case in.GetState() != 0 && wantsFiring != (a.GetEndTime() == nil):
+		return false
+	case in.GetAnalyzedAfter() != nil && !a.GetAnalysisTime().AsTime().After(in.GetAnalyzedAfter().AsTime()):
+		return false
+	}
+
+	return entity.MatchService(in.GetService(), a.GetServiceId()) && strings.Contains(strings.ToLower(a.GetName()), strings.ToLower(in.GetName()))
+}
+
+// addReport sets the report of an alert, if it has one.
+func (srv *server) addReport(name string, a *diagnosisv1.Alert) error {
+	r, err := srv.Store.AlertReport(name, a.GetReportId())
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+
+	if a.GetEndTime() != nil {
+		r.EndTime = r.GetLastTime()
+	}
+
+	r.View = incidentview.Build(r)
+	r.Title = r.GetView().GetImpact().GetTitle()
+	a.Report = r
+
+	return nil
 }
 
 // addAlerts adds the alerts that are attached to an incident to its timeline.

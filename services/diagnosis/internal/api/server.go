@@ -259,7 +259,7 @@ func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest)
 		}
 	}
 	return &diagnosisv1.ListTenantsResponse{
-		Tenants: tenants, Revisions: revisions,
+		Tenants: tenants, Revisions: revisions, AlertTenants: srv.Store.AlertTenants(),
 		AnalysisDelay: durationpb.New(srv.Follower.Delay()), IdleTime: durationpb.New(srv.Follower.ShortestIdleTime()),
 	}, nil
 }

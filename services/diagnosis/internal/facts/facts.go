@@ -84,6 +84,8 @@ type Request struct {
 	mayWiden bool
 	// isIncident extends the period to the first sign of its fault, and adds the flows of its services.
 	isIncident bool
+	// seeksOnset takes the baseline from before the earliest time at which a fault of the period may have begun.
+	seeksOnset bool
 	// isForRanking omits the metrics that a ranking gives almost no weight.
 	isForRanking bool
 	// until, if set, hides the later telemetry from a replay.
@@ -107,8 +109,8 @@ type reading struct {
 	diff.Input
 	tenant string
 	// These fields are as in Request.
-	isForRanking, isIncident bool
-	until                    time.Time
+	isForRanking, isIncident, seeksOnset bool
+	until                                time.Time
 	// first is the time of the first telemetry.
 	first int64
 	// endsEarly is true if the telemetry ends well before the requested period does.
@@ -186,6 +188,7 @@ func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *ide
 	in.Scope = req.Scope
 	in.isForRanking = req.isForRanking
 	in.isIncident = req.isIncident
+	in.seeksOnset = req.seeksOnset
 	in.until = req.until
 
 	if err := in.chooseBaseline(ctx, stored); err != nil {

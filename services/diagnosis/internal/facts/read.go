@@ -59,6 +59,9 @@ func (in *reading) chooseBaseline(ctx context.Context, stored summary.Ranges) (e
 	if in.isIncident {
 		available.End -= diff.SignLookback.Milliseconds()
 	}
+	if in.seeksOnset {
+		available.End = min(available.End, in.onsetLimit())
+	}
 
 	candidates, overlapsIncidents := in.baselineCandidates(available, stored)
 

@@ -106,19 +106,14 @@ func (a *Analyzer) Diagnose(ctx context.Context, r evidence.Range, service strin
 	return out, nil
 }
 
-// Survey is like Diagnose for all services, and also returns the entities of the range.
-func (a *Analyzer) Survey(ctx context.Context, r evidence.Range) ([]evidence.Entity, *diagnosisv1.DiagnoseResponse, error) {
-	incidents, err := a.incidentsIn(ctx, r)
+// Entities returns the entities that have telemetry in a range, or that others call in it.
+func (a *Analyzer) Entities(ctx context.Context, r evidence.Range) ([]evidence.Entity, error) {
+	scene, err := a.deps.Explainer.Scene(ctx, r)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
-	found, err := a.explain(ctx, r, "")
-	if err != nil {
-		return nil, nil, err
-	}
-
-	return found.Scene.Entities, cmp.Or(report.SelectDiagnosis(incidents, r, ""), responseOf(found)), nil
+	return scene.Entities, nil
 }
 
 func (a *Analyzer) explain(ctx context.Context, r evidence.Range, service string) (*explain.Result, error) {

@@ -90,7 +90,7 @@ type Store struct {
 	links     *table.Table[*diagnosisv1.IdentityLink]
 	opinions  *table.Table[*diagnosisv1.SecondOpinion]
 	bundles   bundleStore
-	alerts    *table.Table[*diagnosisv1.Alert]
+	alerts    alertStore
 	limit     int
 	onChange  func(tenant, id string)
 
@@ -129,13 +129,13 @@ func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id 
 		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close())
 	}
 	if s.rules, err = openRules(shared, dir); err != nil {
-		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close())
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.close())
 	}
 	if s.links, err = openLinks(shared, dir); err != nil {
-		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close(), s.rules.Close())
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.close(), s.rules.Close())
 	}
 	if s.opinions, err = openOpinions(shared, dir); err != nil {
-		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.Close(), s.rules.Close(), s.links.Close())
+		return nil, errors.Join(err, incidents.Close(), changes.Close(), mutes.Close(), bundles.close(), s.alerts.close(), s.rules.Close(), s.links.Close())
 	}
 	if err := s.loadViews(); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -219,7 +219,7 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []cause.Outcome) {
 
 // Close closes the store, which must not be used afterward.
 func (s *Store) Close() error {
-	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.rules.Close(), s.links.Close(), s.opinions.Close(), s.bundles.close(), s.alerts.Close())
+	return errors.Join(s.incidents.Close(), s.changes.Close(), s.mutes.Close(), s.rules.Close(), s.links.Close(), s.opinions.Close(), s.bundles.close(), s.alerts.close())
 }
 
 // Tenants returns the sorted tenants that have incidents.
@@ -440,7 +440,7 @@ func (s *Store) Redact(tenant string) error {
 			return err
 		}
 	}
-	return errors.Join(s.bundles.clear(tenant), s.alerts.Clear(tenant), s.redactOpinions(tenant))
+	return errors.Join(s.bundles.clear(tenant), s.alerts.clear(tenant), s.redactOpinions(tenant))
 }
 
 // write stores rows and updates the index. A nil record deletes its row. The caller holds s.mu.

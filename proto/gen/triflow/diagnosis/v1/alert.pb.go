@@ -24,6 +24,57 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// AlertState says whether an alert has ended.
+type AlertState int32
+
+const (
+	AlertState_ALERT_STATE_UNSPECIFIED AlertState = 0
+	AlertState_ALERT_STATE_FIRING      AlertState = 1
+	// Includes expired alerts.
+	AlertState_ALERT_STATE_RESOLVED AlertState = 2
+)
+
+// Enum value maps for AlertState.
+var (
+	AlertState_name = map[int32]string{
+		0: "ALERT_STATE_UNSPECIFIED",
+		1: "ALERT_STATE_FIRING",
+		2: "ALERT_STATE_RESOLVED",
+	}
+	AlertState_value = map[string]int32{
+		"ALERT_STATE_UNSPECIFIED": 0,
+		"ALERT_STATE_FIRING":      1,
+		"ALERT_STATE_RESOLVED":    2,
+	}
+)
+
+func (x AlertState) Enum() *AlertState {
+	p := new(AlertState)
+	*p = x
+	return p
+}
+
+func (x AlertState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AlertState) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_alert_proto_enumTypes[0].Descriptor()
+}
+
+func (AlertState) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_alert_proto_enumTypes[0]
+}
+
+func (x AlertState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AlertState.Descriptor instead.
+func (AlertState) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{0}
+}
+
 // Alert is one period in which an alert fired, with its diagnosis.
 type Alert struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -36,7 +87,7 @@ type Alert struct {
 	// The annotation summary, or else description, truncated to 256 bytes.
 	Summary   string                 `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"`
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	// Unset while the alert is firing.
+	// Unset while the alert is firing. See also expired.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// The time around which the telemetry is analyzed: start_time, or the time of receipt if that is
 	// earlier.
@@ -51,7 +102,22 @@ type Alert struct {
 	// Set instead of diagnosis. It says why there is none.
 	Reason string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Up to 10 facts of the entity, route and environment that the labels name.
-	Difference    *Difference `protobuf:"bytes,12,opt,name=difference,proto3" json:"difference,omitempty"`
+	Difference *Difference `protobuf:"bytes,12,opt,name=difference,proto3" json:"difference,omitempty"`
+	// The sender's hash of the labels. All firings of an alert have the same one.
+	Fingerprint string `protobuf:"bytes,13,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	// The latest groups in which the alert was sent, at most 4.
+	Groups []*AlertGroup `protobuf:"bytes,14,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Wall-clock time of the latest notification with this alert, to the hour.
+	ReceiveTime *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
+	// Whether Triflow has set end_time, because no resolution came. That happens when the alert fires
+	// again, or is not repeated for 26 hours.
+	Expired bool `protobuf:"varint,16,opt,name=expired,proto3" json:"expired,omitempty"`
+	// The facts and the cause from the start of the fault, with a view and without an ID. The report does
+	// not change once it covers 3 minutes after focus_time. It is set only if the request has a
+	// fingerprint or an ID, and if the labels do not name something unknown.
+	Report *Incident `protobuf:"bytes,17,opt,name=report,proto3" json:"report,omitempty"`
+	// Identifies the report. Alerts about one entity at one time share it.
+	ReportId      string `protobuf:"bytes,18,opt,name=report_id,json=reportId,proto3" json:"report_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,19 +236,127 @@ func (x *Alert) GetDifference() *Difference {
 	return nil
 }
 
-// ReceiveAlertsRequest has the fields of Alertmanager's webhook that Triflow uses.
+func (x *Alert) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+func (x *Alert) GetGroups() []*AlertGroup {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Alert) GetReceiveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ReceiveTime
+	}
+	return nil
+}
+
+func (x *Alert) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *Alert) GetReport() *Incident {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *Alert) GetReportId() string {
+	if x != nil {
+		return x.ReportId
+	}
+	return ""
+}
+
+// AlertGroup is a group of Alertmanager or Grafana.
+type AlertGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the receiver or contact point that has sent the group to Triflow, truncated to 256 bytes.
+	Receiver string `protobuf:"bytes,1,opt,name=receiver,proto3" json:"receiver,omitempty"`
+	// The group key, truncated to 256 bytes.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The SHA-256 of the whole key in lower-case hex, which is the dedup_key in PagerDuty.
+	KeyHash       string `protobuf:"bytes,3,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlertGroup) Reset() {
+	*x = AlertGroup{}
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlertGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlertGroup) ProtoMessage() {}
+
+func (x *AlertGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlertGroup.ProtoReflect.Descriptor instead.
+func (*AlertGroup) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *AlertGroup) GetReceiver() string {
+	if x != nil {
+		return x.Receiver
+	}
+	return ""
+}
+
+func (x *AlertGroup) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *AlertGroup) GetKeyHash() string {
+	if x != nil {
+		return x.KeyHash
+	}
+	return ""
+}
+
+// ReceiveAlertsRequest has the fields of the webhooks of Alertmanager and Grafana that Triflow uses.
 type ReceiveAlertsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Must be "4".
+	// Must be "4", as from Alertmanager, or "1", as from Grafana.
 	Version       string                        `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	Alerts        []*ReceiveAlertsRequest_Entry `protobuf:"bytes,2,rep,name=alerts,proto3" json:"alerts,omitempty"`
+	Receiver      string                        `protobuf:"bytes,3,opt,name=receiver,proto3" json:"receiver,omitempty"`
+	GroupKey      string                        `protobuf:"bytes,4,opt,name=group_key,json=groupKey,proto3" json:"group_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReceiveAlertsRequest) Reset() {
 	*x = ReceiveAlertsRequest{}
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -194,7 +368,7 @@ func (x *ReceiveAlertsRequest) String() string {
 func (*ReceiveAlertsRequest) ProtoMessage() {}
 
 func (x *ReceiveAlertsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -207,7 +381,7 @@ func (x *ReceiveAlertsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveAlertsRequest.ProtoReflect.Descriptor instead.
 func (*ReceiveAlertsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{1}
+	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ReceiveAlertsRequest) GetVersion() string {
@@ -224,6 +398,20 @@ func (x *ReceiveAlertsRequest) GetAlerts() []*ReceiveAlertsRequest_Entry {
 	return nil
 }
 
+func (x *ReceiveAlertsRequest) GetReceiver() string {
+	if x != nil {
+		return x.Receiver
+	}
+	return ""
+}
+
+func (x *ReceiveAlertsRequest) GetGroupKey() string {
+	if x != nil {
+		return x.GroupKey
+	}
+	return ""
+}
+
 // ReceiveAlertsResponse has no fields.
 type ReceiveAlertsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -233,7 +421,7 @@ type ReceiveAlertsResponse struct {
 
 func (x *ReceiveAlertsResponse) Reset() {
 	*x = ReceiveAlertsResponse{}
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -245,7 +433,7 @@ func (x *ReceiveAlertsResponse) String() string {
 func (*ReceiveAlertsResponse) ProtoMessage() {}
 
 func (x *ReceiveAlertsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -258,23 +446,36 @@ func (x *ReceiveAlertsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveAlertsResponse.ProtoReflect.Descriptor instead.
 func (*ReceiveAlertsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{2}
+	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{3}
 }
 
-// ListAlertsRequest selects a page.
+// ListAlertsRequest selects a page of the alerts that match all filters.
 type ListAlertsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Page size, 1 to 200. Defaults to 50.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The previous response's next_page_token.
-	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Selects the firings of one alert, with their reports.
+	Fingerprint string `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	// Selects one firing, with its report.
+	Id string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	// A part of the name, in any case.
+	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	// The name or ID of the entity.
+	Service string     `protobuf:"bytes,6,opt,name=service,proto3" json:"service,omitempty"`
+	State   AlertState `protobuf:"varint,7,opt,name=state,proto3,enum=triflow.diagnosis.v1.AlertState" json:"state,omitempty"`
+	// Labels that the alert must have, each as NAME=VALUE.
+	Labels []string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty"`
+	// Selects the alerts whose analysis_time is later.
+	AnalyzedAfter *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=analyzed_after,json=analyzedAfter,proto3" json:"analyzed_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListAlertsRequest) Reset() {
 	*x = ListAlertsRequest{}
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -286,7 +487,7 @@ func (x *ListAlertsRequest) String() string {
 func (*ListAlertsRequest) ProtoMessage() {}
 
 func (x *ListAlertsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -299,7 +500,7 @@ func (x *ListAlertsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAlertsRequest.ProtoReflect.Descriptor instead.
 func (*ListAlertsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{3}
+	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListAlertsRequest) GetPageSize() int32 {
@@ -316,6 +517,55 @@ func (x *ListAlertsRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListAlertsRequest) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+func (x *ListAlertsRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ListAlertsRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ListAlertsRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ListAlertsRequest) GetState() AlertState {
+	if x != nil {
+		return x.State
+	}
+	return AlertState_ALERT_STATE_UNSPECIFIED
+}
+
+func (x *ListAlertsRequest) GetLabels() []string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ListAlertsRequest) GetAnalyzedAfter() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AnalyzedAfter
+	}
+	return nil
+}
+
 // ListAlertsResponse is a page of alerts.
 type ListAlertsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -329,7 +579,7 @@ type ListAlertsResponse struct {
 
 func (x *ListAlertsResponse) Reset() {
 	*x = ListAlertsResponse{}
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -341,7 +591,7 @@ func (x *ListAlertsResponse) String() string {
 func (*ListAlertsResponse) ProtoMessage() {}
 
 func (x *ListAlertsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -354,7 +604,7 @@ func (x *ListAlertsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAlertsResponse.ProtoReflect.Descriptor instead.
 func (*ListAlertsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{4}
+	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListAlertsResponse) GetAlerts() []*Alert {
@@ -381,14 +631,16 @@ type ReceiveAlertsRequest_Entry struct {
 	// Required.
 	StartsAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=starts_at,json=startsAt,proto3" json:"starts_at,omitempty"`
 	// Required if the alert is resolved.
-	EndsAt        *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`
+	EndsAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`
+	// At most 64 letters and digits. Defaults to the fingerprint that Alertmanager would compute.
+	Fingerprint   string `protobuf:"bytes,6,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReceiveAlertsRequest_Entry) Reset() {
 	*x = ReceiveAlertsRequest_Entry{}
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +652,7 @@ func (x *ReceiveAlertsRequest_Entry) String() string {
 func (*ReceiveAlertsRequest_Entry) ProtoMessage() {}
 
 func (x *ReceiveAlertsRequest_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_alert_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +665,7 @@ func (x *ReceiveAlertsRequest_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveAlertsRequest_Entry.ProtoReflect.Descriptor instead.
 func (*ReceiveAlertsRequest_Entry) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{1, 0}
+	return file_triflow_diagnosis_v1_alert_proto_rawDescGZIP(), []int{2, 0}
 }
 
 func (x *ReceiveAlertsRequest_Entry) GetStatus() string {
@@ -451,11 +703,18 @@ func (x *ReceiveAlertsRequest_Entry) GetEndsAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ReceiveAlertsRequest_Entry) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
 var File_triflow_diagnosis_v1_alert_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_alert_proto_rawDesc = "" +
 	"\n" +
-	" triflow/diagnosis/v1/alert.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xe6\x04\n" +
+	" triflow/diagnosis/v1/alert.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\"\xf0\x06\n" +
 	"\x05Alert\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12?\n" +
@@ -474,33 +733,59 @@ const file_triflow_diagnosis_v1_alert_proto_rawDesc = "" +
 	"\x06reason\x18\v \x01(\tR\x06reason\x12@\n" +
 	"\n" +
 	"difference\x18\f \x01(\v2 .triflow.diagnosis.v1.DifferenceR\n" +
-	"difference\x1a9\n" +
+	"difference\x12 \n" +
+	"\vfingerprint\x18\r \x01(\tR\vfingerprint\x128\n" +
+	"\x06groups\x18\x0e \x03(\v2 .triflow.diagnosis.v1.AlertGroupR\x06groups\x12=\n" +
+	"\freceive_time\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12\x18\n" +
+	"\aexpired\x18\x10 \x01(\bR\aexpired\x126\n" +
+	"\x06report\x18\x11 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\x06report\x12\x1b\n" +
+	"\treport_id\x18\x12 \x01(\tR\breportId\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc0\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"U\n" +
+	"\n" +
+	"AlertGroup\x12\x1a\n" +
+	"\breceiver\x18\x01 \x01(\tR\breceiver\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x19\n" +
+	"\bkey_hash\x18\x03 \x01(\tR\akeyHash\"\x9b\x05\n" +
 	"\x14ReceiveAlertsRequest\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12H\n" +
-	"\x06alerts\x18\x02 \x03(\v20.triflow.diagnosis.v1.ReceiveAlertsRequest.EntryR\x06alerts\x1a\xc3\x03\n" +
+	"\x06alerts\x18\x02 \x03(\v20.triflow.diagnosis.v1.ReceiveAlertsRequest.EntryR\x06alerts\x12\x1a\n" +
+	"\breceiver\x18\x03 \x01(\tR\breceiver\x12\x1b\n" +
+	"\tgroup_key\x18\x04 \x01(\tR\bgroupKey\x1a\xe5\x03\n" +
 	"\x05Entry\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\tR\x06status\x12T\n" +
 	"\x06labels\x18\x02 \x03(\v2<.triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.LabelsEntryR\x06labels\x12c\n" +
 	"\vannotations\x18\x03 \x03(\v2A.triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntryR\vannotations\x127\n" +
 	"\tstarts_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\bstartsAt\x123\n" +
-	"\aends_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06endsAt\x1a9\n" +
+	"\aends_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06endsAt\x12 \n" +
+	"\vfingerprint\x18\x06 \x01(\tR\vfingerprint\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10AnnotationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x17\n" +
-	"\x15ReceiveAlertsResponse\"O\n" +
+	"\x15ReceiveAlertsResponse\"\xc2\x02\n" +
 	"\x11ListAlertsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x02 \x01(\tR\tpageToken\"q\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\x12 \n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\x12\x18\n" +
+	"\aservice\x18\x06 \x01(\tR\aservice\x126\n" +
+	"\x05state\x18\a \x01(\x0e2 .triflow.diagnosis.v1.AlertStateR\x05state\x12\x16\n" +
+	"\x06labels\x18\b \x03(\tR\x06labels\x12A\n" +
+	"\x0eanalyzed_after\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\ranalyzedAfter\"q\n" +
 	"\x12ListAlertsResponse\x123\n" +
 	"\x06alerts\x18\x01 \x03(\v2\x1b.triflow.diagnosis.v1.AlertR\x06alerts\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken2\xfb\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*[\n" +
+	"\n" +
+	"AlertState\x12\x1b\n" +
+	"\x17ALERT_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12ALERT_STATE_FIRING\x10\x01\x12\x18\n" +
+	"\x14ALERT_STATE_RESOLVED\x10\x022\xfb\x01\n" +
 	"\fAlertService\x12n\n" +
 	"\rReceiveAlerts\x12*.triflow.diagnosis.v1.ReceiveAlertsRequest\x1a+.triflow.diagnosis.v1.ReceiveAlertsResponse\"\x04ب\x19\x02\x12{\n" +
 	"\n" +
@@ -520,44 +805,52 @@ func file_triflow_diagnosis_v1_alert_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_alert_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_alert_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_triflow_diagnosis_v1_alert_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_triflow_diagnosis_v1_alert_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_triflow_diagnosis_v1_alert_proto_goTypes = []any{
-	(*Alert)(nil),                      // 0: triflow.diagnosis.v1.Alert
-	(*ReceiveAlertsRequest)(nil),       // 1: triflow.diagnosis.v1.ReceiveAlertsRequest
-	(*ReceiveAlertsResponse)(nil),      // 2: triflow.diagnosis.v1.ReceiveAlertsResponse
-	(*ListAlertsRequest)(nil),          // 3: triflow.diagnosis.v1.ListAlertsRequest
-	(*ListAlertsResponse)(nil),         // 4: triflow.diagnosis.v1.ListAlertsResponse
-	nil,                                // 5: triflow.diagnosis.v1.Alert.LabelsEntry
-	(*ReceiveAlertsRequest_Entry)(nil), // 6: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry
-	nil,                                // 7: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.LabelsEntry
-	nil,                                // 8: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntry
-	(*timestamppb.Timestamp)(nil),      // 9: google.protobuf.Timestamp
-	(*Incident)(nil),                   // 10: triflow.diagnosis.v1.Incident
-	(*Difference)(nil),                 // 11: triflow.diagnosis.v1.Difference
+	(AlertState)(0),                    // 0: triflow.diagnosis.v1.AlertState
+	(*Alert)(nil),                      // 1: triflow.diagnosis.v1.Alert
+	(*AlertGroup)(nil),                 // 2: triflow.diagnosis.v1.AlertGroup
+	(*ReceiveAlertsRequest)(nil),       // 3: triflow.diagnosis.v1.ReceiveAlertsRequest
+	(*ReceiveAlertsResponse)(nil),      // 4: triflow.diagnosis.v1.ReceiveAlertsResponse
+	(*ListAlertsRequest)(nil),          // 5: triflow.diagnosis.v1.ListAlertsRequest
+	(*ListAlertsResponse)(nil),         // 6: triflow.diagnosis.v1.ListAlertsResponse
+	nil,                                // 7: triflow.diagnosis.v1.Alert.LabelsEntry
+	(*ReceiveAlertsRequest_Entry)(nil), // 8: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry
+	nil,                                // 9: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.LabelsEntry
+	nil,                                // 10: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntry
+	(*timestamppb.Timestamp)(nil),      // 11: google.protobuf.Timestamp
+	(*Incident)(nil),                   // 12: triflow.diagnosis.v1.Incident
+	(*Difference)(nil),                 // 13: triflow.diagnosis.v1.Difference
 }
 var file_triflow_diagnosis_v1_alert_proto_depIdxs = []int32{
-	5,  // 0: triflow.diagnosis.v1.Alert.labels:type_name -> triflow.diagnosis.v1.Alert.LabelsEntry
-	9,  // 1: triflow.diagnosis.v1.Alert.start_time:type_name -> google.protobuf.Timestamp
-	9,  // 2: triflow.diagnosis.v1.Alert.end_time:type_name -> google.protobuf.Timestamp
-	9,  // 3: triflow.diagnosis.v1.Alert.focus_time:type_name -> google.protobuf.Timestamp
-	9,  // 4: triflow.diagnosis.v1.Alert.analysis_time:type_name -> google.protobuf.Timestamp
-	10, // 5: triflow.diagnosis.v1.Alert.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11, // 6: triflow.diagnosis.v1.Alert.difference:type_name -> triflow.diagnosis.v1.Difference
-	6,  // 7: triflow.diagnosis.v1.ReceiveAlertsRequest.alerts:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry
-	0,  // 8: triflow.diagnosis.v1.ListAlertsResponse.alerts:type_name -> triflow.diagnosis.v1.Alert
-	7,  // 9: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.labels:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.LabelsEntry
-	8,  // 10: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.annotations:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntry
-	9,  // 11: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.starts_at:type_name -> google.protobuf.Timestamp
-	9,  // 12: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.ends_at:type_name -> google.protobuf.Timestamp
-	1,  // 13: triflow.diagnosis.v1.AlertService.ReceiveAlerts:input_type -> triflow.diagnosis.v1.ReceiveAlertsRequest
-	3,  // 14: triflow.diagnosis.v1.AlertService.ListAlerts:input_type -> triflow.diagnosis.v1.ListAlertsRequest
-	2,  // 15: triflow.diagnosis.v1.AlertService.ReceiveAlerts:output_type -> triflow.diagnosis.v1.ReceiveAlertsResponse
-	4,  // 16: triflow.diagnosis.v1.AlertService.ListAlerts:output_type -> triflow.diagnosis.v1.ListAlertsResponse
-	15, // [15:17] is the sub-list for method output_type
-	13, // [13:15] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	7,  // 0: triflow.diagnosis.v1.Alert.labels:type_name -> triflow.diagnosis.v1.Alert.LabelsEntry
+	11, // 1: triflow.diagnosis.v1.Alert.start_time:type_name -> google.protobuf.Timestamp
+	11, // 2: triflow.diagnosis.v1.Alert.end_time:type_name -> google.protobuf.Timestamp
+	11, // 3: triflow.diagnosis.v1.Alert.focus_time:type_name -> google.protobuf.Timestamp
+	11, // 4: triflow.diagnosis.v1.Alert.analysis_time:type_name -> google.protobuf.Timestamp
+	12, // 5: triflow.diagnosis.v1.Alert.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	13, // 6: triflow.diagnosis.v1.Alert.difference:type_name -> triflow.diagnosis.v1.Difference
+	2,  // 7: triflow.diagnosis.v1.Alert.groups:type_name -> triflow.diagnosis.v1.AlertGroup
+	11, // 8: triflow.diagnosis.v1.Alert.receive_time:type_name -> google.protobuf.Timestamp
+	12, // 9: triflow.diagnosis.v1.Alert.report:type_name -> triflow.diagnosis.v1.Incident
+	8,  // 10: triflow.diagnosis.v1.ReceiveAlertsRequest.alerts:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry
+	0,  // 11: triflow.diagnosis.v1.ListAlertsRequest.state:type_name -> triflow.diagnosis.v1.AlertState
+	11, // 12: triflow.diagnosis.v1.ListAlertsRequest.analyzed_after:type_name -> google.protobuf.Timestamp
+	1,  // 13: triflow.diagnosis.v1.ListAlertsResponse.alerts:type_name -> triflow.diagnosis.v1.Alert
+	9,  // 14: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.labels:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.LabelsEntry
+	10, // 15: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.annotations:type_name -> triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.AnnotationsEntry
+	11, // 16: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.starts_at:type_name -> google.protobuf.Timestamp
+	11, // 17: triflow.diagnosis.v1.ReceiveAlertsRequest.Entry.ends_at:type_name -> google.protobuf.Timestamp
+	3,  // 18: triflow.diagnosis.v1.AlertService.ReceiveAlerts:input_type -> triflow.diagnosis.v1.ReceiveAlertsRequest
+	5,  // 19: triflow.diagnosis.v1.AlertService.ListAlerts:input_type -> triflow.diagnosis.v1.ListAlertsRequest
+	4,  // 20: triflow.diagnosis.v1.AlertService.ReceiveAlerts:output_type -> triflow.diagnosis.v1.ReceiveAlertsResponse
+	6,  // 21: triflow.diagnosis.v1.AlertService.ListAlerts:output_type -> triflow.diagnosis.v1.ListAlertsResponse
+	20, // [20:22] is the sub-list for method output_type
+	18, // [18:20] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_alert_proto_init() }
@@ -572,13 +865,14 @@ func file_triflow_diagnosis_v1_alert_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_alert_proto_rawDesc), len(file_triflow_diagnosis_v1_alert_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   9,
+			NumEnums:      1,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_triflow_diagnosis_v1_alert_proto_goTypes,
 		DependencyIndexes: file_triflow_diagnosis_v1_alert_proto_depIdxs,
+		EnumInfos:         file_triflow_diagnosis_v1_alert_proto_enumTypes,
 		MessageInfos:      file_triflow_diagnosis_v1_alert_proto_msgTypes,
 	}.Build()
 	File_triflow_diagnosis_v1_alert_proto = out.File

@@ -28,11 +28,12 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // AlertService diagnoses the alerts of other systems. An alert never opens an incident or causes a
-// notification or plan. All methods are scoped to the caller's tenant.
+// plan. All methods are scoped to the caller's tenant.
 type AlertServiceClient interface {
 	// ReceiveAlerts stores alerts for a later diagnosis. It is idempotent, and ignores the alerts that
 	// are named Triflow* or have the severity "none". The gateway serves it only as POST /api/v1/alerts,
-	// which requires the send role. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED; UNAVAILABLE.
+	// which requires the send role. Errors: INVALID_ARGUMENT; UNAVAILABLE, also for overload, because
+	// Alertmanager does not retry the status 429.
 	ReceiveAlerts(ctx context.Context, in *ReceiveAlertsRequest, opts ...grpc.CallOption) (*ReceiveAlertsResponse, error)
 	// ListAlerts lists the received alerts, latest first. Errors: INVALID_ARGUMENT.
 	ListAlerts(ctx context.Context, in *ListAlertsRequest, opts ...grpc.CallOption) (*ListAlertsResponse, error)
@@ -71,11 +72,12 @@ func (c *alertServiceClient) ListAlerts(ctx context.Context, in *ListAlertsReque
 // for forward compatibility.
 //
 // AlertService diagnoses the alerts of other systems. An alert never opens an incident or causes a
-// notification or plan. All methods are scoped to the caller's tenant.
+// plan. All methods are scoped to the caller's tenant.
 type AlertServiceServer interface {
 	// ReceiveAlerts stores alerts for a later diagnosis. It is idempotent, and ignores the alerts that
 	// are named Triflow* or have the severity "none". The gateway serves it only as POST /api/v1/alerts,
-	// which requires the send role. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED; UNAVAILABLE.
+	// which requires the send role. Errors: INVALID_ARGUMENT; UNAVAILABLE, also for overload, because
+	// Alertmanager does not retry the status 429.
 	ReceiveAlerts(context.Context, *ReceiveAlertsRequest) (*ReceiveAlertsResponse, error)
 	// ListAlerts lists the received alerts, latest first. Errors: INVALID_ARGUMENT.
 	ListAlerts(context.Context, *ListAlertsRequest) (*ListAlertsResponse, error)

@@ -7464,7 +7464,9 @@ type ListTenantsResponse struct {
 	// How long all tenants have sent no telemetry, beyond their ordinary pauses.
 	IdleTime *durationpb.Duration `protobuf:"bytes,3,opt,name=idle_time,json=idleTime,proto3" json:"idle_time,omitempty"`
 	// A number for each tenant with incidents that changes whenever they are written. It may repeat after a restart.
-	Revisions     map[string]uint64 `protobuf:"bytes,4,rep,name=revisions,proto3" json:"revisions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Revisions map[string]uint64 `protobuf:"bytes,4,rep,name=revisions,proto3" json:"revisions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The tenants that have received alerts of other systems.
+	AlertTenants  []string `protobuf:"bytes,5,rep,name=alert_tenants,json=alertTenants,proto3" json:"alert_tenants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7523,6 +7525,13 @@ func (x *ListTenantsResponse) GetIdleTime() *durationpb.Duration {
 func (x *ListTenantsResponse) GetRevisions() map[string]uint64 {
 	if x != nil {
 		return x.Revisions
+	}
+	return nil
+}
+
+func (x *ListTenantsResponse) GetAlertTenants() []string {
+	if x != nil {
+		return x.AlertTenants
 	}
 	return nil
 }
@@ -8344,12 +8353,13 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x18ListServiceStatesRequest\"W\n" +
 	"\x19ListServiceStatesResponse\x12:\n" +
 	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states\"\x14\n" +
-	"\x12ListTenantsRequest\"\xbf\x02\n" +
+	"\x12ListTenantsRequest\"\xe4\x02\n" +
 	"\x13ListTenantsResponse\x12\x18\n" +
 	"\atenants\x18\x01 \x03(\tR\atenants\x12@\n" +
 	"\x0eanalysis_delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\ranalysisDelay\x126\n" +
 	"\tidle_time\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\bidleTime\x12V\n" +
-	"\trevisions\x18\x04 \x03(\v28.triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntryR\trevisions\x1a<\n" +
+	"\trevisions\x18\x04 \x03(\v28.triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntryR\trevisions\x12#\n" +
+	"\ralert_tenants\x18\x05 \x03(\tR\falertTenants\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"c\n" +

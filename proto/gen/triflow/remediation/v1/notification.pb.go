@@ -29,15 +29,20 @@ type Receiver struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A name that reveals no credentials.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// "alertmanager", "slack" or "webhook".
+	// "alertmanager", "slack", "slack-channel", "pagerduty" or "webhook".
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Notifications that await delivery.
 	Pending         int32                  `protobuf:"varint,3,opt,name=pending,proto3" json:"pending,omitempty"`
 	LastSuccessTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_success_time,json=lastSuccessTime,proto3" json:"last_success_time,omitempty"`
 	// Set if the latest attempt failed.
-	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// The incidents and alerts that the receiver gets, in the form of a selector with its defaults.
+	Selector string `protobuf:"bytes,6,opt,name=selector,proto3" json:"selector,omitempty"`
+	// The latest groups of alerts for which PagerDuty has no incident, at most 20, since Triflow has started.
+	// Their route differs from the route that pages.
+	UnmatchedGroups []*UnmatchedGroup `protobuf:"bytes,7,rep,name=unmatched_groups,json=unmatchedGroups,proto3" json:"unmatched_groups,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Receiver) Reset() {
@@ -105,6 +110,83 @@ func (x *Receiver) GetError() string {
 	return ""
 }
 
+func (x *Receiver) GetSelector() string {
+	if x != nil {
+		return x.Selector
+	}
+	return ""
+}
+
+func (x *Receiver) GetUnmatchedGroups() []*UnmatchedGroup {
+	if x != nil {
+		return x.UnmatchedGroups
+	}
+	return nil
+}
+
+// UnmatchedGroup is a group of alerts whose key matches no page.
+type UnmatchedGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The group key of Alertmanager or Grafana.
+	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// One alert of the group.
+	AlertId       string `protobuf:"bytes,2,opt,name=alert_id,json=alertId,proto3" json:"alert_id,omitempty"`
+	AlertName     string `protobuf:"bytes,3,opt,name=alert_name,json=alertName,proto3" json:"alert_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnmatchedGroup) Reset() {
+	*x = UnmatchedGroup{}
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnmatchedGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnmatchedGroup) ProtoMessage() {}
+
+func (x *UnmatchedGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnmatchedGroup.ProtoReflect.Descriptor instead.
+func (*UnmatchedGroup) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *UnmatchedGroup) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *UnmatchedGroup) GetAlertId() string {
+	if x != nil {
+		return x.AlertId
+	}
+	return ""
+}
+
+func (x *UnmatchedGroup) GetAlertName() string {
+	if x != nil {
+		return x.AlertName
+	}
+	return ""
+}
+
 // ListReceiversRequest has no fields.
 type ListReceiversRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -114,7 +196,7 @@ type ListReceiversRequest struct {
 
 func (x *ListReceiversRequest) Reset() {
 	*x = ListReceiversRequest{}
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[1]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -126,7 +208,7 @@ func (x *ListReceiversRequest) String() string {
 func (*ListReceiversRequest) ProtoMessage() {}
 
 func (x *ListReceiversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[1]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -139,7 +221,7 @@ func (x *ListReceiversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiversRequest.ProtoReflect.Descriptor instead.
 func (*ListReceiversRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{1}
+	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{2}
 }
 
 // ListReceiversResponse lists the receivers.
@@ -155,7 +237,7 @@ type ListReceiversResponse struct {
 
 func (x *ListReceiversResponse) Reset() {
 	*x = ListReceiversResponse{}
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[2]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -167,7 +249,7 @@ func (x *ListReceiversResponse) String() string {
 func (*ListReceiversResponse) ProtoMessage() {}
 
 func (x *ListReceiversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[2]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -180,7 +262,7 @@ func (x *ListReceiversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceiversResponse.ProtoReflect.Descriptor instead.
 func (*ListReceiversResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{2}
+	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListReceiversResponse) GetReceivers() []*Receiver {
@@ -206,7 +288,7 @@ type TestReceiversRequest struct {
 
 func (x *TestReceiversRequest) Reset() {
 	*x = TestReceiversRequest{}
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[3]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -218,7 +300,7 @@ func (x *TestReceiversRequest) String() string {
 func (*TestReceiversRequest) ProtoMessage() {}
 
 func (x *TestReceiversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[3]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -231,7 +313,7 @@ func (x *TestReceiversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestReceiversRequest.ProtoReflect.Descriptor instead.
 func (*TestReceiversRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{3}
+	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{4}
 }
 
 // TestReceiversResponse has the result of the test for each receiver.
@@ -244,7 +326,7 @@ type TestReceiversResponse struct {
 
 func (x *TestReceiversResponse) Reset() {
 	*x = TestReceiversResponse{}
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[4]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +338,7 @@ func (x *TestReceiversResponse) String() string {
 func (*TestReceiversResponse) ProtoMessage() {}
 
 func (x *TestReceiversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[4]
+	mi := &file_triflow_remediation_v1_notification_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +351,7 @@ func (x *TestReceiversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestReceiversResponse.ProtoReflect.Descriptor instead.
 func (*TestReceiversResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{4}
+	return file_triflow_remediation_v1_notification_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TestReceiversResponse) GetReceivers() []*Receiver {
@@ -283,13 +365,20 @@ var File_triflow_remediation_v1_notification_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
 	"\n" +
-	")triflow/remediation/v1/notification.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xaa\x01\n" +
+	")triflow/remediation/v1/notification.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\x99\x02\n" +
 	"\bReceiver\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
 	"\apending\x18\x03 \x01(\x05R\apending\x12F\n" +
 	"\x11last_success_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastSuccessTime\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"\x16\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1a\n" +
+	"\bselector\x18\x06 \x01(\tR\bselector\x12Q\n" +
+	"\x10unmatched_groups\x18\a \x03(\v2&.triflow.remediation.v1.UnmatchedGroupR\x0funmatchedGroups\"\\\n" +
+	"\x0eUnmatchedGroup\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
+	"\balert_id\x18\x02 \x01(\tR\aalertId\x12\x1d\n" +
+	"\n" +
+	"alert_name\x18\x03 \x01(\tR\talertName\"\x16\n" +
 	"\x14ListReceiversRequest\"\x8b\x01\n" +
 	"\x15ListReceiversResponse\x12>\n" +
 	"\treceivers\x18\x01 \x03(\v2 .triflow.remediation.v1.ReceiverR\treceivers\x122\n" +
@@ -314,28 +403,30 @@ func file_triflow_remediation_v1_notification_proto_rawDescGZIP() []byte {
 	return file_triflow_remediation_v1_notification_proto_rawDescData
 }
 
-var file_triflow_remediation_v1_notification_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_triflow_remediation_v1_notification_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_triflow_remediation_v1_notification_proto_goTypes = []any{
 	(*Receiver)(nil),              // 0: triflow.remediation.v1.Receiver
-	(*ListReceiversRequest)(nil),  // 1: triflow.remediation.v1.ListReceiversRequest
-	(*ListReceiversResponse)(nil), // 2: triflow.remediation.v1.ListReceiversResponse
-	(*TestReceiversRequest)(nil),  // 3: triflow.remediation.v1.TestReceiversRequest
-	(*TestReceiversResponse)(nil), // 4: triflow.remediation.v1.TestReceiversResponse
-	(*timestamppb.Timestamp)(nil), // 5: google.protobuf.Timestamp
+	(*UnmatchedGroup)(nil),        // 1: triflow.remediation.v1.UnmatchedGroup
+	(*ListReceiversRequest)(nil),  // 2: triflow.remediation.v1.ListReceiversRequest
+	(*ListReceiversResponse)(nil), // 3: triflow.remediation.v1.ListReceiversResponse
+	(*TestReceiversRequest)(nil),  // 4: triflow.remediation.v1.TestReceiversRequest
+	(*TestReceiversResponse)(nil), // 5: triflow.remediation.v1.TestReceiversResponse
+	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
 }
 var file_triflow_remediation_v1_notification_proto_depIdxs = []int32{
-	5, // 0: triflow.remediation.v1.Receiver.last_success_time:type_name -> google.protobuf.Timestamp
-	0, // 1: triflow.remediation.v1.ListReceiversResponse.receivers:type_name -> triflow.remediation.v1.Receiver
-	0, // 2: triflow.remediation.v1.TestReceiversResponse.receivers:type_name -> triflow.remediation.v1.Receiver
-	1, // 3: triflow.remediation.v1.NotificationService.ListReceivers:input_type -> triflow.remediation.v1.ListReceiversRequest
-	3, // 4: triflow.remediation.v1.NotificationService.TestReceivers:input_type -> triflow.remediation.v1.TestReceiversRequest
-	2, // 5: triflow.remediation.v1.NotificationService.ListReceivers:output_type -> triflow.remediation.v1.ListReceiversResponse
-	4, // 6: triflow.remediation.v1.NotificationService.TestReceivers:output_type -> triflow.remediation.v1.TestReceiversResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	6, // 0: triflow.remediation.v1.Receiver.last_success_time:type_name -> google.protobuf.Timestamp
+	1, // 1: triflow.remediation.v1.Receiver.unmatched_groups:type_name -> triflow.remediation.v1.UnmatchedGroup
+	0, // 2: triflow.remediation.v1.ListReceiversResponse.receivers:type_name -> triflow.remediation.v1.Receiver
+	0, // 3: triflow.remediation.v1.TestReceiversResponse.receivers:type_name -> triflow.remediation.v1.Receiver
+	2, // 4: triflow.remediation.v1.NotificationService.ListReceivers:input_type -> triflow.remediation.v1.ListReceiversRequest
+	4, // 5: triflow.remediation.v1.NotificationService.TestReceivers:input_type -> triflow.remediation.v1.TestReceiversRequest
+	3, // 6: triflow.remediation.v1.NotificationService.ListReceivers:output_type -> triflow.remediation.v1.ListReceiversResponse
+	5, // 7: triflow.remediation.v1.NotificationService.TestReceivers:output_type -> triflow.remediation.v1.TestReceiversResponse
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_triflow_remediation_v1_notification_proto_init() }
@@ -349,7 +440,7 @@ func file_triflow_remediation_v1_notification_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_remediation_v1_notification_proto_rawDesc), len(file_triflow_remediation_v1_notification_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

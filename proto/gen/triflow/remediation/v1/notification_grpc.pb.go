@@ -31,7 +31,8 @@ const (
 type NotificationServiceClient interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(ctx context.Context, in *ListReceiversRequest, opts ...grpc.CallOption) (*ListReceiversResponse, error)
-	// TestReceivers sends a test notification to each receiver, without retries. Errors:
+	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
+	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
 	TestReceivers(ctx context.Context, in *TestReceiversRequest, opts ...grpc.CallOption) (*TestReceiversResponse, error)
 }
@@ -72,7 +73,8 @@ func (c *notificationServiceClient) TestReceivers(ctx context.Context, in *TestR
 type NotificationServiceServer interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(context.Context, *ListReceiversRequest) (*ListReceiversResponse, error)
-	// TestReceivers sends a test notification to each receiver, without retries. Errors:
+	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
+	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
 	TestReceivers(context.Context, *TestReceiversRequest) (*TestReceiversResponse, error)
 	mustEmbedUnimplementedNotificationServiceServer()

@@ -44,7 +44,8 @@ const (
 type AlertServiceClient interface {
 	// ReceiveAlerts stores alerts for a later diagnosis. It is idempotent, and ignores the alerts that
 	// are named Triflow* or have the severity "none". The gateway serves it only as POST /api/v1/alerts,
-	// which requires the send role. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED; UNAVAILABLE.
+	// which requires the send role. Errors: INVALID_ARGUMENT; UNAVAILABLE, also for overload, because
+	// Alertmanager does not retry the status 429.
 	ReceiveAlerts(context.Context, *connect.Request[v1.ReceiveAlertsRequest]) (*connect.Response[v1.ReceiveAlertsResponse], error)
 	// ListAlerts lists the received alerts, latest first. Errors: INVALID_ARGUMENT.
 	ListAlerts(context.Context, *connect.Request[v1.ListAlertsRequest]) (*connect.Response[v1.ListAlertsResponse], error)
@@ -96,7 +97,8 @@ func (c *alertServiceClient) ListAlerts(ctx context.Context, req *connect.Reques
 type AlertServiceHandler interface {
 	// ReceiveAlerts stores alerts for a later diagnosis. It is idempotent, and ignores the alerts that
 	// are named Triflow* or have the severity "none". The gateway serves it only as POST /api/v1/alerts,
-	// which requires the send role. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED; UNAVAILABLE.
+	// which requires the send role. Errors: INVALID_ARGUMENT; UNAVAILABLE, also for overload, because
+	// Alertmanager does not retry the status 429.
 	ReceiveAlerts(context.Context, *connect.Request[v1.ReceiveAlertsRequest]) (*connect.Response[v1.ReceiveAlertsResponse], error)
 	// ListAlerts lists the received alerts, latest first. Errors: INVALID_ARGUMENT.
 	ListAlerts(context.Context, *connect.Request[v1.ListAlertsRequest]) (*connect.Response[v1.ListAlertsResponse], error)

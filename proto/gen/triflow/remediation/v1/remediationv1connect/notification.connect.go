@@ -45,7 +45,8 @@ const (
 type NotificationServiceClient interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(context.Context, *connect.Request[v1.ListReceiversRequest]) (*connect.Response[v1.ListReceiversResponse], error)
-	// TestReceivers sends a test notification to each receiver, without retries. Errors:
+	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
+	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
 	TestReceivers(context.Context, *connect.Request[v1.TestReceiversRequest]) (*connect.Response[v1.TestReceiversResponse], error)
 }
@@ -97,7 +98,8 @@ func (c *notificationServiceClient) TestReceivers(ctx context.Context, req *conn
 type NotificationServiceHandler interface {
 	// ListReceivers returns the receivers with their delivery status.
 	ListReceivers(context.Context, *connect.Request[v1.ListReceiversRequest]) (*connect.Response[v1.ListReceiversResponse], error)
-	// TestReceivers sends a test notification to each receiver, without retries. Errors:
+	// TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
+	// lists incidents. Errors:
 	// FAILED_PRECONDITION if there are no receivers.
 	TestReceivers(context.Context, *connect.Request[v1.TestReceiversRequest]) (*connect.Response[v1.TestReceiversResponse], error)
 }

@@ -2,8 +2,8 @@
 // @generated from file triflow/diagnosis/v1/alert.proto (package triflow.diagnosis.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/alert.proto.
  */
 export const file_triflow_diagnosis_v1_alert: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2RpYWdub3Npcy92MS9hbGVydC5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEi6AMKBUFsZXJ0EgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSNwoGbGFiZWxzGAMgAygLMicudHJpZmxvdy5kaWFnbm9zaXMudjEuQWxlcnQuTGFiZWxzRW50cnkSDwoHc3VtbWFyeRgEIAEoCRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLgoKZm9jdXNfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMQoNYW5hbHlzaXNfdGltZRgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKc2VydmljZV9pZBgJIAEoCRIxCglkaWFnbm9zaXMYCiABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIOCgZyZWFzb24YCyABKAkSNAoKZGlmZmVyZW5jZRgMIAEoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkRpZmZlcmVuY2UaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLoAwoUUmVjZWl2ZUFsZXJ0c1JlcXVlc3QSDwoHdmVyc2lvbhgBIAEoCRJACgZhbGVydHMYAiADKAsyMC50cmlmbG93LmRpYWdub3Npcy52MS5SZWNlaXZlQWxlcnRzUmVxdWVzdC5FbnRyeRr8AgoFRW50cnkSDgoGc3RhdHVzGAEgASgJEkwKBmxhYmVscxgCIAMoCzI8LnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlY2VpdmVBbGVydHNSZXF1ZXN0LkVudHJ5LkxhYmVsc0VudHJ5ElYKC2Fubm90YXRpb25zGAMgAygLMkEudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVjZWl2ZUFsZXJ0c1JlcXVlc3QuRW50cnkuQW5ub3RhdGlvbnNFbnRyeRItCglzdGFydHNfYXQYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB2VuZHNfYXQYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaMgoQQW5ub3RhdGlvbnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIhcKFVJlY2VpdmVBbGVydHNSZXNwb25zZSI6ChFMaXN0QWxlcnRzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCSJaChJMaXN0QWxlcnRzUmVzcG9uc2USKwoGYWxlcnRzGAEgAygLMhsudHJpZmxvdy5kaWFnbm9zaXMudjEuQWxlcnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJMvsBCgxBbGVydFNlcnZpY2USbgoNUmVjZWl2ZUFsZXJ0cxIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlY2VpdmVBbGVydHNSZXF1ZXN0GisudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVjZWl2ZUFsZXJ0c1Jlc3BvbnNlIgTYqBkCEnsKCkxpc3RBbGVydHMSJy50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0QWxlcnRzUmVxdWVzdBooLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RBbGVydHNSZXNwb25zZSIa2KgZAYLT5JMCEBIOL2FwaS92MS9hbGVydHNC3wEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUIKQWxlcnRQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_api_v1_stability, file_triflow_diagnosis_v1_diagnosis, file_triflow_diagnosis_v1_diff]);
+  fileDesc("CiB0cmlmbG93L2RpYWdub3Npcy92MS9hbGVydC5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEitQUKBUFsZXJ0EgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSNwoGbGFiZWxzGAMgAygLMicudHJpZmxvdy5kaWFnbm9zaXMudjEuQWxlcnQuTGFiZWxzRW50cnkSDwoHc3VtbWFyeRgEIAEoCRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLgoKZm9jdXNfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMQoNYW5hbHlzaXNfdGltZRgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKc2VydmljZV9pZBgJIAEoCRIxCglkaWFnbm9zaXMYCiABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIOCgZyZWFzb24YCyABKAkSNAoKZGlmZmVyZW5jZRgMIAEoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkRpZmZlcmVuY2USEwoLZmluZ2VycHJpbnQYDSABKAkSMAoGZ3JvdXBzGA4gAygLMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuQWxlcnRHcm91cBIwCgxyZWNlaXZlX3RpbWUYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB2V4cGlyZWQYECABKAgSLgoGcmVwb3J0GBEgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnQSEQoJcmVwb3J0X2lkGBIgASgJGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiPQoKQWxlcnRHcm91cBIQCghyZWNlaXZlchgBIAEoCRILCgNrZXkYAiABKAkSEAoIa2V5X2hhc2gYAyABKAkiogQKFFJlY2VpdmVBbGVydHNSZXF1ZXN0Eg8KB3ZlcnNpb24YASABKAkSQAoGYWxlcnRzGAIgAygLMjAudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVjZWl2ZUFsZXJ0c1JlcXVlc3QuRW50cnkSEAoIcmVjZWl2ZXIYAyABKAkSEQoJZ3JvdXBfa2V5GAQgASgJGpEDCgVFbnRyeRIOCgZzdGF0dXMYASABKAkSTAoGbGFiZWxzGAIgAygLMjwudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVjZWl2ZUFsZXJ0c1JlcXVlc3QuRW50cnkuTGFiZWxzRW50cnkSVgoLYW5ub3RhdGlvbnMYAyADKAsyQS50cmlmbG93LmRpYWdub3Npcy52MS5SZWNlaXZlQWxlcnRzUmVxdWVzdC5FbnRyeS5Bbm5vdGF0aW9uc0VudHJ5Ei0KCXN0YXJ0c19hdBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHZW5kc19hdBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLZmluZ2VycHJpbnQYBiABKAkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARoyChBBbm5vdGF0aW9uc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiFwoVUmVjZWl2ZUFsZXJ0c1Jlc3BvbnNlIu8BChFMaXN0QWxlcnRzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCRITCgtmaW5nZXJwcmludBgDIAEoCRIKCgJpZBgEIAEoCRIMCgRuYW1lGAUgASgJEg8KB3NlcnZpY2UYBiABKAkSLwoFc3RhdGUYByABKA4yIC50cmlmbG93LmRpYWdub3Npcy52MS5BbGVydFN0YXRlEg4KBmxhYmVscxgIIAMoCRIyCg5hbmFseXplZF9hZnRlchgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiWgoSTGlzdEFsZXJ0c1Jlc3BvbnNlEisKBmFsZXJ0cxgBIAMoCzIbLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkFsZXJ0EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSpbCgpBbGVydFN0YXRlEhsKF0FMRVJUX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSQUxFUlRfU1RBVEVfRklSSU5HEAESGAoUQUxFUlRfU1RBVEVfUkVTT0xWRUQQAjL7AQoMQWxlcnRTZXJ2aWNlEm4KDVJlY2VpdmVBbGVydHMSKi50cmlmbG93LmRpYWdub3Npcy52MS5SZWNlaXZlQWxlcnRzUmVxdWVzdBorLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlY2VpdmVBbGVydHNSZXNwb25zZSIE2KgZAhJ7CgpMaXN0QWxlcnRzEicudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdEFsZXJ0c1JlcXVlc3QaKC50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0QWxlcnRzUmVzcG9uc2UiGtioGQGC0+STAhASDi9hcGkvdjEvYWxlcnRzQt8BChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCCkFsZXJ0UHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_api_v1_stability, file_triflow_diagnosis_v1_diagnosis, file_triflow_diagnosis_v1_diff]);
 
 /**
  * Alert is one period in which an alert fired, with its diagnosis.
@@ -60,7 +60,7 @@ export type Alert = Message<"triflow.diagnosis.v1.Alert"> & {
   startTime?: Timestamp | undefined;
 
   /**
-   * Unset while the alert is firing.
+   * Unset while the alert is firing. See also expired.
    *
    * @generated from field: google.protobuf.Timestamp end_time = 6;
    */
@@ -109,6 +109,51 @@ export type Alert = Message<"triflow.diagnosis.v1.Alert"> & {
    * @generated from field: triflow.diagnosis.v1.Difference difference = 12;
    */
   difference?: Difference | undefined;
+
+  /**
+   * The sender's hash of the labels. All firings of an alert have the same one.
+   *
+   * @generated from field: string fingerprint = 13;
+   */
+  fingerprint: string;
+
+  /**
+   * The latest groups in which the alert was sent, at most 4.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.AlertGroup groups = 14;
+   */
+  groups: AlertGroup[];
+
+  /**
+   * Wall-clock time of the latest notification with this alert, to the hour.
+   *
+   * @generated from field: google.protobuf.Timestamp receive_time = 15;
+   */
+  receiveTime?: Timestamp | undefined;
+
+  /**
+   * Whether Triflow has set end_time, because no resolution came. That happens when the alert fires
+   * again, or is not repeated for 26 hours.
+   *
+   * @generated from field: bool expired = 16;
+   */
+  expired: boolean;
+
+  /**
+   * The facts and the cause from the start of the fault, with a view and without an ID. The report does
+   * not change once it covers 3 minutes after focus_time. It is set only if the request has a
+   * fingerprint or an ID, and if the labels do not name something unknown.
+   *
+   * @generated from field: triflow.diagnosis.v1.Incident report = 17;
+   */
+  report?: Incident | undefined;
+
+  /**
+   * Identifies the report. Alerts about one entity at one time share it.
+   *
+   * @generated from field: string report_id = 18;
+   */
+  reportId: string;
 };
 
 /**
@@ -119,13 +164,48 @@ export const AlertSchema: GenMessage<Alert> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_alert, 0);
 
 /**
- * ReceiveAlertsRequest has the fields of Alertmanager's webhook that Triflow uses.
+ * AlertGroup is a group of Alertmanager or Grafana.
+ *
+ * @generated from message triflow.diagnosis.v1.AlertGroup
+ */
+export type AlertGroup = Message<"triflow.diagnosis.v1.AlertGroup"> & {
+  /**
+   * The name of the receiver or contact point that has sent the group to Triflow, truncated to 256 bytes.
+   *
+   * @generated from field: string receiver = 1;
+   */
+  receiver: string;
+
+  /**
+   * The group key, truncated to 256 bytes.
+   *
+   * @generated from field: string key = 2;
+   */
+  key: string;
+
+  /**
+   * The SHA-256 of the whole key in lower-case hex, which is the dedup_key in PagerDuty.
+   *
+   * @generated from field: string key_hash = 3;
+   */
+  keyHash: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.AlertGroup.
+ * Use `create(AlertGroupSchema)` to create a new message.
+ */
+export const AlertGroupSchema: GenMessage<AlertGroup> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_alert, 1);
+
+/**
+ * ReceiveAlertsRequest has the fields of the webhooks of Alertmanager and Grafana that Triflow uses.
  *
  * @generated from message triflow.diagnosis.v1.ReceiveAlertsRequest
  */
 export type ReceiveAlertsRequest = Message<"triflow.diagnosis.v1.ReceiveAlertsRequest"> & {
   /**
-   * Must be "4".
+   * Must be "4", as from Alertmanager, or "1", as from Grafana.
    *
    * @generated from field: string version = 1;
    */
@@ -135,6 +215,16 @@ export type ReceiveAlertsRequest = Message<"triflow.diagnosis.v1.ReceiveAlertsRe
    * @generated from field: repeated triflow.diagnosis.v1.ReceiveAlertsRequest.Entry alerts = 2;
    */
   alerts: ReceiveAlertsRequest_Entry[];
+
+  /**
+   * @generated from field: string receiver = 3;
+   */
+  receiver: string;
+
+  /**
+   * @generated from field: string group_key = 4;
+   */
+  groupKey: string;
 };
 
 /**
@@ -142,7 +232,7 @@ export type ReceiveAlertsRequest = Message<"triflow.diagnosis.v1.ReceiveAlertsRe
  * Use `create(ReceiveAlertsRequestSchema)` to create a new message.
  */
 export const ReceiveAlertsRequestSchema: GenMessage<ReceiveAlertsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_alert, 1);
+  messageDesc(file_triflow_diagnosis_v1_alert, 2);
 
 /**
  * Entry is an alert in a notification.
@@ -180,6 +270,13 @@ export type ReceiveAlertsRequest_Entry = Message<"triflow.diagnosis.v1.ReceiveAl
    * @generated from field: google.protobuf.Timestamp ends_at = 5;
    */
   endsAt?: Timestamp | undefined;
+
+  /**
+   * At most 64 letters and digits. Defaults to the fingerprint that Alertmanager would compute.
+   *
+   * @generated from field: string fingerprint = 6;
+   */
+  fingerprint: string;
 };
 
 /**
@@ -187,7 +284,7 @@ export type ReceiveAlertsRequest_Entry = Message<"triflow.diagnosis.v1.ReceiveAl
  * Use `create(ReceiveAlertsRequest_EntrySchema)` to create a new message.
  */
 export const ReceiveAlertsRequest_EntrySchema: GenMessage<ReceiveAlertsRequest_Entry> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_alert, 1, 0);
+  messageDesc(file_triflow_diagnosis_v1_alert, 2, 0);
 
 /**
  * ReceiveAlertsResponse has no fields.
@@ -202,10 +299,10 @@ export type ReceiveAlertsResponse = Message<"triflow.diagnosis.v1.ReceiveAlertsR
  * Use `create(ReceiveAlertsResponseSchema)` to create a new message.
  */
 export const ReceiveAlertsResponseSchema: GenMessage<ReceiveAlertsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_alert, 2);
+  messageDesc(file_triflow_diagnosis_v1_alert, 3);
 
 /**
- * ListAlertsRequest selects a page.
+ * ListAlertsRequest selects a page of the alerts that match all filters.
  *
  * @generated from message triflow.diagnosis.v1.ListAlertsRequest
  */
@@ -223,6 +320,53 @@ export type ListAlertsRequest = Message<"triflow.diagnosis.v1.ListAlertsRequest"
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
+
+  /**
+   * Selects the firings of one alert, with their reports.
+   *
+   * @generated from field: string fingerprint = 3;
+   */
+  fingerprint: string;
+
+  /**
+   * Selects one firing, with its report.
+   *
+   * @generated from field: string id = 4;
+   */
+  id: string;
+
+  /**
+   * A part of the name, in any case.
+   *
+   * @generated from field: string name = 5;
+   */
+  name: string;
+
+  /**
+   * The name or ID of the entity.
+   *
+   * @generated from field: string service = 6;
+   */
+  service: string;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.AlertState state = 7;
+   */
+  state: AlertState;
+
+  /**
+   * Labels that the alert must have, each as NAME=VALUE.
+   *
+   * @generated from field: repeated string labels = 8;
+   */
+  labels: string[];
+
+  /**
+   * Selects the alerts whose analysis_time is later.
+   *
+   * @generated from field: google.protobuf.Timestamp analyzed_after = 9;
+   */
+  analyzedAfter?: Timestamp | undefined;
 };
 
 /**
@@ -230,7 +374,7 @@ export type ListAlertsRequest = Message<"triflow.diagnosis.v1.ListAlertsRequest"
  * Use `create(ListAlertsRequestSchema)` to create a new message.
  */
 export const ListAlertsRequestSchema: GenMessage<ListAlertsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_alert, 3);
+  messageDesc(file_triflow_diagnosis_v1_alert, 4);
 
 /**
  * ListAlertsResponse is a page of alerts.
@@ -258,11 +402,41 @@ export type ListAlertsResponse = Message<"triflow.diagnosis.v1.ListAlertsRespons
  * Use `create(ListAlertsResponseSchema)` to create a new message.
  */
 export const ListAlertsResponseSchema: GenMessage<ListAlertsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_alert, 4);
+  messageDesc(file_triflow_diagnosis_v1_alert, 5);
+
+/**
+ * AlertState says whether an alert has ended.
+ *
+ * @generated from enum triflow.diagnosis.v1.AlertState
+ */
+export enum AlertState {
+  /**
+   * @generated from enum value: ALERT_STATE_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: ALERT_STATE_FIRING = 1;
+   */
+  FIRING = 1,
+
+  /**
+   * Includes expired alerts.
+   *
+   * @generated from enum value: ALERT_STATE_RESOLVED = 2;
+   */
+  RESOLVED = 2,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.AlertState.
+ */
+export const AlertStateSchema: GenEnum<AlertState> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_alert, 0);
 
 /**
  * AlertService diagnoses the alerts of other systems. An alert never opens an incident or causes a
- * notification or plan. All methods are scoped to the caller's tenant.
+ * plan. All methods are scoped to the caller's tenant.
  *
  * @generated from service triflow.diagnosis.v1.AlertService
  */
@@ -270,7 +444,8 @@ export const AlertService: GenService<{
   /**
    * ReceiveAlerts stores alerts for a later diagnosis. It is idempotent, and ignores the alerts that
    * are named Triflow* or have the severity "none". The gateway serves it only as POST /api/v1/alerts,
-   * which requires the send role. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED; UNAVAILABLE.
+   * which requires the send role. Errors: INVALID_ARGUMENT; UNAVAILABLE, also for overload, because
+   * Alertmanager does not retry the status 429.
    *
    * @generated from rpc triflow.diagnosis.v1.AlertService.ReceiveAlerts
    */

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/remediation/v1/notification.proto.
  */
 export const file_triflow_remediation_v1_notification: GenFile = /*@__PURE__*/
-  fileDesc("Cil0cmlmbG93L3JlbWVkaWF0aW9uL3YxL25vdGlmaWNhdGlvbi5wcm90bxIWdHJpZmxvdy5yZW1lZGlhdGlvbi52MSJ9CghSZWNlaXZlchIMCgRuYW1lGAEgASgJEgwKBGtpbmQYAiABKAkSDwoHcGVuZGluZxgDIAEoBRI1ChFsYXN0X3N1Y2Nlc3NfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFZXJyb3IYBSABKAkiFgoUTGlzdFJlY2VpdmVyc1JlcXVlc3QiawoVTGlzdFJlY2VpdmVyc1Jlc3BvbnNlEjMKCXJlY2VpdmVycxgBIAMoCzIgLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVjZWl2ZXISHQoVdW5yb3V0ZWRfaW5jaWRlbnRfaWRzGAIgAygJIhYKFFRlc3RSZWNlaXZlcnNSZXF1ZXN0IkwKFVRlc3RSZWNlaXZlcnNSZXNwb25zZRIzCglyZWNlaXZlcnMYASADKAsyIC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlJlY2VpdmVyMssCChNOb3RpZmljYXRpb25TZXJ2aWNlEpkBCg1MaXN0UmVjZWl2ZXJzEiwudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5MaXN0UmVjZWl2ZXJzUmVxdWVzdBotLnRyaWZsb3cucmVtZWRpYXRpb24udjEuTGlzdFJlY2VpdmVyc1Jlc3BvbnNlIivYqBkBgtPkkwIhEh8vYXBpL3YxL25vdGlmaWNhdGlvbnMvcmVjZWl2ZXJzEpcBCg1UZXN0UmVjZWl2ZXJzEiwudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5UZXN0UmVjZWl2ZXJzUmVxdWVzdBotLnRyaWZsb3cucmVtZWRpYXRpb24udjEuVGVzdFJlY2VpdmVyc1Jlc3BvbnNlIinYqBkBgtPkkwIfOgEqIhovYXBpL3YxL25vdGlmaWNhdGlvbnM6dGVzdEL0AQoaY29tLnRyaWZsb3cucmVtZWRpYXRpb24udjFCEU5vdGlmaWNhdGlvblByb3RvUAFaSWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L3JlbWVkaWF0aW9uL3YxO3JlbWVkaWF0aW9udjGiAgNUUliqAhZUcmlmbG93LlJlbWVkaWF0aW9uLlYxygIWVHJpZmxvd1xSZW1lZGlhdGlvblxWMeICIlRyaWZsb3dcUmVtZWRpYXRpb25cVjFcR1BCTWV0YWRhdGHqAhhUcmlmbG93OjpSZW1lZGlhdGlvbjo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_api_v1_stability]);
+  fileDesc("Cil0cmlmbG93L3JlbWVkaWF0aW9uL3YxL25vdGlmaWNhdGlvbi5wcm90bxIWdHJpZmxvdy5yZW1lZGlhdGlvbi52MSLRAQoIUmVjZWl2ZXISDAoEbmFtZRgBIAEoCRIMCgRraW5kGAIgASgJEg8KB3BlbmRpbmcYAyABKAUSNQoRbGFzdF9zdWNjZXNzX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEhAKCHNlbGVjdG9yGAYgASgJEkAKEHVubWF0Y2hlZF9ncm91cHMYByADKAsyJi50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlVubWF0Y2hlZEdyb3VwIkMKDlVubWF0Y2hlZEdyb3VwEgsKA2tleRgBIAEoCRIQCghhbGVydF9pZBgCIAEoCRISCgphbGVydF9uYW1lGAMgASgJIhYKFExpc3RSZWNlaXZlcnNSZXF1ZXN0ImsKFUxpc3RSZWNlaXZlcnNSZXNwb25zZRIzCglyZWNlaXZlcnMYASADKAsyIC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlJlY2VpdmVyEh0KFXVucm91dGVkX2luY2lkZW50X2lkcxgCIAMoCSIWChRUZXN0UmVjZWl2ZXJzUmVxdWVzdCJMChVUZXN0UmVjZWl2ZXJzUmVzcG9uc2USMwoJcmVjZWl2ZXJzGAEgAygLMiAudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZWNlaXZlcjLLAgoTTm90aWZpY2F0aW9uU2VydmljZRKZAQoNTGlzdFJlY2VpdmVycxIsLnRyaWZsb3cucmVtZWRpYXRpb24udjEuTGlzdFJlY2VpdmVyc1JlcXVlc3QaLS50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkxpc3RSZWNlaXZlcnNSZXNwb25zZSIr2KgZAYLT5JMCIRIfL2FwaS92MS9ub3RpZmljYXRpb25zL3JlY2VpdmVycxKXAQoNVGVzdFJlY2VpdmVycxIsLnRyaWZsb3cucmVtZWRpYXRpb24udjEuVGVzdFJlY2VpdmVyc1JlcXVlc3QaLS50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlRlc3RSZWNlaXZlcnNSZXNwb25zZSIp2KgZAYLT5JMCHzoBKiIaL2FwaS92MS9ub3RpZmljYXRpb25zOnRlc3RC9AEKGmNvbS50cmlmbG93LnJlbWVkaWF0aW9uLnYxQhFOb3RpZmljYXRpb25Qcm90b1ABWklnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9yZW1lZGlhdGlvbi92MTtyZW1lZGlhdGlvbnYxogIDVFJYqgIWVHJpZmxvdy5SZW1lZGlhdGlvbi5WMcoCFlRyaWZsb3dcUmVtZWRpYXRpb25cVjHiAiJUcmlmbG93XFJlbWVkaWF0aW9uXFYxXEdQQk1ldGFkYXRh6gIYVHJpZmxvdzo6UmVtZWRpYXRpb246OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_api_v1_stability]);
 
 /**
  * Receiver is a destination of notifications.
@@ -30,7 +30,7 @@ export type Receiver = Message<"triflow.remediation.v1.Receiver"> & {
   name: string;
 
   /**
-   * "alertmanager", "slack" or "webhook".
+   * "alertmanager", "slack", "slack-channel", "pagerduty" or "webhook".
    *
    * @generated from field: string kind = 2;
    */
@@ -54,6 +54,21 @@ export type Receiver = Message<"triflow.remediation.v1.Receiver"> & {
    * @generated from field: string error = 5;
    */
   error: string;
+
+  /**
+   * The incidents and alerts that the receiver gets, in the form of a selector with its defaults.
+   *
+   * @generated from field: string selector = 6;
+   */
+  selector: string;
+
+  /**
+   * The latest groups of alerts for which PagerDuty has no incident, at most 20, since Triflow has started.
+   * Their route differs from the route that pages.
+   *
+   * @generated from field: repeated triflow.remediation.v1.UnmatchedGroup unmatched_groups = 7;
+   */
+  unmatchedGroups: UnmatchedGroup[];
 };
 
 /**
@@ -62,6 +77,39 @@ export type Receiver = Message<"triflow.remediation.v1.Receiver"> & {
  */
 export const ReceiverSchema: GenMessage<Receiver> = /*@__PURE__*/
   messageDesc(file_triflow_remediation_v1_notification, 0);
+
+/**
+ * UnmatchedGroup is a group of alerts whose key matches no page.
+ *
+ * @generated from message triflow.remediation.v1.UnmatchedGroup
+ */
+export type UnmatchedGroup = Message<"triflow.remediation.v1.UnmatchedGroup"> & {
+  /**
+   * The group key of Alertmanager or Grafana.
+   *
+   * @generated from field: string key = 1;
+   */
+  key: string;
+
+  /**
+   * One alert of the group.
+   *
+   * @generated from field: string alert_id = 2;
+   */
+  alertId: string;
+
+  /**
+   * @generated from field: string alert_name = 3;
+   */
+  alertName: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.UnmatchedGroup.
+ * Use `create(UnmatchedGroupSchema)` to create a new message.
+ */
+export const UnmatchedGroupSchema: GenMessage<UnmatchedGroup> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_notification, 1);
 
 /**
  * ListReceiversRequest has no fields.
@@ -76,7 +124,7 @@ export type ListReceiversRequest = Message<"triflow.remediation.v1.ListReceivers
  * Use `create(ListReceiversRequestSchema)` to create a new message.
  */
 export const ListReceiversRequestSchema: GenMessage<ListReceiversRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_notification, 1);
+  messageDesc(file_triflow_remediation_v1_notification, 2);
 
 /**
  * ListReceiversResponse lists the receivers.
@@ -103,7 +151,7 @@ export type ListReceiversResponse = Message<"triflow.remediation.v1.ListReceiver
  * Use `create(ListReceiversResponseSchema)` to create a new message.
  */
 export const ListReceiversResponseSchema: GenMessage<ListReceiversResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_notification, 2);
+  messageDesc(file_triflow_remediation_v1_notification, 3);
 
 /**
  * TestReceiversRequest has no fields.
@@ -118,7 +166,7 @@ export type TestReceiversRequest = Message<"triflow.remediation.v1.TestReceivers
  * Use `create(TestReceiversRequestSchema)` to create a new message.
  */
 export const TestReceiversRequestSchema: GenMessage<TestReceiversRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_notification, 3);
+  messageDesc(file_triflow_remediation_v1_notification, 4);
 
 /**
  * TestReceiversResponse has the result of the test for each receiver.
@@ -137,7 +185,7 @@ export type TestReceiversResponse = Message<"triflow.remediation.v1.TestReceiver
  * Use `create(TestReceiversResponseSchema)` to create a new message.
  */
 export const TestReceiversResponseSchema: GenMessage<TestReceiversResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_notification, 4);
+  messageDesc(file_triflow_remediation_v1_notification, 5);
 
 /**
  * NotificationService reports on the receivers of the caller's tenant.
@@ -156,7 +204,8 @@ export const NotificationService: GenService<{
     output: typeof ListReceiversResponseSchema;
   },
   /**
-   * TestReceivers sends a test notification to each receiver, without retries. Errors:
+   * TestReceivers sends a test notification to each receiver, without retries. For PagerDuty, it only
+   * lists incidents. Errors:
    * FAILED_PRECONDITION if there are no receivers.
    *
    * @generated from rpc triflow.remediation.v1.NotificationService.TestReceivers
