@@ -101,7 +101,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	diagnosis := diagnosisv1.NewDiagnosisServiceClient(deps.Diagnosis)
 	s.notifier, err = notify.New(cfg.Notify, notify.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Dir: filepath.Join(deps.Dir, "notifications"),
-		Shared: deps.Shared, Diagnosis: diagnosis, GatewayURL: deps.GatewayURL,
+		Shared: deps.Shared, Diagnosis: diagnosis, Alerts: diagnosisv1.NewAlertServiceClient(deps.Diagnosis), GatewayURL: deps.GatewayURL,
 		Conditions: notify.NewChecker(deps.Ingestion, deps.Diagnosis, s.damage, deps.Now().UTC()).Check,
 	})
 	if err != nil {

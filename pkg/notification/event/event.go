@@ -34,6 +34,7 @@ const (
 	PlanStarted      Type = "plan.started"
 	PlanWorsened     Type = "plan.worsened"
 	PlanFinished     Type = "plan.finished"
+	AlertDiagnosed   Type = "alert.diagnosed"
 	Failing          Type = "triflow.failing"
 	Recovered        Type = "triflow.recovered"
 	Heartbeat        Type = "triflow.heartbeat"
@@ -60,6 +61,8 @@ type Event struct {
 	DelaySeconds int64 `json:"delaySeconds,omitempty"`
 	// Opinion is set for the type SecondOpinion.
 	Opinion Opinion `json:"secondOpinion,omitzero"`
+	// Alert is set for the type AlertDiagnosed.
+	Alert Alert `json:"alert,omitzero"`
 	// Condition is set in the events about Triflow itself.
 	Condition Condition `json:"condition,omitzero"`
 }
@@ -80,7 +83,11 @@ func (e Event) Masked() Event {
 	in.View.Candidates = slices.Clone(in.View.Candidates)
 	texts = append(texts, viewTexts(&in.View)...)
 
-	lists := []*[]string{&e.NewAlerts, &e.Errors, &in.Alerts, &in.Facts, &e.Opinion.Facts, &e.Plan.Warnings, &in.Fix.Warnings}
+	e.Alert.View.Candidates = slices.Clone(e.Alert.View.Candidates)
+	texts = append(texts, &e.Alert.Impact, &e.Alert.Cause)
+	texts = append(texts, viewTexts(&e.Alert.View)...)
+
+	lists := []*[]string{&e.Alert.Facts, &e.NewAlerts, &e.Errors, &in.Alerts, &in.Facts, &e.Opinion.Facts, &e.Plan.Warnings, &in.Fix.Warnings}
 	for _, list := range lists {
 		*list = slices.Clone(*list)
 		for i := range *list {

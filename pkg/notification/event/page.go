@@ -1,10 +1,11 @@
 package event
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/triflow/triflow/internal/phrase"
 )
 
 const (
@@ -31,7 +32,7 @@ type Page struct {
 	Lines              []Line
 }
 
-// Line is a labeled statement. Its text may be empty.
+// Line is a labeled statement. Its label or its text may be empty.
 type Line struct {
 	Label, Text string
 	Kind        LineKind
@@ -64,6 +65,22 @@ func (m Message) Page() *Page {
 	texts, quotes := p.texts()
 	cutLongest(quotes, p.excessWords(), minQuoteWords)
 	cutLongest(texts, p.excessWords(), 1)
+
+	return p
+}
+
+// ClosedPage replaces the first message about an incident that has ended.
+func (m Message) ClosedPage() *Page {
+	p := m.Page()
+	p.Severity = "resolved"
+	p.Lines = slices.DeleteFunc(p.Lines, func(l Line) bool {
+		label, _ := m.action()
+		return l.Label == label
+	})
+
+	if total := m.Incident.total(); total != "" {
+		p.Lines = append(p.Lines, Line{Label: m.Incident.outcome(), Text: singleLine(total)})
+	}
 
 	return p
 }
@@ -202,4 +219,4 @@ func (p *Page) String() string {
 }
 
 // String returns the label and the text.
-func (l Line) String() string { return cmp.Or(labeled(l.Label, l.Text), l.Label) }
+func (l Line) String() string { return phrase.Join(": ", l.Label, l.Text) }

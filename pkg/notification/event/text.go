@@ -28,13 +28,16 @@ type Message struct {
 	Tenant, Cluster string
 }
 
-// String returns the page for an incident that has opened, and otherwise one line.
+// String returns a page for an incident that has opened or for an alert, and otherwise one line.
 func (m Message) String() string {
-	if m.Type == Opened {
+	switch m.Type {
+	case Opened:
 		return m.Page().String()
+	case AlertDiagnosed:
+		return m.AlertPage().String()
+	default:
+		return m.Update()
 	}
-
-	return m.Update()
 }
 
 // Summary returns the subject of e on one line, with the cause of its incident.
@@ -42,6 +45,8 @@ func (e Event) Summary() string {
 	m := Message{Event: e}
 
 	switch {
+	case e.Type == AlertDiagnosed:
+		return singleLine(join("Alert "+e.Alert.Name+": "+e.Alert.Impact, e.Alert.Cause))
 	case e.isNewError():
 		return e.subject(result.WithQuote(result.WithoutQuote(m.title()), e.Errors[0]))
 	case e.Type == Opened, e.Type == CauseChanged, e.Type == Escalated, e.Type == Resolved:

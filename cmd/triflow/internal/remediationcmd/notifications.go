@@ -42,6 +42,13 @@ func (c listReceiversCmd) Run(ctx context.Context, out io.Writer) error {
 	if ids := resp.Msg.GetUnroutedIncidentIds(); len(ids) > 0 {
 		text += "\nNo receiver selects these incidents: " + cli.Join(", ", ids...) + "\n"
 	}
+
+	for _, r := range resp.Msg.GetReceivers() {
+		for _, g := range r.GetUnmatchedGroups() {
+			text += cli.SingleLine(fmt.Sprintf("%s has no incident for the alert %s in the group %s", r.GetName(), g.GetAlertName(), g.GetKey())) + "\n"
+		}
+	}
+
 	return c.Write(out, resp.Msg, text)
 }
 
@@ -70,7 +77,7 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 		return "No receivers are configured.\n"
 	}
 
-	t := cli.Table{{"RECEIVER", "PENDING", "LAST SUCCESS", "STATUS"}}
+	t := cli.Table{{"RECEIVER", "PENDING", "LAST SUCCESS", "STATUS", "SELECTOR"}}
 	for _, r := range receivers {
 		last := "-"
 		status := "-"
@@ -81,7 +88,7 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 		if r.GetError() != "" {
 			status = r.GetError()
 		}
-		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, status)
+		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, status, r.GetSelector())
 	}
 	return t.Format("")
 }

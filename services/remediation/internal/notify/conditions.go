@@ -21,7 +21,7 @@ const checkInterval = 10 * time.Second
 // reportConditions reports the conditions of Triflow itself to the receivers of the default tenant until
 // ctx is done. They bypass the event log, which a full disk would block.
 func (n *Notifier) reportConditions(ctx context.Context) {
-	receivers := n.receiversOf(tenant.Default)
+	receivers := withIncidents(n.receiversOf(tenant.Default))
 	if len(receivers) == 0 {
 		return
 	}
@@ -62,7 +62,7 @@ func (n *Notifier) sendConditions(ctx context.Context, r receiver.Receiver, sent
 	}
 
 	for name, e := range current {
-		if e.Type == event.Heartbeat && r.Kind == receiver.Slack {
+		if e.Type == event.Heartbeat && r.Kind.IsChat() {
 			continue
 		}
 

@@ -118,7 +118,7 @@ func (n *Notifier) sendEvent(ctx context.Context, r receiver.Receiver, o *outbox
 
 // post makes one attempt to deliver e, and records the result.
 func (n *Notifier) post(ctx context.Context, r receiver.Receiver, o *outbox, e event.Event) error {
-	if r.Kind == receiver.Slack && e.Type == event.Opened {
+	if r.Kind.IsChat() && e.Type == event.Opened {
 		// The wait counts from the event, so the waits of simultaneous incidents do not add up.
 		age := max(0, n.deps.Now().Sub(e.Time))
 		if err := ctxtime.Sleep(ctx, planWait-age); err != nil {
@@ -131,14 +131,24 @@ func (n *Notifier) post(ctx context.Context, r receiver.Receiver, o *outbox, e e
 		}
 	}
 
-	err := n.client.Send(ctx, r, e)
+	var (
+		thread string
+		err    error
+	)
+
+	if r.Kind == receiver.SlackChannel {
+		thread, err = n.client.SendInThread(ctx, r, e, o.thread(r.Name, e.Incident.ID))
+	} else {
+		err = n.client.Send(ctx, r, e)
+	}
+
 	o.recordAttempt(r.Name, 0, n.deps.Now(), err)
 	n.metrics.countRequest(ctx, r.Name, err)
 	if err != nil {
 		return err
 	}
 
-	o.recordSent(r.Name, e)
+	o.recordSent(r.Name, e, thread)
 	return nil
 }
 

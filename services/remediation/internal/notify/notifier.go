@@ -4,6 +4,7 @@
 // tenant's event log. Each webhook reads the log through its own cursor, so delivery is ordered and
 // at least once. It skips the events of incidents that it has not selected. An Alertmanager instead
 // receives its current alerts after each change and every minute, because it loses them on restart.
+// The facts of other systems' alerts bypass the log, so that a storm of them cannot displace a page.
 package notify
 
 import (
@@ -35,9 +36,15 @@ import (
 
 const defaultExternalURL = "http://127.0.0.1:8080"
 
-// IncidentGetter is the part of the diagnosis client that a Notifier uses.
-type IncidentGetter interface {
+// Diagnosis is the part of the diagnosis client that a Notifier uses.
+type Diagnosis interface {
 	GetIncident(context.Context, *diagnosisv1.GetIncidentRequest, ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error)
+	ListTenants(context.Context, *diagnosisv1.ListTenantsRequest, ...grpc.CallOption) (*diagnosisv1.ListTenantsResponse, error)
+}
+
+// AlertLister is the part of the alert client that a Notifier uses.
+type AlertLister interface {
+	ListAlerts(context.Context, *diagnosisv1.ListAlertsRequest, ...grpc.CallOption) (*diagnosisv1.ListAlertsResponse, error)
 }
 
 // Deps holds the dependencies of a Notifier.
@@ -48,7 +55,8 @@ type Deps struct {
 	// Dir is the directory of the event table, which is kept in Shared if that is set.
 	Dir       string
 	Shared    *table.Shared
-	Diagnosis IncidentGetter
+	Diagnosis Diagnosis
+	Alerts    AlertLister
 	// Conditions returns the current problems of Triflow itself. Its calls do not overlap.
 	Conditions func(ctx context.Context, now time.Time) []event.Condition
 	// GatewayURL returns the default of Config.ExternalURL, or "" if it is unknown. It may be nil.
@@ -72,7 +80,7 @@ type Notifier struct {
 	heartbeat bool
 
 	mu       sync.Mutex         // guards outboxes
-	outboxes map[string]*outbox // by tenant, for tenants that have had an incident
+	outboxes map[string]*outbox // by tenant, for tenants that have had an incident or an alert
 }
 
 // New opens the event table. The caller must call Close.
@@ -108,11 +116,15 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 	return n, nil
 }
 
-// Run delivers notifications until ctx is done. Each receiver has its own goroutine.
+// Run delivers notifications until ctx is done. Each receiver has its own goroutines.
 func (n *Notifier) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	for i, r := range n.receivers {
 		workers.Go(func() { n.deliver(ctx, r, n.wake[i]) })
+
+		if r.Selector.HasAlerts {
+			workers.Go(func() { n.replyToAlerts(ctx, r) })
+		}
 	}
 	n.reportConditions(ctx)
 	<-ctx.Done()
@@ -234,11 +246,16 @@ func (n *Notifier) pending() map[string]int64 {
 	totals := map[string]int64{}
 	for id, o := range n.allOutboxes() {
 		for _, r := range n.receiversOf(id) {
-			_, pending := o.status(r)
-			totals[r.Name] += pending
+			s, pending := o.status(r)
+			totals[r.Name] += pending + s.waitingReplies
 		}
 	}
 	return totals
+}
+
+// withIncidents returns the receivers that get incidents.
+func withIncidents(receivers []receiver.Receiver) []receiver.Receiver {
+	return slices.DeleteFunc(slices.Clone(receivers), func(r receiver.Receiver) bool { return r.Selector.OmitsIncidents })
 }
 
 func (n *Notifier) receiversOf(tenantID string) []receiver.Receiver {

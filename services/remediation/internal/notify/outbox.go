@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/storage/table"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
 	"github.com/triflow/triflow/services/remediation/internal/notify/relay"
 )
@@ -28,10 +30,12 @@ type checkpoint struct {
 	State relay.State
 	// Next is the sequence number of the next event.
 	Next int64
-	// Cursors has the first undelivered event of each receiver other than an Alertmanager.
+	// Cursors has the first undelivered event of each receiver of incidents other than an Alertmanager.
 	Cursors map[string]int64
 	// Subscriptions has the same keys as Cursors.
 	Subscriptions map[string]subscriptions
+	// Replies has the recent alerts of other systems that each receiver was sent.
+	Replies map[string]replies `json:",omitempty"`
 }
 
 // outbox is the event log and alert set of one tenant. It is safe for concurrent use.
@@ -55,6 +59,9 @@ type deliveryStatus struct {
 	err         error
 	// version is the last outbox version that an Alertmanager accepted.
 	version int64
+	// waitingReplies counts the alerts whose facts await delivery. unmatched has the latest groups without a page, and is not modified.
+	waitingReplies int64
+	unmatched      []*remediationv1.UnmatchedGroup
 }
 
 // loadOutbox reads a tenant's checkpoint. A new receiver starts at the end of the log.
@@ -71,9 +78,14 @@ func loadOutbox(t *table.Table[row], tenantID string, receivers []receiver.Recei
 	stored := o.current
 	o.current.Cursors = map[string]int64{}
 	o.current.Subscriptions = map[string]subscriptions{}
+	o.current.Replies = map[string]replies{}
 
 	for _, r := range receivers {
-		if r.Accepts(tenantID) && r.Kind != receiver.Alertmanager {
+		if sent := stored.Replies[r.Name]; sent != nil {
+			o.current.Replies[r.Name] = sent
+		}
+
+		if r.Accepts(tenantID) && r.Kind != receiver.Alertmanager && !r.Selector.OmitsIncidents {
 			o.selectors[r.Name] = r.Selector
 			o.current.Cursors[r.Name], o.current.Subscriptions[r.Name] = stored.position(r.Name)
 		}
@@ -180,11 +192,40 @@ func (o *outbox) hasSubscriber(id string) bool {
 }
 
 // recordSent records that a receiver has accepted e. The next call of advance stores that.
-func (o *outbox) recordSent(name string, e event.Event) {
+func (o *outbox) recordSent(name string, e event.Event, thread string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	o.current.Subscriptions[name].record(e)
+	o.current.Subscriptions[name].record(e, thread)
+}
+
+// thread returns the message of an incident in the Slack channel of a receiver, or "".
+func (o *outbox) thread(name, incidentID string) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return o.current.Subscriptions[name][incidentID].Thread
+}
+
+// replies returns a copy of the replies of a receiver.
+func (o *outbox) replies(name string) replies {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	copied := replies{}
+	maps.Copy(copied, o.current.Replies[name])
+
+	return copied
+}
+
+// setReplies stores a copy of the replies of a receiver. They apply even if the write fails, so that a full disk does not repeat them.
+func (o *outbox) setReplies(name string, all replies) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	o.current.Replies[name] = maps.Clone(all)
+
+	return o.commit(nil, o.current)
 }
 
 // peek returns a receiver's oldest undelivered event and its sequence number. One must be pending.
@@ -247,15 +288,21 @@ func (o *outbox) commit(rows map[string]row, c checkpoint) error {
 
 // recordAttempt records the result of a request. version is that of the alerts sent, if any.
 func (o *outbox) recordAttempt(name string, version int64, now time.Time, err error) {
+	o.updateStatus(name, func(s *deliveryStatus) {
+		s.err = err
+		if err == nil {
+			s.lastSuccess, s.version = now, version
+		}
+	})
+}
+
+// updateStatus changes the status of a receiver.
+func (o *outbox) updateStatus(name string, change func(*deliveryStatus)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
 	s := o.statuses[name]
-	s.err = err
-	if err == nil {
-		s.lastSuccess, s.version = now, version
-	}
-
+	change(&s)
 	o.statuses[name] = s
 }
 
@@ -265,10 +312,14 @@ func (o *outbox) status(r receiver.Receiver) (s deliveryStatus, pending int64) {
 	defer o.mu.Unlock()
 
 	s = o.statuses[r.Name]
-	if r.Kind != receiver.Alertmanager {
+
+	switch {
+	case r.Selector.OmitsIncidents:
+	case r.Kind != receiver.Alertmanager:
 		pending = o.current.Next - o.first(r.Name)
-	} else if s.version != o.version || s.err != nil {
+	case s.version != o.version || s.err != nil:
 		pending = int64(len(r.Selector.FilterAlerts(o.current.State.Alerts)))
 	}
+
 	return s, pending
 }

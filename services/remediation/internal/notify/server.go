@@ -35,7 +35,7 @@ func (n *Notifier) TestReceivers(ctx context.Context, _ *remediationv1.TestRecei
 	receivers := n.receiversOf(tenant.FromContext(ctx))
 	if len(receivers) == 0 {
 		return nil, status.Error(codes.FailedPrecondition,
-			"the tenant has no receivers; set --notify-alertmanager, --notify-slack or --notify-webhook, with TENANT=URL unless it is default")
+			"the tenant has no receivers; set --notify-alertmanager, --notify-slack, --notify-slack-channel or --notify-webhook, with TENANT=URL unless it is default")
 	}
 
 	e := event.Event{ID: rand.Text(), Type: event.Test, Time: n.deps.Now().UTC()}
@@ -57,14 +57,20 @@ func (n *Notifier) TestReceivers(ctx context.Context, _ *remediationv1.TestRecei
 }
 
 func (n *Notifier) describe(ctx context.Context, r receiver.Receiver) *remediationv1.Receiver {
-	out := &remediationv1.Receiver{Name: r.Name, Kind: string(r.Kind)}
+	out := &remediationv1.Receiver{Name: r.Name, Kind: string(r.Kind), Selector: r.Selector.String()}
+	if r.Kind == receiver.PagerDuty {
+		out.Selector = "events=alerts"
+	}
+
 	o := n.allOutboxes()[tenant.FromContext(ctx)]
 	if o == nil {
 		return out
 	}
 
 	s, pending := o.status(r)
-	out.Pending = int32(pending)
+	out.Pending = int32(pending + s.waitingReplies)
+	out.UnmatchedGroups = s.unmatched
+
 	if !s.lastSuccess.IsZero() {
 		out.LastSuccessTime = timestamppb.New(s.lastSuccess)
 	}

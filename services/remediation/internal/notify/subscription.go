@@ -13,6 +13,8 @@ type subscription struct {
 	// PendingPlan is the title of the plan that awaits approval. A plan that replaces a void one
 	// has another ID, but usually the same title.
 	PendingPlan string `json:",omitempty"`
+	// Thread is the timestamp of the incident's message in a Slack channel.
+	Thread string `json:",omitempty"`
 }
 
 // subscriptions has the subscriptions of one receiver by incident ID.
@@ -49,7 +51,7 @@ func (all subscriptions) filter(r receiver.Receiver, e event.Event) (event.Event
 	case e.Type == event.Located:
 		return e, false
 	default:
-		return e, r.Kind != receiver.Slack || len(e.NewAlerts)+len(e.Errors) > 0 || !s.isRedundant(e)
+		return e, !r.Kind.IsChat() || len(e.NewAlerts)+len(e.Errors) > 0 || !s.isRedundant(e)
 	}
 }
 
@@ -74,8 +76,8 @@ func (s subscription) isRedundant(e event.Event) bool {
 	}
 }
 
-// record updates the subscription of an incident after the receiver has accepted e.
-func (all subscriptions) record(e event.Event) {
+// record updates the subscription of an incident after the receiver has accepted e, possibly in a thread.
+func (all subscriptions) record(e event.Event, thread string) {
 	s := all[e.Incident.ID]
 
 	switch e.Type {
@@ -93,5 +95,6 @@ func (all subscriptions) record(e event.Event) {
 	default:
 	}
 
+	s.Thread = thread
 	all[e.Incident.ID] = s
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // unrouted returns the IDs of the pages in a state of o that no receiver selects, latest first. There
-// are none if no tenant has a receiver.
+// are none if no tenant has a receiver of incidents.
 func (n *Notifier) unrouted(o *outbox, state relay.State) (ids []string) {
-	if len(n.receivers) == 0 {
+	if len(withIncidents(n.receivers)) == 0 {
 		return nil
 	}
 

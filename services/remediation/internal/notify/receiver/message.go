@@ -45,10 +45,18 @@ func (c Client) newMessage(ctx context.Context, e event.Event) message {
 	m.fixURL = base + "remediations/" + url.PathEscape(e.Incident.Fix.ID) + query
 
 	m.URL = m.incidentURL
+	if e.Alert.ID != "" {
+		m.URL = base + "alerts?" + alertQuery(e.Alert) + strings.Replace(query, "?", "&", 1)
+	}
 	if e.Plan.ID != "" {
 		m.URL = base + "remediations/" + url.PathEscape(e.Plan.ID) + query
 	}
 	return m
+}
+
+// alertQuery selects one firing of an alert.
+func alertQuery(a event.Alert) string {
+	return url.Values{"fingerprint": {a.Fingerprint}, "id": {a.ID}}.Encode()
 }
 
 // webhook returns the body of a generic webhook. It has the view only as text, so that the fields of the view can change.

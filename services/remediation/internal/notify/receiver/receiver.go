@@ -1,4 +1,4 @@
-// Package receiver formats notifications and posts them to Alertmanager, Slack-compatible webhooks
+// Package receiver formats notifications and posts them to Alertmanager, Slack, PagerDuty
 // and generic webhooks. Receiver URLs are credentials, so errors contain no part of a URL or of a
 // response body.
 package receiver
@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -32,10 +33,22 @@ const (
 	Alertmanager Kind = "alertmanager"
 	Slack        Kind = "slack"
 	Webhook      Kind = "webhook"
+	// SlackChannel uses a bot token, with which it can edit messages and reply to them.
+	SlackChannel Kind = "slack-channel"
+	// PagerDuty only adds notes to incidents that exist.
+	PagerDuty Kind = "pagerduty"
 )
+
+// IsChat reports whether people read the messages of a kind in a channel.
+func (k Kind) IsChat() bool { return k == Slack || k == SlackChannel }
+
+// Replies reports whether a kind adds the facts of an alert to the page of that alert.
+func (k Kind) Replies() bool { return k == SlackChannel || k == PagerDuty }
 
 // requestTimeout is the longest that Standard Webhooks recommends. A slower receiver gets the event again.
 const requestTimeout = 30 * time.Second
+
+const maxResponseBytes = 16 << 20
 
 // Receiver is a destination of notifications.
 type Receiver struct {
@@ -44,9 +57,12 @@ type Receiver struct {
 	// Tenant is the tenant whose notifications the receiver gets, or tenant.All.
 	Tenant   string
 	Selector Selector
-	URL      *url.URL
+	// URL is the base of the API for a SlackChannel and for PagerDuty.
+	URL *url.URL
 	// Key signs the requests to a Webhook.
 	Key signature.Key
+	// Token authenticates to that API. Address is the ID of the channel, or the e-mail address of the author of notes.
+	Token, Address string
 }
 
 // Accepts reports whether r receives the notifications of a tenant.
@@ -57,12 +73,18 @@ func (r Receiver) Accepts(tenantID string) bool {
 // StatusError is a response with a status other than 2xx.
 type StatusError struct {
 	Code int
+	// Reason is the error code of Slack's API, which has its own Code. It may be empty.
+	Reason string
 	// RetryAfter is the delay that the receiver requested, or 0.
 	RetryAfter time.Duration
 }
 
 // Error implements error.
 func (e StatusError) Error() string {
+	if e.Reason != "" {
+		return "Slack answered " + e.Reason
+	}
+
 	return fmt.Sprintf("HTTP %d %s", e.Code, http.StatusText(e.Code))
 }
 
@@ -86,7 +108,7 @@ type Client struct {
 	Location event.Location
 }
 
-// Send posts an event. Only tests and events with a condition may be sent to an Alertmanager.
+// Send posts an event. Only tests and events with a condition may be sent to an Alertmanager, and only tests to PagerDuty.
 func (c Client) Send(ctx context.Context, r Receiver, e event.Event) error {
 	switch r.Kind {
 	case Alertmanager:
@@ -96,6 +118,11 @@ func (c Client) Send(ctx context.Context, r Receiver, e event.Event) error {
 		return c.SendAlerts(ctx, r, []relay.Alert{relay.ConditionAlert(e)})
 	case Slack:
 		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).slack())
+	case SlackChannel:
+		_, err := c.SendInThread(ctx, r, e, "")
+		return err
+	case PagerDuty:
+		return c.pagerDuty(r).check(ctx)
 	default:
 		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).webhook())
 	}
@@ -118,16 +145,30 @@ func (c Client) post(ctx context.Context, r Receiver, id string, payload any) er
 	if r.Kind == Webhook {
 		signature.Sign(req.Header, r.Key, id, c.Now(), body)
 	}
-	// A redirect could turn the request into a GET, whose success would hide the lost notification.
-	client := http.Client{Transport: c.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	resp, err := client.Do(req)
+
+	return c.do(req, nil)
+}
+
+// httpClient follows no redirect. That could turn a request into a GET, whose success would hide the lost notification.
+func (c Client) httpClient() *http.Client {
+	return &http.Client{Transport: c.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+}
+
+// do sends a request, and decodes the response into result unless that is nil.
+func (c Client) do(req *http.Request, result any) error {
+	resp, err := c.httpClient().Do(req)
 	if err != nil {
 		return redact(err)
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode/100 != 2 {
 		return StatusError{Code: resp.StatusCode, RetryAfter: export.ParseRetryAfter(resp.Header.Get("Retry-After"), c.Now())}
 	}
+	if result != nil && json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes)).Decode(result) != nil {
+		return errors.New("the response is not the expected JSON")
+	}
+
 	return nil
 }
 

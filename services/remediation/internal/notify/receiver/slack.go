@@ -1,8 +1,11 @@
 package receiver
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
+
+	"github.com/slack-go/slack"
 
 	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/internal/truncate"
@@ -12,8 +15,9 @@ import (
 const (
 	// maxHeaderBytes is Slack's limit for a header, in characters. Slack rejects a message that exceeds a limit.
 	maxHeaderBytes = 150
-	// maxPartBytes lets four escaped texts fit into the 3,000 characters of a section or a context element.
-	maxPartBytes = 700
+	// maxSectionBytes is its limit for a section or a context element, into which four texts of maxPartBytes fit.
+	maxSectionBytes = 3000
+	maxPartBytes    = 700
 
 	// opinionAnchor identifies the second opinion on the page of an incident.
 	opinionAnchor = "second-opinion"
@@ -28,31 +32,24 @@ var hostDot = regexp.MustCompile(`\.([\pL\d])`)
 // slackMessage is the body of an incoming webhook. Slack shows Blocks if there are any, and uses Text for push
 // notifications. Compatible services show only Text, so it has the whole message.
 type slackMessage struct {
-	Text        string       `json:"text"`
-	Blocks      []slackBlock `json:"blocks,omitempty"`
-	UnfurlLinks bool         `json:"unfurl_links"`
+	Text        string        `json:"text"`
+	Blocks      []slack.Block `json:"blocks,omitempty"`
+	UnfurlLinks bool          `json:"unfurl_links"`
 }
 
-type slackBlock struct {
-	Type     string      `json:"type"`
-	Text     slackText   `json:"text,omitzero"`
-	Elements []slackText `json:"elements,omitempty"`
-}
-
-type slackText struct {
-	Type  string `json:"type"`
-	Text  string `json:"text"`
-	Emoji bool   `json:"emoji,omitempty"`
-	// Verbatim keeps Slack from making links and mentions of plain text.
-	Verbatim bool `json:"verbatim,omitempty"`
-}
-
-// slack returns blocks for an incident that has opened, and otherwise one line.
+// slack returns blocks for an incident that has opened and for an alert, and otherwise one line.
 func (m message) slack() slackMessage {
-	if m.Type == event.Opened {
-		return m.slackPage()
+	switch m.Type {
+	case event.Opened:
+		return m.slackIncident()
+	case event.AlertDiagnosed:
+		return m.slackAlert()
+	default:
+		return m.slackUpdate()
 	}
+}
 
+func (m message) slackUpdate() slackMessage {
 	text := m.text().Update()
 	link := slackLink(m.incidentURL, "Open incident")
 
@@ -74,10 +71,35 @@ func (m message) slack() slackMessage {
 	return slackMessage{Text: text}
 }
 
-func (m message) slackPage() slackMessage {
+// slackIncident returns the current state of the incident.
+func (m message) slackIncident() slackMessage {
 	page := m.text().Page()
-	links := m.slackLinks()
+	status := phrase.Capitalize(cmp.Or(page.Severity, "incident"))
+	emoji := severityEmoji(page.Severity)
 
+	if !m.Incident.IsOpen() && m.Type != event.Opened {
+		page = m.text().ClosedPage()
+		status = "Resolved"
+		emoji = ":white_check_mark: "
+	}
+
+	title := limitBytes(emoji+replaceAngleBrackets(breakMarkup(page.Title)), maxHeaderBytes)
+	header := slack.NewHeaderBlock(slack.NewTextBlockObject(slack.PlainTextType, title, true, false))
+
+	return slackPage(page, header, status, m.slackLinks())
+}
+
+func (m message) slackAlert() slackMessage {
+	page := m.text().AlertPage()
+
+	header := sectionBlock(bold(page.Title))
+	header.BlockID = markerOf(m.ID)
+
+	return slackPage(page, header, "", []string{slackLink(m.URL, "All facts")})
+}
+
+// slackPage returns the message for a page. status may be empty, and the first link is the main one.
+func slackPage(page *event.Page, header slack.Block, status string, links []string) slackMessage {
 	lines := strings.Split(page.String(), "\n")
 	for i, line := range lines {
 		lines[i] = escapeSlack(line)
@@ -86,8 +108,10 @@ func (m message) slackPage() slackMessage {
 	lines[0] = "*" + lines[0] + "*"
 	lines = append(lines, strings.Join(links, event.Separator))
 
-	blocks := []slackBlock{headerBlock(page), contextBlock(page)}
-	blocks = append(blocks, lineBlocks(page.Lines)...)
+	blocks := []slack.Block{header, contextBlock(page, status)}
+	for _, section := range lineBlocks(page.Lines) {
+		blocks = append(blocks, section)
+	}
 
 	links[0] = "*" + links[0] + "*"
 	blocks = append(blocks, sectionBlock(strings.Join(links, event.Separator)))
@@ -111,37 +135,28 @@ func (m message) slackLinks() (links []string) {
 	return links
 }
 
-func headerBlock(page *event.Page) slackBlock {
-	emoji := ":large_blue_circle: "
-
-	switch page.Severity {
+func severityEmoji(severity string) string {
+	switch severity {
 	case "critical":
-		emoji = ":red_circle: "
+		return ":red_circle: "
 	case "warning":
-		emoji = ":large_orange_circle: "
+		return ":large_orange_circle: "
+	default:
+		return ":large_blue_circle: "
 	}
-
-	text := limitBytes(emoji+replaceAngleBrackets(breakMarkup(page.Title)), maxHeaderBytes)
-
-	return slackBlock{Type: "header", Text: slackText{Type: "plain_text", Text: text, Emoji: true}}
 }
 
-func contextBlock(page *event.Page) slackBlock {
-	severity := "Incident"
-	if page.Severity != "" {
-		severity = phrase.Capitalize(page.Severity)
-	}
-
-	parts := []string{severity, escapePart(page.Place), strings.TrimSpace(bold(page.Now) + " " + page.Since)}
+func contextBlock(page *event.Page, status string) slack.Block {
+	parts := []string{status, escapePart(page.Place), strings.TrimSpace(bold(page.Now) + " " + page.Since)}
 	if page.Before != "" {
 		parts = append(parts, "before: "+escapePart(page.Before))
 	}
 
-	return slackBlock{Type: "context", Elements: []slackText{markdown(phrase.Join(event.Separator, parts...))}}
+	return slack.NewContextBlock("", markdown(phrase.Join(event.Separator, parts...)))
 }
 
 // lineBlocks returns a section for each statement. An error or a fact joins the section of its cause.
-func lineBlocks(lines []event.Line) (blocks []slackBlock) {
+func lineBlocks(lines []event.Line) (blocks []*slack.SectionBlock) {
 	for _, line := range lines {
 		text := escapePart(line.Text)
 
@@ -160,9 +175,14 @@ func lineBlocks(lines []event.Line) (blocks []slackBlock) {
 	return blocks
 }
 
-func sectionBlock(text string) slackBlock { return slackBlock{Type: "section", Text: markdown(text)} }
+func sectionBlock(text string) *slack.SectionBlock {
+	return slack.NewSectionBlock(markdown(text), nil, nil)
+}
 
-func markdown(text string) slackText { return slackText{Type: "mrkdwn", Text: text, Verbatim: true} }
+// markdown returns verbatim text, in which Slack makes no links and mentions of plain words.
+func markdown(text string) *slack.TextBlockObject {
+	return &slack.TextBlockObject{Type: slack.MarkdownType, Text: text, Verbatim: true}
+}
 
 func slackLink(url, label string) string { return "<" + url + "|" + label + ">" }
 
