@@ -20,7 +20,7 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 		"redis": "redis://***@host", "consul": "https://host?***", "clickhouse": "***",
 		"anomaly-remote-write-url": "***", "anomaly-remote-query-url": "***",
 		"notify-alertmanager": "***", "notify-slack": "https://a.example,***", "notify-webhook": "***",
-		"notify-webhook-secret": "***", "remediation-webhook-secret": "***",
+		"notify-webhook-secret": "***", "notify-slack-token": "***", "notify-pagerduty-token": "***", "remediation-webhook-secret": "***",
 	} {
 		args = append(args, "--"+name, url)
 		file := filepath.Join(t.TempDir(), "triflow.yaml")

@@ -32,6 +32,8 @@ type Input struct {
 	Metrics []Metric
 	Changes []Change
 	Scope   Scope
+	// IsAlerted is true if a user's rule has fired for the services of Scope.
+	IsAlerted bool
 }
 
 // Sender describes when a resource has sent a signal.
@@ -183,7 +185,29 @@ func Compare(in *Input, table *identity.Table) ([]*Fact, error) {
 		c.reportUnchanged()
 	}
 
+	if in.IsAlerted {
+		c.promoteAlerted()
+	}
+
 	return rank(c.facts), nil
+}
+
+// promoteAlerted makes more facts of the selected entities notable, because a rule says that these are not healthy. These facts are
+// a smaller slowdown and, for an entity without spans, any shift of a metric.
+func (c *comparison) promoteAlerted() {
+	var selected []*identity.Entity
+	for _, name := range c.Scope.Services {
+		selected = append(selected, c.table.Find(name)...)
+	}
+
+	for _, f := range c.facts {
+		if len(f.Entities) == 0 || !slices.Contains(selected, f.Entities[0]) {
+			continue
+		}
+
+		isSlower := f.Kind == KindTime && f.Figure.Value >= minAlertedSlowdown*f.Baseline.Value
+		f.Notable = f.Notable || isSlower || f.Kind == KindMetric && !f.Entities[0].IsTraced
+	}
 }
 
 // AppendOtherRoutes appends the notable facts of in without its routes to the facts of in, unless these have one of the same kind

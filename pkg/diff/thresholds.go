@@ -21,6 +21,8 @@ const (
 	slowMarginSeconds = 0.002
 	// minSlowdown is the factor by which a mean must grow to be notable.
 	minSlowdown = 3
+	// minAlertedSlowdown replaces it for the entity of a user's alert. It is a guess.
+	minAlertedSlowdown = 2
 	// harmfulSeconds is the added time that counts as much as one failed request.
 	harmfulSeconds = 1
 	// minListedHarm is the harm below which a slowdown is omitted.

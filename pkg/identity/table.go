@@ -38,6 +38,9 @@ type Entity struct {
 	mergedInto *Entity
 }
 
+// HostName returns the name of the entity that has the metrics of a host.
+func HostName(host string) string { return "host " + host }
+
 // IsUnnamed reports whether e is a store whose address nothing shows.
 func (e *Entity) IsUnnamed() bool { return e.user != nil }
 
@@ -197,7 +200,7 @@ func (t *Table) callOf(k *summary.Key) call {
 // add returns the entity of a resource, which it creates if necessary.
 func (t *Table) add(r entity.Resource) *Entity {
 	if r.Service.Name == entity.UnknownService && r.Host != "" {
-		r.Service = entity.Service{Name: "host " + r.Host}
+		r.Service = entity.Service{Name: HostName(r.Host)}
 	}
 
 	e := t.byID[r.Service]

@@ -9,6 +9,9 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
+// SameError begins the detail of a row that omits its quote, because that is the error of the only candidate.
+const SameError = "same error"
+
 // minContainedWords is the number of words from which a message within another message is the same error.
 const minContainedWords = 3
 
@@ -76,7 +79,7 @@ func absorb(sum, part *diagnosisv1.Fact) {
 	}
 }
 
-// markRepeatedErrors writes "same error" in each row that has the error of the only candidate.
+// markRepeatedErrors writes SameError in each row that has the error of the only candidate.
 func (b *builder) markRepeatedErrors() {
 	if len(b.view.GetCandidates()) != 1 {
 		return
@@ -90,7 +93,7 @@ func (b *builder) markRepeatedErrors() {
 
 			if row := f.GetRow(); isMessage && isSameError(above, row.GetQuote()) {
 				row.Quote = ""
-				row.Detail = phrase.Join(", ", "same error", row.GetDetail())
+				row.Detail = phrase.Join(", ", SameError, row.GetDetail())
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/tenant"
@@ -157,9 +158,107 @@ func TestFailedAlertAnalysisIsRepeated(t *testing.T) {
 	require.NotNil(t, h.alertsByName()["Slow"].GetDiagnosis())
 }
 
+func (h *harness) listAlerts(in *diagnosisv1.ListAlertsRequest) []*diagnosisv1.Alert {
+	out, err := h.server.ListAlerts(h.t.Context(), in)
+	require.NoError(h.t, err)
+
+	return out.GetAlerts()
+}
+
+func TestAlertsAreFiltered(t *testing.T) {
+	h := newAlertHarness(t)
+
+	ended := firing("SlowCart", "cart", 5)
+	ended.Status = "resolved"
+	ended.EndsAt = timestamppb.New(at(6).UTC())
+	ended.Fingerprint = "abc"
+
+	h.receive(ended, firing("SlowMail", "mail", 5.5), firing("Unknown", "billing", 6))
+	h.diagnoser.Step(t.Context())
+
+	for want, in := range map[string]*diagnosisv1.ListAlertsRequest{
+		"[SlowMail SlowCart]": {Name: "slow"},
+		"[SlowMail]":          {Service: "mail"},
+		"[Unknown SlowMail]":  {State: diagnosisv1.AlertState_ALERT_STATE_FIRING},
+		"[Unknown]":           {Labels: []string{"service=billing"}},
+		"[SlowCart]":          {Fingerprint: "abc"},
+		"[]":                  {AnalyzedAfter: timestamppb.New(h.now)},
+	} {
+		var names []string
+
+		for _, a := range h.listAlerts(in) {
+			names = append(names, a.GetName())
+			require.Equal(t, in.GetFingerprint() != "", a.GetReport().GetView() != nil)
+		}
+
+		require.Equal(t, want, fmt.Sprint(names))
+	}
+
+	require.Empty(t, h.alertsByName()["Unknown"].GetReportId(), "an unknown entity gets no facts of other services")
+	require.Nil(t, h.alertsByName()["Unknown"].GetDifference())
+}
+
+func TestAlertWithoutResolutionExpires(t *testing.T) {
+	h := newAlertHarness(t)
+	first, second := firing("Slow", "cart", 2), firing("Slow", "cart", 6)
+
+	// A silence has withheld the resolution of the first firing.
+	h.receive(first, second)
+	h.diagnoser.Step(t.Context())
+
+	got := h.listAlerts(nil)
+	require.Equal(t, got[0].GetFingerprint(), got[1].GetFingerprint())
+	require.True(t, got[1].GetExpired())
+	require.Equal(t, second.GetStartsAt().AsTime(), got[1].GetEndTime().AsTime())
+
+	for range 3 {
+		h.now = h.now.Add(24 * time.Hour)
+		h.diagnoser.Step(t.Context())
+		require.Nil(t, h.listAlerts(nil)[0].GetEndTime(), "the alert is repeated every day")
+		h.receive(second)
+	}
+
+	h.now = h.now.Add(27 * time.Hour)
+	h.diagnoser.Step(t.Context())
+	require.True(t, h.listAlerts(nil)[0].GetExpired())
+
+	h.receive(second)
+	require.False(t, h.listAlerts(nil)[0].GetExpired())
+	require.Nil(t, h.listAlerts(nil)[0].GetEndTime())
+}
+
+func TestWebhookOfGrafanaIsAccepted(t *testing.T) {
+	h := newAlertHarness(t)
+	in := new(diagnosisv1.ReceiveAlertsRequest)
+
+	require.NoError(t, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(fmt.Appendf(nil, `{
+		"receiver": "triflow", "status": "firing", "orgId": 1, "version": "1", "groupKey": "abc", "state": "alerting",
+		"alerts": [{
+			"status": "firing", "labels": {"alertname": "Slow", "grafana_folder": "shop", "service": "cart"}, "annotations": {},
+			"startsAt": %q, "endsAt": "0001-01-01T00:00:00Z", "fingerprint": "57c6d9296de2ad39", "values": {"B": 44.2}, "silenceURL": ""
+		}]
+	}`, at(6).UTC().In(time.FixedZone("", 7200)).Format(time.RFC3339)), in))
+
+	_, err := h.server.ReceiveAlerts(t.Context(), in)
+	require.NoError(t, err)
+	h.diagnoser.Step(t.Context())
+
+	got := h.listAlerts(&diagnosisv1.ListAlertsRequest{Fingerprint: "57c6d9296de2ad39"})
+	require.Len(t, got, 1)
+	require.Equal(t, "cart", got[0].GetServiceId())
+	require.Nil(t, got[0].GetEndTime())
+
+	// This is the SHA-256 of "abc" in FIPS 180-2.
+	require.Equal(t, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad", got[0].GetGroups()[0].GetKeyHash())
+}
+
 func TestInvalidAlertsAreRejected(t *testing.T) {
 	h := newAlertHarness(t)
-	for _, in := range []*diagnosisv1.ReceiveAlertsRequest{{Version: "5"}, {Version: "4", Alerts: []*alertEntry{{}}}} {
+
+	markup := firing("Slow", "cart", 7)
+	markup.Fingerprint = "a|b>"
+
+	for _, in := range []*diagnosisv1.ReceiveAlertsRequest{{Version: "5"}, {Version: "4", Alerts: []*alertEntry{{}}}, {Version: "4", Alerts: []*alertEntry{markup}}} {
 		_, err := h.server.ReceiveAlerts(t.Context(), in)
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
 	}

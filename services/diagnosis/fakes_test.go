@@ -142,6 +142,10 @@ func (f *fakeStores) ListUpdates(context.Context, *evidencev1.ListUpdatesRequest
 	return &evidencev1.ListUpdatesResponse{Updates: []*evidencev1.Update{stored}}, f.err
 }
 
+func (*fakeStores) ReadSummary(context.Context, *evidencev1.ReadSummaryRequest, ...grpc.CallOption) (*evidencev1.ReadSummaryResponse, error) {
+	return &evidencev1.ReadSummaryResponse{Rows: summary.EncodeRows(nil)}, nil
+}
+
 func (*fakeStores) Explain(_ context.Context, req explain.Request) (*explain.Result, error) {
 	i := causeexplain.Incident{Group: req.Group, Others: req.Others, Time: evidence.Time(req.Time), Impact: req.Impact}
 	a := &causeexplain.Arguments{Incident: i, Examples: req.Model.Examples, Outcomes: req.Model.Outcomes}

@@ -2,7 +2,10 @@ package event
 
 import (
 	"slices"
+	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/incidentview"
@@ -41,8 +44,22 @@ func SummarizeAlert(a *diagnosisv1.Alert) Alert {
 		Impact: Clip(view.GetImpact().GetTitle()), Facts: []string{}, Cause: Clip(incidentreport.DescribeCause(view)), View: summarizeView(a.GetReport()),
 	}
 
+	// A view quotes the error with its cause, but here the facts come first.
+	var unquoted string
+	if candidates := view.GetCandidates(); len(candidates) > 0 {
+		unquoted = candidates[0].GetError()
+	}
+
 	for _, f := range leadingFacts(view) {
-		out.Facts = append(out.Facts, Clip(incidentreport.DescribeRow(incidentreport.RowOf(f))))
+		row := proto.CloneOf(incidentreport.RowOf(f))
+
+		if rest, isRepeated := strings.CutPrefix(row.GetDetail(), incidentview.SameError); isRepeated && unquoted != "" {
+			row.Detail = strings.TrimPrefix(rest, ", ")
+			row.Quote = unquoted
+			unquoted = ""
+		}
+
+		out.Facts = append(out.Facts, Clip(incidentreport.DescribeRow(row)))
 	}
 
 	return out

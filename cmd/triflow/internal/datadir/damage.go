@@ -58,6 +58,7 @@ func storeKinds() []storeKind {
 		{pattern: "anomaly/anomalies/charts", check: pebbledb.Check, contents: "the charts of anomalies"},
 		{pattern: "anomaly/remote", check: pebbledb.Check, contents: "the position and queue of remote write"},
 		{pattern: "diagnosis/alerts", check: pebbledb.Check, contents: "received alerts"},
+		{pattern: "diagnosis/alert-reports", check: pebbledb.Check, contents: "the reports of received alerts"},
 		{pattern: "diagnosis/changes", check: pebbledb.Check, contents: "reported changes"},
 		{pattern: "diagnosis/opinions", check: pebbledb.Check, contents: "second opinions"},
 		{pattern: "diagnosis/records", check: pebbledb.Check, contents: "incidents and feedback", control: true, salvage: true},

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/identity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -79,11 +80,15 @@ func (d directory) subjectOf(labels map[string]string) subject {
 
 	for _, name := range names {
 		s.scope.Services = d.find(labels, func(e evidence.Entity) bool { return d.hasName(e, name) })
+		if len(s.scope.Services) == 0 {
+			s.scope.Services = d.find(labels, func(e evidence.Entity) bool { return e.ID == hostID(name) })
+		}
 
 		switch ids := s.scope.Services; {
 		case len(ids) == 1:
 			s.id = ids[0]
 			s.reason = ""
+			s.scope.Services = append(ids, d.onHost(ids[0])...)
 
 			return s
 		case len(ids) > 1:
@@ -120,6 +125,23 @@ func (d directory) find(labels map[string]string, matches func(evidence.Entity) 
 		own := entity.ParseService(id).Environment
 		return len(ids) > 1 && environment != "" && own != "" && own != environment
 	})
+}
+
+func hostID(name string) string { return entity.Service{Name: identity.HostName(name)}.ID() }
+
+// onHost returns the IDs of the other entities that describe the host with an ID or run on it. There are none for another entity.
+func (d directory) onHost(id string) (ids []string) {
+	isHost := func(name string) bool { return name != "" && (id == name || id == hostID(name)) }
+
+	for _, e := range d.entities {
+		runsOnHost := slices.ContainsFunc(e.Instances, func(i evidence.Instance) bool { return isHost(i.Host) })
+
+		if e.ID != id && (runsOnHost || e.ID == hostID(id)) {
+			ids = append(ids, e.ID)
+		}
+	}
+
+	return ids
 }
 
 // hasName reports whether name is the name of e, an alias, or the ID of one of its instances.

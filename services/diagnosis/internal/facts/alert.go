@@ -37,7 +37,7 @@ func (r *Reader) FaultPeriod(ctx context.Context, scope diff.Scope, fired, until
 		var found summary.Range
 
 		err := r.run(ctx, func(ctx context.Context, in *reading) (err error) {
-			found, err = in.findEpisode(ctx, Request{Start: fired.Add(-probe), End: fired, Scope: scope, mayWiden: true, seeksOnset: true}, until)
+			found, err = in.findEpisode(ctx, Request{Start: fired.Add(-probe), End: fired, Scope: scope, mayWiden: true, isAlerted: true, seeksOnset: true}, until)
 			return err
 		})
 		if err != nil && status.Code(err) != codes.NotFound {
@@ -87,7 +87,7 @@ func hasLostServices(requested diff.Scope, compared []string) bool {
 
 // ForAlert is like Nearest for the period of a fault, but never has the facts of unrelated services.
 func (r *Reader) ForAlert(ctx context.Context, scope diff.Scope, period evidence.Range) *diagnosisv1.Difference {
-	found := r.Nearest(ctx, Request{Start: period.Start.UTC(), End: period.End.UTC(), Scope: scope, isIncident: true})
+	found := r.Nearest(ctx, Request{Start: period.Start.UTC(), End: period.End.UTC(), Scope: scope, isIncident: true, isAlerted: true})
 
 	if found.GetPeriod() != nil && hasLostServices(scope, found.GetServices()) {
 		return unavailable(errors.New("the entity has no telemetry in the period or its baseline"))

@@ -84,6 +84,8 @@ type Request struct {
 	mayWiden bool
 	// isIncident extends the period to the first sign of its fault, and adds the flows of its services.
 	isIncident bool
+	// isAlerted is as in diff.Input.
+	isAlerted bool
 	// seeksOnset takes the baseline from before the earliest time at which a fault of the period may have begun.
 	seeksOnset bool
 	// isForRanking omits the metrics that a ranking gives almost no weight.
@@ -186,6 +188,7 @@ func (in *reading) compare(ctx context.Context, req Request) ([]*diff.Fact, *ide
 	}
 
 	in.Scope = req.Scope
+	in.IsAlerted = req.isAlerted
 	in.isForRanking = req.isForRanking
 	in.isIncident = req.isIncident
 	in.seeksOnset = req.seeksOnset

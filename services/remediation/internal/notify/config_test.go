@@ -23,13 +23,19 @@ func TestFlagsListReceivers(t *testing.T) {
 
 func TestValidateNamesSettingButNotValue(t *testing.T) {
 	for want, cfg := range map[string]Config{
-		"notify-slack: entry 2":        {Slack: URLs{"http://a", "http://a/%hunter2"}},
-		"notify-alertmanager: entry 1": {Alertmanager: URLs{"hunter2:9093"}},
-		"entry 1: min-severity must":   {Slack: URLs{"http://a#min-severity=hunter2"}},
-		"entry 1: namespace must":      {Slack: URLs{"http://hunter2#namespace="}},
-		"entry 1: selector must":       {Slack: URLs{"http://a#hunter2"}},
-		"notify-webhook-secret":        {Webhook: URLs{"http://hunter2"}},
-		"notify-external-url":          {ExternalURL: "http://user:hunter2@a"},
+		"notify-slack: entry 2":                 {Slack: URLs{"http://a", "http://a/%hunter2"}},
+		"notify-alertmanager: entry 1":          {Alertmanager: URLs{"hunter2:9093"}},
+		"entry 1: min-severity must":            {Slack: URLs{"http://a#min-severity=hunter2"}},
+		"entry 1: namespace must":               {Slack: URLs{"http://hunter2#namespace="}},
+		"entry 1: selector must":                {Slack: URLs{"http://a#hunter2"}},
+		"slack-channel: entry 1 must be the ID": {SlackChannel: []string{"#hunter2"}},
+		"requires notify-slack-token":           {SlackChannel: []string{"C0123"}},
+		"must be the e-mail address":            {PagerDuty: []string{"hunter2"}},
+		"URL in notify-pagerduty-api":           {PagerDuty: []string{"a@example.com"}, PagerDutyToken: "hunter2", PagerDutyAPI: "hunter2"},
+		"events must be incidents or":           {Slack: URLs{"http://a#events=hunter2"}},
+		"does not get its own alerts":           {Alertmanager: URLs{"http://a#events=alerts"}},
+		"notify-webhook-secret":                 {Webhook: URLs{"http://hunter2"}},
+		"notify-external-url":                   {ExternalURL: "http://user:hunter2@a"},
 	} {
 		err := cfg.Validate()
 		require.ErrorContains(t, err, want)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -36,11 +37,14 @@ type fixture struct {
 	dir    string
 	stop   func()
 	getErr error
+	// services has the handlers of further hosts.
+	services map[string]http.Handler
 
 	mu         sync.Mutex // guards the fields below
 	code       int
 	bodies     map[string][]string // by host
 	conditions []event.Condition
+	alerts     []*diagnosisv1.Alert
 }
 
 func (f *fixture) check(context.Context, time.Time) []event.Condition {
@@ -61,7 +65,7 @@ func withNotifier(t *testing.T, cfg Config, test func(*testing.T, *fixture)) {
 
 func (f *fixture) restart() {
 	f.stop()
-	n, err := New(f.cfg, Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: f.dir, Diagnosis: f, Transport: f, Conditions: f.check})
+	n, err := New(f.cfg, Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: f.dir, Diagnosis: f, Alerts: f, Transport: f, Conditions: f.check})
 	require.NoError(f.t, err)
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
@@ -78,10 +82,36 @@ func (f *fixture) GetIncident(_ context.Context, r *diagnosisv1.GetIncidentReque
 	return &diagnosisv1.GetIncidentResponse{Incident: opened(r.GetId())}, f.getErr
 }
 
+func (*fixture) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest, ...grpc.CallOption) (*diagnosisv1.ListTenantsResponse, error) {
+	return &diagnosisv1.ListTenantsResponse{AlertTenants: []string{tenant.Default}}, nil
+}
+
+func (f *fixture) ListAlerts(_ context.Context, in *diagnosisv1.ListAlertsRequest, _ ...grpc.CallOption) (*diagnosisv1.ListAlertsResponse, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	out := new(diagnosisv1.ListAlertsResponse)
+
+	for _, a := range f.alerts {
+		if in.GetId() == a.GetId() || in.GetId() == "" && a.GetAnalysisTime().AsTime().After(in.GetAnalyzedAfter().AsTime()) {
+			out.Alerts = append(out.Alerts, a)
+		}
+	}
+
+	return out, nil
+}
+
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Host == "dead" {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
+	}
+
+	if service := f.services[r.Host]; service != nil {
+		w := httptest.NewRecorder()
+		service.ServeHTTP(w, r)
+
+		return w.Result(), nil
 	}
 
 	body, _ := io.ReadAll(r.Body)

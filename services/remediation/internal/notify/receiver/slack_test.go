@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slack-go/slack"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -79,11 +80,11 @@ func TestFirstMessageHasBlocks(t *testing.T) {
 
 func TestBlocksStayWithinTheLimitsOfSlack(t *testing.T) {
 	blocks := client.newMessage(t.Context(), quoting(strings.Repeat("&", 500))).slack().Blocks
-	require.LessOrEqual(t, len(blocks[0].Text.Text), 150)
-	require.LessOrEqual(t, len(blocks[1].Elements[0].Text), 3000)
+	require.LessOrEqual(t, len(blocks[0].(*slack.HeaderBlock).Text.Text), 150)
+	require.LessOrEqual(t, len(blocks[1].(*slack.ContextBlock).ContextElements.Elements[0].(*slack.TextBlockObject).Text), 3000)
 
 	for _, block := range blocks[2:] {
-		require.LessOrEqual(t, len(block.Text.Text), 3000)
+		require.LessOrEqual(t, len(block.(*slack.SectionBlock).Text.Text), 3000)
 	}
 }
 
@@ -164,7 +165,7 @@ func TestQuotedMarkupStaysTextInSlackAndAnnotations(t *testing.T) {
 		e := opened()
 		e.Incident.View = event.View{Title: c.quoted, Candidates: []event.Candidate{{Label: "Cause", Title: c.quoted}}}
 		assert.Contains(t, slackLines(t, e), "Cause: "+c.slack)
-		assert.Equal(t, "*Cause:* "+c.slack, client.newMessage(t.Context(), e).slack().Blocks[2].Text.Text)
+		assert.Equal(t, "*Cause:* "+c.slack, client.newMessage(t.Context(), e).slack().Blocks[2].(*slack.SectionBlock).Text.Text)
 
 		alert := client.newAlert(t.Context(), relay.Alert{Labels: relay.Labels{Fault: event.Fault{Service: "<!here>"}}, Event: e})
 		assert.Equal(t, "‹!here›", alert.Labels["service"])
