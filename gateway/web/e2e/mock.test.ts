@@ -22,6 +22,7 @@ const paths = [
   "/logs?view=templates",
   "/explore?expr=up",
   "/alerts",
+  "/alerts?id=al1",
   "/mutes",
   "/anomalies",
   "/anomalies/a1",

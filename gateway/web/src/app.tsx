@@ -89,6 +89,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <IncidentPage key={second} id={second!} />;
       case "alerts":
         return <AlertsPage />;
+      case "alerts/*":
+        return <AlertPage key={second} item={second!} />;
       case "mutes":
         return <MutesPage />;
       case "diagnose":
@@ -134,6 +136,7 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
 
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
 const AlertsPage = lazy("alerts", async () => (await import("./pages/alerts")).AlertsPage, pageFallback("Alerts"));
+const AlertPage = lazy("alert", async () => (await import("./pages/alerts/page")).AlertPage, pageFallback("Alert"));
 const AnomalyPage = lazy("anomaly", async () => (await import("./pages/anomaly")).AnomalyPage, pageFallback("Anomaly"));
 
 const IncidentPage = lazy(

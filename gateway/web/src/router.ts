@@ -7,7 +7,7 @@ import { locate } from "./navigation";
 import { createStore, useStore } from "./store";
 
 export interface Route {
-  /** Decoded path segments: /traces/ab → ["traces", "ab"]. */
+  /** Decoded path segments: /traces/ab → ["traces", "ab"]. See partsOf for alerts. */
   parts: string[];
   query: URLSearchParams;
 }
@@ -16,9 +16,19 @@ const route = createStore(parseLocation());
 
 function parseLocation(): Route {
   return {
-    parts: location.pathname.split("/").filter(Boolean).map(decode),
+    parts: partsOf(location),
     query: new URLSearchParams(location.search),
   };
+}
+
+/** The page of an alert has the path of the list. Its ID or fingerprint counts as a segment, as for other items. */
+function partsOf({ pathname, search }: URL | Location): string[] {
+  const parts = pathname.split("/").filter(Boolean).map(decode);
+  if (parts.join("/") !== "alerts") return parts;
+
+  const query = new URLSearchParams(search);
+  const item = query.get("id") || query.get("fingerprint");
+  return item ? [...parts, item] : parts;
 }
 
 function decode(part: string): string {
@@ -51,7 +61,12 @@ export function listHref(path: string): string {
 /** Opens a URL. The tenant is kept. So is the time range on the way to another page, unless the URL has its own. */
 export function navigate(target: string): void {
   const url = new URL(target, location.href);
-  if (url.pathname.startsWith(`${location.pathname}/`)) listQueries.set(location.pathname, location.search);
+
+  const opensItem = partsOf(url)
+    .join("/")
+    .startsWith(`${partsOf(location).join("/")}/`);
+
+  if (opensItem) listQueries.set(location.pathname, location.search);
   const samePage = url.pathname === location.pathname;
   history.pushState(null, "", withTenant(samePage ? target : href(url.pathname, Object.fromEntries(url.searchParams))));
   route.set(parseLocation());
