@@ -1,6 +1,6 @@
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
-import { type ListAlertsRequest } from "../src/gen/triflow/diagnosis/v1/alert_pb";
+import { AlertState, type ListAlertsRequest } from "../src/gen/triflow/diagnosis/v1/alert_pb";
 import { timestamp } from "../src/model/time";
 import { expectAccessible, openPage, waitForData } from "./browser";
 import { difference } from "./diff-fixtures";
@@ -116,4 +116,30 @@ test("a link that is opened before the webhook arrives shows the alert and then 
   alerts[0] = analyzed;
   await region(page, "Cause").waitFor();
   await page.getByText(analyzed.reason).waitFor();
+});
+
+test("the list keeps its filters in the URL, and restores them after a visit to an alert", async () => {
+  const page = await open("/alerts", [latest, earlier]);
+  await page.getByRole("row", { name: /critical.*Version 2.0 of cart.*Firing/ }).waitFor();
+  await page.getByRole("row", { name: /Expired/ }).waitFor();
+  await expectAccessible(page);
+
+  const filters = { name: "ratio", service: "cart", state: "firing", label: "team=shop" };
+  await page.getByLabel("Name", { exact: true }).fill(filters.name);
+  await page.getByRole("combobox", { name: "Service" }).fill(filters.service);
+  await page.getByRole("combobox", { name: "State" }).selectOption(filters.state);
+  await page.getByRole("textbox", { name: "Label" }).fill(filters.label);
+  await page.getByRole("button", { name: "Filter" }).click();
+
+  await expect
+    .poll(() => requests.at(-1))
+    .toMatchObject({ name: "ratio", service: "cart", state: AlertState.FIRING, labels: ["team=shop"] });
+
+  await page.getByRole("link", { name: latest.name }).first().click();
+  await region(page, "Cause").waitFor();
+  expect(parameters(page)).toEqual({ fingerprint: "f1", id: "a2" });
+
+  await page.getByRole("link", { name: "Alerts" }).click();
+  await expect.poll(() => parameters(page)).toEqual(filters);
+  expect(await page.getByRole("combobox", { name: "State" }).inputValue()).toBe("firing");
 });

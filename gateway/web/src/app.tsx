@@ -135,7 +135,7 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
 }
 
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
-const AlertsPage = lazy("alerts", async () => (await import("./pages/alerts")).AlertsPage, pageFallback("Alerts"));
+const AlertsPage = lazy("alerts", async () => (await import("./pages/alerts/list")).AlertsPage, pageFallback("Alerts"));
 const AlertPage = lazy("alert", async () => (await import("./pages/alerts/page")).AlertPage, pageFallback("Alert"));
 const AnomalyPage = lazy("anomaly", async () => (await import("./pages/anomaly")).AnomalyPage, pageFallback("Anomaly"));
 
