@@ -6,34 +6,70 @@ import { RelativeTime, Section } from "../../components/page";
 import { Empty, QueryView } from "../../components/states";
 import { Status, StatusIcon } from "../../components/status";
 import { type Column, Table } from "../../components/table";
-import { NotificationService, type Receiver } from "../../gen/triflow/remediation/v1/notification_pb";
+import {
+  NotificationService,
+  type Receiver,
+  type UnmatchedGroup,
+} from "../../gen/triflow/remediation/v1/notification_pb";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
+import { alertHref } from "../alerts/links";
 import { incidentHref } from "../incident/links";
 
 const notifications = createClient(NotificationService, transport);
 
-const name: Column<Receiver> = { title: "Receiver", cell: (r) => <strong class="name">{r.name}</strong> };
+const name = (r: Receiver) => <strong class="name">{r.name}</strong>;
 const errorText = (r: Receiver) => <span class="tone-bad name">{r.error}</span>;
 
 const statusColumns: Column<Receiver>[] = [
-  name,
+  { title: "Receiver", cell: (r) => <Description receiver={r} /> },
   { title: "Kind", width: "130px", hideSmall: true, cell: (r) => r.kind },
-  { title: "Error", cell: errorText },
-  { title: "Pending", width: "90px", alignRight: true, cell: (r) => r.pending },
+  { title: "Waiting", width: "90px", alignRight: true, cell: (r) => r.pending },
   {
     title: "Last delivery",
     width: "130px",
     alignRight: true,
-    hideSmall: true,
     cell: (r) => <RelativeTime ms={millis(r.lastSuccessTime)} />,
   },
 ];
 
 const testColumns: Column<Receiver>[] = [
-  name,
-  { title: "Test result", cell: (r) => (r.error ? errorText(r) : <Status tone="good">Delivered</Status>) },
+  { title: "Receiver", cell: name },
+  { title: "Test result", cell: (r) => <TestResult receiver={r} /> },
 ];
+
+/** The name, selector and error share a column, so that each has room on a phone. */
+function Description({ receiver }: { receiver: Receiver }) {
+  return (
+    <>
+      {name(receiver)}
+      {receiver.selector && (
+        <p>
+          <code class="name muted">{receiver.selector}</code>
+        </p>
+      )}
+      {receiver.error && <p>{errorText(receiver)}</p>}
+    </>
+  );
+}
+
+function TestResult({ receiver }: { receiver: Receiver }) {
+  if (receiver.error) return errorText(receiver);
+
+  // The test of PagerDuty sends no message.
+  return <Status tone="good">{receiver.kind === "pagerduty" ? "Token accepted" : "Delivered"}</Status>;
+}
+
+function UnmatchedNote({ receiver, group }: { receiver: Receiver; group: UnmatchedGroup }) {
+  return (
+    <p class="unrouted name">
+      <StatusIcon tone="warn" /> {receiver.name} has no incident for the alert{" "}
+      <a href={alertHref({ id: group.alertId })}>{group.alertName || group.alertId}</a> in the group{" "}
+      <code>{group.key}</code>. The route of Triflow must have the same parents, matchers and <code>group_by</code> as
+      the route that pages.
+    </p>
+  );
+}
 
 function useReceivers() {
   return useQuery("receivers", (signal) => notifications.listReceivers({}, { signal }), { intervalMillis: 10_000 });
@@ -74,12 +110,20 @@ export function Receivers() {
       <QueryView query={list} rows={2}>
         {({ receivers }) =>
           receivers.length === 0 ? (
-            <Empty title="No receivers">Configure Alertmanager, Slack or a webhook to be notified of incidents.</Empty>
+            <Empty title="No receivers">
+              Configure Alertmanager, Slack or a webhook to be notified of incidents. With a token for Slack or
+              PagerDuty, Triflow also adds its facts to the pages of your own alerts.
+            </Empty>
           ) : (
             <Table label="Receivers" rows={receivers} id={(r) => r.name} columns={statusColumns} />
           )
         }
       </QueryView>
+      {list.data?.receivers.flatMap((receiver) =>
+        receiver.unmatchedGroups.map((group) => (
+          <UnmatchedNote key={`${receiver.name} ${group.key}`} receiver={receiver} group={group} />
+        )),
+      )}
       {list.data?.unroutedIncidentIds.map((id) => (
         <p key={id} class="unrouted">
           <StatusIcon tone="warn" /> No receiver selects the incident <a href={incidentHref(id)}>{id}</a>.
