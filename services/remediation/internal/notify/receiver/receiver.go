@@ -163,7 +163,12 @@ func (c Client) do(req *http.Request, result any) error {
 	defer resp.Body.Close()
 
 	if resp.StatusCode/100 != 2 {
-		return StatusError{Code: resp.StatusCode, RetryAfter: export.ParseRetryAfter(resp.Header.Get("Retry-After"), c.Now())}
+		delay := resp.Header.Get("Retry-After")
+		if delay == "" && resp.StatusCode == http.StatusTooManyRequests { // as from PagerDuty
+			delay = resp.Header.Get("Ratelimit-Reset")
+		}
+
+		return StatusError{Code: resp.StatusCode, RetryAfter: export.ParseRetryAfter(delay, c.Now())}
 	}
 	if result != nil && json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes)).Decode(result) != nil {
 		return errors.New("the response is not the expected JSON")
