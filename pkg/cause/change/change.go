@@ -51,6 +51,45 @@ func Explain(s *evidence.Snapshot, d result.Diagnosis) result.Diagnosis {
 		return d
 	}
 
+	explained, edit := explainFirst(s, d)
+
+	if edit != nil && explained.Verdict == result.Inconclusive {
+		if merged := mergeEffects(s, d, edit); len(merged.Causes) < len(d.Causes) {
+			explained, _ = explainFirst(s, merged)
+		}
+	}
+
+	return explained
+}
+
+// mergeEffects returns d without the other causes that the edit of the first cause explains as well. They are no alternatives
+// to the first cause, which gets their confidence.
+func mergeEffects(s *evidence.Snapshot, d result.Diagnosis, edit *evidence.Edit) result.Diagnosis {
+	first := d.Causes[0]
+	hasTie := false
+
+	var others []result.Cause
+
+	for n, c := range d.Causes[1:] {
+		alone := d
+		alone.Causes = d.Causes[n+1:]
+
+		if _, own := explainFirst(s, alone); own != nil && own.Object == edit.Object && own.Time.Equal(edit.Time) {
+			first.Confidence += c.Confidence
+		} else {
+			others = append(others, c)
+			hasTie = hasTie || c.Tied
+		}
+	}
+
+	first.Tied = first.Tied && hasTie
+	d.Causes = append([]result.Cause{first}, others...)
+
+	return d.Reassessed()
+}
+
+// explainFirst is like Explain for a diagnosis with a cause, and also returns the edit that it suspects most, or nil.
+func explainFirst(s *evidence.Snapshot, d result.Diagnosis) (result.Diagnosis, *evidence.Edit) {
 	a := &analysis{
 		snapshot: s, diagnosis: d, cause: d.Causes[0], errors: errorsOf(d.Causes[0]), onset: d.Window.Fault.Start, samples: map[string]*sample{},
 	}
@@ -84,13 +123,18 @@ func Explain(s *evidence.Snapshot, d result.Diagnosis) result.Diagnosis {
 
 	if len(suspects) == 0 && a.problem == nil {
 		if a.tellOtherSuspects(&d.Causes[0], assessed, nil) && d.Verdict == result.Confirmed {
-			return d.Reassessed()
+			return d.Reassessed(), nil
 		}
-		return d
+		return d, nil
 	}
 
 	d.Causes[0] = a.tell(suspects, assessed)
-	return d.Reassessed()
+
+	if len(suspects) == 0 {
+		return d.Reassessed(), nil
+	}
+
+	return d.Reassessed(), suspects[0].edit
 }
 
 func errorsOf(c result.Cause) string {

@@ -1,0 +1,46 @@
+package change
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/cause/knowledge"
+	"github.com/triflow/triflow/pkg/cause/result"
+	"github.com/triflow/triflow/pkg/kube"
+)
+
+func TestCausesThatOneEditExplainsAreNoRivals(t *testing.T) {
+	const (
+		onset       = evidence.Time(3_600_000)
+		lookupError = "dial tcp: lookup api on 10.96.0.10:53: server misbehaving"
+	)
+
+	corefile := evidence.Edit{Entity: "coredns", Resolver: true, Edit: kube.Edit{
+		Time: onset.Add(-2 * time.Second).UTC(), Operation: kube.Updated, Object: kube.Object{Kind: "ConfigMap", Namespace: "kube-system", Name: "coredns"},
+		Fields: []kube.FieldChange{{Path: "data.Corefile", Before: "kubernetes cluster.local", After: "kubernetes cluster.lokal"}},
+	}}
+
+	cause := func(id string, kind knowledge.Kind, errorText string, confidence float64) result.Cause {
+		return result.Cause{Entity: id, Kind: kind, Mechanism: kind, ErrorText: errorText, Confidence: confidence, Tied: true, Path: []string{id}}
+	}
+
+	explain := func(second result.Cause) result.Diagnosis {
+		d := result.Diagnosis{Verdict: result.Inconclusive, Causes: []result.Cause{cause("api", knowledge.DNSFailure, lookupError, 0.43), second}}
+		d.Window.Fault = evidence.Range{Start: onset, End: onset.Add(time.Minute)}
+
+		return Explain(WithEdits(&evidence.Snapshot{Edits: []evidence.Edit{corefile}}), d)
+	}
+
+	merged := explain(cause("billing", knowledge.DNSFailure, lookupError, 0.34))
+	require.Len(t, merged.Causes, 1)
+	require.Equal(t, "coredns", merged.Causes[0].Entity)
+	require.Equal(t, result.Likely, merged.Verdict)
+
+	rivals := explain(cause("billing", knowledge.Unknown, "null pointer", 0.34))
+	require.Len(t, rivals.Causes, 2)
+	require.Equal(t, "coredns", rivals.Causes[0].Entity)
+	require.Equal(t, result.Inconclusive, rivals.Verdict)
+}
