@@ -25,6 +25,8 @@ const (
 	replyWindow = time.Hour
 	// searchBackoff is the ratio between the time for which a page has been sought and the pause before the next search.
 	searchBackoff = 8
+	// maxPagerDutySearches limits the alerts of one round to a third of PagerDuty's 960 requests per minute.
+	maxPagerDutySearches = 25
 	// unmatchedDelay is the time after which a group without a page is shown. It is twice the default group_wait.
 	unmatchedDelay = time.Minute
 	maxUnmatched   = 20
@@ -101,7 +103,7 @@ func (n *Notifier) replyOnce(ctx context.Context, r receiver.Receiver, repliers 
 	return err
 }
 
-// step looks for the pages of recent alerts, and sends their facts. It stops at the first failure.
+// step looks for the pages of recent alerts, and sends their facts. It stops at a failure, unless that may concern only one page.
 func (p *replier) step(ctx context.Context) error {
 	alerts, err := p.listAlerts(ctx, &diagnosisv1.ListAlertsRequest{AnalyzedAfter: timestamppb.New(p.deps.Now().Add(-replyWindow))})
 	if err != nil {
@@ -119,13 +121,26 @@ func (p *replier) step(ctx context.Context) error {
 
 	due := slices.DeleteFunc(alerts, func(a *diagnosisv1.Alert) bool { return !p.isDue(a, sent) })
 
-	for len(due) > 0 && err == nil {
-		if err = p.send(ctx, due[0], sent); err == nil {
-			due = due[1:]
+	waiting := len(due)
+
+	for _, a := range due {
+		if err != nil && !receiver.IsRefused(err) {
+			break
+		}
+
+		if sendErr := p.send(ctx, a, sent); sendErr != nil {
+			err = sendErr
+		} else {
+			waiting--
 		}
 	}
 
-	p.outbox.updateStatus(p.receiver.Name, func(s *deliveryStatus) { s.waitingReplies = int64(len(due)) })
+	p.outbox.updateStatus(p.receiver.Name, func(s *deliveryStatus) {
+		s.waitingReplies = int64(waiting)
+		if receiver.IsRefused(err) {
+			s.err = err
+		}
+	})
 
 	return err
 }
@@ -159,8 +174,6 @@ func (p *replier) findPages(ctx context.Context, alerts []*diagnosisv1.Alert, se
 
 	var missing []*diagnosisv1.Alert
 
-	isSearchDue := false
-
 	for _, a := range alerts {
 		if _, isSent := sent[a.GetId()]; isSent {
 			continue
@@ -173,13 +186,21 @@ func (p *replier) findPages(ctx context.Context, alerts []*diagnosisv1.Alert, se
 
 		p.searches[a.GetId()] = s
 
-		if s.page == "" {
+		if isDue := now.Sub(s.last) >= now.Sub(s.start)/searchBackoff; isDue && s.page == "" {
 			missing = append(missing, a)
-			isSearchDue = isSearchDue || now.Sub(s.last) >= now.Sub(s.start)/searchBackoff
 		}
 	}
 
-	if !isSearchDue {
+	if p.receiver.Kind == receiver.PagerDuty {
+		missing = slices.DeleteFunc(missing, func(a *diagnosisv1.Alert) bool { return len(receiver.PagerDutyGroups(a)) == 0 })
+
+		slices.SortStableFunc(missing, func(a, b *diagnosisv1.Alert) int {
+			return p.searches[a.GetId()].last.Compare(p.searches[b.GetId()].last)
+		})
+		missing = missing[:min(len(missing), maxPagerDutySearches)]
+	}
+
+	if len(missing) == 0 {
 		return nil
 	}
 
@@ -270,7 +291,8 @@ func (p *replier) send(ctx context.Context, a *diagnosisv1.Alert, sent replies) 
 	p.outbox.recordAttempt(r.Name, 0, p.deps.Now(), err)
 	p.metrics.countRequest(ctx, r.Name, err)
 
-	if receiver.IsRejected(err) {
+	// PagerDuty also rejects a note whose author is unknown, which the configuration can fix.
+	if receiver.IsRejected(err) && r.Kind != receiver.PagerDuty {
 		p.reportDropped(ctx, r, "rejected", 1)
 	} else if err != nil {
 		return err

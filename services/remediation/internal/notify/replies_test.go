@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,6 +31,7 @@ func withPagers(t *testing.T, selector string, test func(*testing.T, *fixture, *
 		slack, pagerDuty := slacktest.New(time.Now), pagerdutytest.New(time.Now)
 
 		synctest.Wait()
+
 		f.services = map[string]http.Handler{"slack": slack, "pagerduty": pagerDuty}
 
 		test(t, f, slack, pagerDuty)
@@ -136,6 +138,56 @@ func TestSilencedFiringDoesNotReplyToALaterPage(t *testing.T) {
 
 		require.Contains(t, slack.Replies(page)[0].Text, "second error")
 		require.Contains(t, pagerDuty.Incidents()[0].Notes[0].Content, "second error")
+	})
+}
+
+func TestRefusedNoteDelaysNoOtherAndIsRepeated(t *testing.T) {
+	withPagers(t, "#events=alerts", func(t *testing.T, f *fixture, _ *slacktest.Server, pagerDuty *pagerdutytest.Server) {
+		refused := pagerDuty.Trigger("hash", "Errors")
+		pagerDuty.Trigger("second", "Errors")
+
+		pagerDuty.Intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.Method == http.MethodPost && strings.Contains(r.URL.Path, refused) {
+				w.WriteHeader(http.StatusBadRequest)
+			} else {
+				next.ServeHTTP(w, r)
+			}
+		})
+
+		second := newAlert("b")
+		second.Groups[1].KeyHash = "second"
+
+		f.analyze(second, "")
+		f.analyze(newAlert("a"), "first error")
+
+		f.mu.Lock()
+		f.alerts[1] = proto.CloneOf(f.alerts[0])
+		f.alerts[1].Id = second.GetId()
+		f.alerts[1].Groups = second.GetGroups()
+		f.mu.Unlock()
+
+		pass(time.Minute)
+		require.Len(t, pagerDuty.Incidents()[1].Notes, 1)
+		require.EqualValues(t, 1, f.list(tenant.Default)[1].GetPending())
+		require.Equal(t, "HTTP 400 Bad Request", f.list(tenant.Default)[1].GetError())
+
+		pagerDuty.Intercept(nil)
+		pass(2 * time.Minute)
+		require.Len(t, pagerDuty.Incidents()[0].Notes, 1)
+	})
+}
+
+func TestPageIsFoundInABusyChannel(t *testing.T) {
+	withPagers(t, "#events=alerts", func(t *testing.T, f *fixture, slack *slacktest.Server, _ *pagerdutytest.Server) {
+		a := newAlert("a")
+
+		for range 1500 {
+			slack.Add(slacktest.Message{User: "U1", Text: "hello"})
+		}
+
+		page := slack.Add(pageFor("a"))
+		f.analyze(a, "disk is full")
+		require.Len(t, slack.Replies(page), 1)
 	})
 }
 

@@ -21,7 +21,7 @@ const (
 	// markerPrefix begins the ID of the first block of Triflow's messages. The rest is the ID of the event, by which
 	// a message is recognized if the process has ended before it could record the delivery.
 	markerPrefix = "triflow:"
-	// clockTolerance is the time by which Slack's clock may be behind.
+	// clockTolerance is the time by which Slack's clock may differ.
 	clockTolerance = time.Minute
 	// maxPageAge limits the history that is searched for the page of an alert.
 	maxPageAge = 2 * time.Hour
@@ -191,7 +191,11 @@ func (s slackChannel) Reply(ctx context.Context, page string, e event.Event) (bo
 
 // history returns the latest messages since a time, latest first.
 func (s slackChannel) history(ctx context.Context, oldest time.Time) (all []slack.Message, err error) {
-	query := &slack.GetConversationHistoryParameters{ChannelID: s.id, Oldest: strconv.FormatInt(oldest.Unix(), 10), Limit: historyPageSize}
+	// Without an upper bound, Slack would return the oldest page first.
+	query := &slack.GetConversationHistoryParameters{
+		ChannelID: s.id, Limit: historyPageSize,
+		Oldest: strconv.FormatInt(oldest.Unix(), 10), Latest: strconv.FormatInt(s.Now().Add(clockTolerance).Unix(), 10),
+	}
 
 	for range maxHistoryPages {
 		page, err := s.api.GetConversationHistoryContext(ctx, query)
@@ -205,9 +209,6 @@ func (s slackChannel) history(ctx context.Context, oldest time.Time) (all []slac
 			break
 		}
 	}
-
-	// With only a lower bound, Slack returns the oldest page first.
-	slices.SortFunc(all, func(a, b slack.Message) int { return parseSlackTime(b.Timestamp).Compare(parseSlackTime(a.Timestamp)) })
 
 	return all, nil
 }

@@ -96,6 +96,12 @@ func IsRejected(err error) bool {
 		slices.Contains([]int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity}, s.Code)
 }
 
+// IsRefused reports whether err is a client error that need not apply to other requests.
+func IsRefused(err error) bool {
+	s, _ := errors.AsType[StatusError](err)
+	return s.Code/100 == 4 && s.Code != http.StatusUnauthorized && s.Code != http.StatusTooManyRequests
+}
+
 // Client makes single delivery attempts of at most 30 s for the tenant in the context. It is safe
 // for concurrent use.
 type Client struct {

@@ -184,7 +184,7 @@ func markdown(text string) *slack.TextBlockObject {
 	return &slack.TextBlockObject{Type: slack.MarkdownType, Text: text, Verbatim: true}
 }
 
-func slackLink(url, label string) string { return "<" + url + "|" + label + ">" }
+func slackLink(url, label string) string { return "<" + slackEntities.Replace(url) + "|" + label + ">" }
 
 // bold escapes and emphasizes a text, unless it is empty.
 func bold(text string) string {
