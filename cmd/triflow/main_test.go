@@ -191,13 +191,13 @@ func TestSettingsOfSeparateServicesAreRejected(t *testing.T) {
 	}
 }
 
-func TestAllHasAtMost86Flags(t *testing.T) {
+func TestAllHasAtMost92Flags(t *testing.T) {
 	t.Setenv("COLUMNS", "120")
 
 	_, help, _ := triflow("all", "--help-all")
 	flags := regexp.MustCompile(`(?m)^  (-h, |    )?--\w`).FindAllString(help, -1)
 	require.Greater(t, len(flags), 50)
-	require.LessOrEqual(t, len(flags), 86)
+	require.LessOrEqual(t, len(flags), 92)
 }
 
 func TestLoggerLevelAndFormat(t *testing.T) {

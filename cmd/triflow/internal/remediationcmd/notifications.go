@@ -77,7 +77,7 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 		return "No receivers are configured.\n"
 	}
 
-	t := cli.Table{{"RECEIVER", "PENDING", "LAST SUCCESS", "STATUS", "SELECTOR"}}
+	t := cli.Table{{"RECEIVER", "SELECTOR", "PENDING", "LAST SUCCESS", "STATUS"}}
 	for _, r := range receivers {
 		last := "-"
 		status := "-"
@@ -88,7 +88,7 @@ func formatReceivers(receivers []*remediationv1.Receiver) string {
 		if r.GetError() != "" {
 			status = r.GetError()
 		}
-		t.Row(r.GetName(), fmt.Sprint(r.GetPending()), last, status, r.GetSelector())
+		t.Row(r.GetName(), r.GetSelector(), fmt.Sprint(r.GetPending()), last, status)
 	}
 	return t.Format("")
 }

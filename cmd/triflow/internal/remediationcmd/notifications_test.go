@@ -17,7 +17,7 @@ import (
 func TestFailedReceiverFailsOnlyTheTestCommand(t *testing.T) {
 	// Both responses have the same wire format.
 	body, err := proto.Marshal(&remediationv1.ListReceiversResponse{Receivers: []*remediationv1.Receiver{
-		{Name: "slack-1", LastSuccessTime: &timestamppb.Timestamp{}}, {Name: "slack-2", Pending: 3, Error: "connection refused"},
+		{Name: "slack-1", Selector: "team=a", LastSuccessTime: &timestamppb.Timestamp{}}, {Name: "slack-2", Pending: 3, Error: "connection refused"},
 	}})
 	require.NoError(t, err)
 
@@ -30,6 +30,6 @@ func TestFailedReceiverFailsOnlyTheTestCommand(t *testing.T) {
 	for command, want := range map[string]int{"list": 0, "test": cli.ExitFailed} {
 		code, stdout, stderr := clitest.Run[Notifications](command, "--server", server.URL)
 		require.Equal(t, want, code, stderr)
-		require.Regexp(t, `slack-1 +0 +1970\S+ +ok\nslack-2 +3 +- +connection refused\n`, stdout)
+		require.Regexp(t, `slack-1 +team=a +0 +1970\S+ +ok\nslack-2 +3 +- +connection refused\n`, stdout)
 	}
 }
