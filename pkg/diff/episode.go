@@ -25,10 +25,16 @@ type EpisodeSearch struct {
 	baseline summary.Ranges
 }
 
-// NewEpisodeSearch returns a search for the first notable fact that has a level, or else for the first notable event. It covers the time
-// from the start of the baseline, which must not be empty, to until. It returns nil if there is no such fact.
-func NewEpisodeSearch(in *Input, facts []*Fact, until int64) *EpisodeSearch {
-	at := slices.IndexFunc(facts, func(f *Fact) bool { return f.Notable && f.Row.plot.hasLevel() })
+// NewEpisodeSearch returns a search for the first notable fact that has a level, preferably with a tone unless that is 0, or else for the
+// first notable event. It covers the time from the start of the baseline, which must not be empty, to until. It returns nil if there
+// is no such fact.
+func NewEpisodeSearch(in *Input, facts []*Fact, tone Tone, until int64) *EpisodeSearch {
+	hasLevel := func(f *Fact) bool { return f.Notable && f.Row.plot.hasLevel() }
+
+	at := slices.IndexFunc(facts, func(f *Fact) bool { return hasLevel(f) && (tone == 0 || f.Row.Tone == tone) })
+	if at < 0 {
+		at = slices.IndexFunc(facts, hasLevel)
+	}
 	if at < 0 {
 		at = slices.IndexFunc(facts, func(f *Fact) bool { return f.Notable && f.Onset != 0 })
 	}

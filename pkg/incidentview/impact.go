@@ -36,8 +36,8 @@ var pastTense = strings.NewReplacer(" has stopped", " stopped", " have stopped",
 // setImpact states the worst alert with the figures of the flow that shows it.
 func (b *builder) setImpact() {
 	kind, id := b.worstAlert()
-	if isReport := b.incident.GetTitle() == "" && kind == ""; isReport {
-		kind, id = b.worstFlow(id)
+	if isReport := b.incident.GetTitle() == "" && b.incident.GetId() == "" && (kind == "" || kind == "slow"); isReport {
+		kind, id = b.worstFlow(kind, id)
 	}
 
 	b.view.Impact = &diagnosisv1.ImpactView{Entity: b.name(id), EntityId: id}
@@ -81,20 +81,24 @@ func (b *builder) worstAlert() (kind, id string) {
 	return cmp.Or(found.GetKind(), kind), b.entity(worst.GetServiceId()).GetId()
 }
 
-// worstFlow is like worstAlert for the report of another system's alert, which states no harm. id may be empty.
-func (b *builder) worstFlow(id string) (kind, entityID string) {
+// worstFlow is like worstAlert for the report of another system's alert. Failures take precedence, unless that alert has the kind
+// "slow". id may be empty.
+func (b *builder) worstFlow(alertKind, id string) (kind, entityID string) {
 	hasChanged := func(f *diagnosisv1.Flow) bool {
 		return !f.GetSteady() && f.GetCallerId() == "" && f.GetRoute() == "" && (id == "" || f.GetEntityId() == id)
 	}
 
-	if f := b.largest(failedOf, func(f *diagnosisv1.Flow) bool { return hasChanged(f) && failsMore(f) }); f != nil {
-		return "failed", f.GetEntityId()
-	}
-	if f := b.largest(anyAmount, func(f *diagnosisv1.Flow) bool { return hasChanged(f) && isSlower(f) }); f != nil {
-		return "slow", f.GetEntityId()
+	failing := b.largest(failedOf, func(f *diagnosisv1.Flow) bool { return hasChanged(f) && failsMore(f) })
+	slow := b.largest(anyAmount, func(f *diagnosisv1.Flow) bool { return hasChanged(f) && isSlower(f) })
+
+	switch {
+	case slow != nil && (failing == nil || alertKind == "slow"):
+		return "slow", slow.GetEntityId()
+	case failing != nil:
+		return "failed", failing.GetEntityId()
 	}
 
-	return "", id
+	return alertKind, id
 }
 
 // slowFlow returns the flow that shows an alert about waiting, or nil.
@@ -289,7 +293,11 @@ func (b *builder) setRoutes(routes []*diagnosisv1.Flow, status string, rowOf fun
 	impact := b.view.GetImpact()
 
 	if b.affected.GetRoute() != "" && len(routes) == 1 {
-		impact.Detail = phrase.Join(". ", status, "No other route of "+impact.GetEntity()+" is affected.")
+		impact.Detail = status
+		if !b.mayAffectOtherRoutes() {
+			impact.Detail = phrase.Join(". ", status, "No other route of "+impact.GetEntity()+" is affected.")
+		}
+
 		return
 	}
 
@@ -312,6 +320,14 @@ func (b *builder) setRoutes(routes []*diagnosisv1.Flow, status string, rowOf fun
 
 		impact.Routes = append(impact.Routes, row)
 	}
+}
+
+// mayAffectOtherRoutes reports whether the facts omit other routes of the affected entity, or one of those fails or is slow.
+func (b *builder) mayAffectOtherRoutes() bool {
+	return len(b.difference.GetRoutes()) > 0 || slices.ContainsFunc(b.difference.GetFlows(), func(f *diagnosisv1.Flow) bool {
+		isOther := f != b.affected && f.GetRoute() != "" && f.GetEntityId() == b.affected.GetEntityId()
+		return isOther && !f.GetSteady() && (failsMore(f) || isSlower(f) && slowOf(f) >= minFailures)
+	})
 }
 
 // setStatement states an impact that no flow shows, such as stopped work, a bad state or a metric.

@@ -76,13 +76,13 @@ type: Warning, reason: Unhealthy, message: Readiness probe failed, lastTimestamp
 	}
 	var list struct{ Alerts []alert }
 	isDiagnosed := func(a alert) bool { return a.Name == "HighErrorRatio" && a.Diagnosis != nil && a.Diagnosis.ID == id }
-	isUnmatched := func(a alert) bool {
-		return a.Name == "ErrorBudgetBurn" && strings.Contains(a.Reason, "match no entity")
+	isAboutAll := func(a alert) bool {
+		return a.Name == "ErrorBudgetBurn" && (a.Diagnosis != nil || strings.Contains(a.Reason, "whole system"))
 	}
 	s.gateway.await(5*time.Minute, "the diagnoses of both alerts", func() bool {
 		list.Alerts = nil
 		require.NoError(t, json.Unmarshal([]byte(get("/api/v1/alerts")), &list))
-		return slices.ContainsFunc(list.Alerts, isDiagnosed) && slices.ContainsFunc(list.Alerts, isUnmatched)
+		return slices.ContainsFunc(list.Alerts, isDiagnosed) && slices.ContainsFunc(list.Alerts, isAboutAll)
 	})
 	s.gateway.await(time.Minute, "the alert and the event in the incident", func() bool {
 		text := get("/api/v1/incidents/" + id)

@@ -32,7 +32,7 @@ const (
 	// tutorialURL is the address of Triflow in the templates of the tutorial.
 	tutorialURL = "https://triflow.example.com"
 	// decidingFact describes the fault in sendRequests.
-	decidingFact = "api: Failed requests, GET /orders 0 of"
+	decidingFact = "api: Failed requests (GET /orders) 0 of"
 	// alertSettleTime is the time after the start of an alert at which its analysis settles.
 	alertSettleTime = 3 * time.Minute
 )

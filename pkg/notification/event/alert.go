@@ -59,6 +59,12 @@ func SummarizeAlert(a *diagnosisv1.Alert) Alert {
 			unquoted = ""
 		}
 
+		// A detail such as "status 500" must not run into the figures.
+		if row.GetDetail() != "" {
+			row.Signal += " (" + row.GetDetail() + ")"
+			row.Detail = ""
+		}
+
 		out.Facts = append(out.Facts, Clip(incidentreport.DescribeRow(row)))
 	}
 

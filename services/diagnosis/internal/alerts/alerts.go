@@ -32,6 +32,8 @@ const (
 	// margin is the time after an alert that its analysis may cover. A recent alert is analyzed at once, and again when
 	// its margin has passed.
 	margin = 3 * time.Minute
+	// transitTime is the latest time that an analysis omits, because its spans may not have arrived.
+	transitTime = 10 * time.Second
 	// directoryTime is the time before an alert in which its entity must have had telemetry.
 	directoryTime   = 10 * time.Minute
 	analysisTimeout = 2 * time.Minute
@@ -47,7 +49,7 @@ type Analyzer interface {
 // FactReader is implemented by facts.Reader.
 type FactReader interface {
 	Identities(ctx context.Context, end time.Time) ([]*diagnosisv1.Identity, error)
-	FaultPeriod(ctx context.Context, scope diff.Scope, fired, until time.Time) (evidence.Range, error)
+	FaultPeriod(ctx context.Context, scope diff.Scope, symptom diff.Tone, fired, until time.Time) (evidence.Range, error)
 	ForAlert(context.Context, diff.Scope, evidence.Range) *diagnosisv1.Difference
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -11,14 +12,18 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
-// maxFacts limits Alert.difference.
-const maxFacts = 10
+const (
+	// maxFacts limits Alert.difference.
+	maxFacts = 10
+	// minRecovery is the time without a fault after which a report says that it has ended. It is a guess.
+	minRecovery = 30 * time.Second
+)
 
 // analysis has the fields of diagnosisv1.Alert with the same names. Each may be empty.
 type analysis struct {
@@ -28,12 +33,12 @@ type analysis struct {
 
 // analyze finds the fault behind an alert, with its facts and its cause.
 func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert, extent evidence.Range) (analysis, error) {
-	until := min(evidence.TimeOf(settleTime(a)), extent.End)
+	until := min(evidence.TimeOf(settleTime(a)), extent.End, evidence.TimeOf(d.Now().Add(-transitTime)))
 	if s.isUnknown || until <= extent.Start {
 		return analysis{reason: s.reason}, nil
 	}
 
-	period, err := d.Facts.FaultPeriod(ctx, s.scope, a.GetFocusTime().AsTime(), until.UTC())
+	period, err := d.Facts.FaultPeriod(ctx, s.scope, s.symptom, a.GetFocusTime().AsTime(), until.UTC())
 	if err != nil {
 		return analysis{}, err
 	}
@@ -44,18 +49,32 @@ func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert
 		return analysis{}, err
 	}
 
-	identified := proto.CloneOf(a)
-	identified.ServiceId = s.id
+	fault, others := selectFault(faults, s, period.Start)
 
-	fault := selectFault(faults, s, matchedCause(d.Store.View(tenant.FromContext(ctx)), identified))
-	found := analysis{report: newReport(s, period, d.Facts.ForAlert(ctx, s.scope, period), fault), reason: s.reason}
+	// The figures of one fault must not count the requests of another.
+	if routes := routesOf(fault, s); len(others) > 0 && len(s.scope.Routes) == 0 && len(routes) > 0 {
+		s.scope.Routes = routes
+
+		if period, err = d.Facts.FaultPeriod(ctx, s.scope, s.symptom, a.GetFocusTime().AsTime(), until.UTC()); err != nil {
+			return analysis{}, err
+		}
+	}
+
+	facts := d.Facts.ForAlert(ctx, s.scope, period)
+	separate(facts, fault, others)
+
+	found := analysis{report: newReport(s, period, facts, fault), reason: s.reason}
+	if until.Sub(period.End) >= minRecovery {
+		found.report.EndTime = found.report.GetLastTime()
+	}
 
 	switch {
-	case s.id == "":
 	case fault != nil:
 		found.diagnosis = report.Summary(proto.CloneOf(fault))
 		found.diagnosis.View = nil
-	case report.FirstCause(faults.GetDiagnosis()) != nil:
+		found.reason = ""
+	case s.id == "":
+	case len(others) > 0:
 		found.reason = "The faults at that time do not affect this entity."
 	default:
 		found.reason = cmp.Or(found.report.GetTitle(), "No cause was found") + "."
@@ -64,27 +83,16 @@ func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert
 	return found, nil
 }
 
-// selectFault returns the fault that affects a subject, or nil. Among several, it prefers the fault with the given cause.
-func selectFault(found *diagnosisv1.DiagnoseResponse, s subject, cause string) (fault *diagnosisv1.Incident) {
-	for _, i := range append([]*diagnosisv1.Incident{found.GetDiagnosis()}, found.GetConcurrent()...) {
-		own := report.FirstCause(i).GetServiceId()
-		isAffected := func(id string) bool { return id == own || slices.Contains(i.GetServiceIds(), id) }
-		affects := len(s.scope.Services) == 0 || slices.ContainsFunc(s.scope.Services, isAffected)
-
-		if own != "" && affects && (fault == nil || own == cause) {
-			fault = i
-		}
-	}
-
-	return fault
-}
-
 // newReport returns Alert.report without its view. fault may be nil. The report has a title only if it has nothing to show.
 func newReport(s subject, period evidence.Range, facts *diagnosisv1.Difference, fault *diagnosisv1.Incident) *diagnosisv1.Incident {
 	r := &diagnosisv1.Incident{
 		StartTime: timestamppb.New(period.Start.UTC()), LastTime: timestamppb.New(period.End.UTC()),
 		ServiceIds: s.scope.Services, Environment: s.scope.Environment, Impact: &diagnosisv1.Impact{ServiceId: s.id},
 		Difference: facts, Warnings: facts.GetWarnings(),
+	}
+
+	if s.symptom == diff.ToneSlow {
+		r.Impact.Harm = "slow"
 	}
 
 	switch {

@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/entity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
@@ -16,11 +18,14 @@ import (
 const maxIncidentGap = 5 * time.Minute
 
 // MatchIncident returns the ID of the incident that affects the entity and route of an alert and is nearest to
-// its focus time, or "". An incident that the entity causes takes precedence. It is evaluated for each
+// its focus time, or "". An incident with the cause of its analysis, or else with the entity as its cause, takes precedence.
+// It is evaluated for each
 // read, so it follows incidents that open or change later.
 func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
 	focus := evidence.TimeOf(a.GetFocusTime().AsTime())
 	nearest := 2 * maxIncidentGap
+	analyzed := report.FirstCause(a.GetDiagnosis()).GetServiceId()
+
 	for _, e := range view.Entries {
 		fault := e.Fault
 		if e.Dismissed != 0 {
@@ -31,11 +36,13 @@ func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
 
 		gap := max(0, fault.Start.Sub(focus), focus.Sub(fault.End))
 		endedBefore := a.GetEndTime() != nil && a.GetEndTime().AsTime().Before(fault.Start.UTC())
-		if gap > maxIncidentGap || endedBefore || !concerns(e, a) {
+		isRelated := concerns(e, a) || analyzed != "" && e.Cause == analyzed
+
+		if gap > maxIncidentGap || endedBefore || !isRelated {
 			continue
 		}
 
-		if e.Cause != a.GetServiceId() {
+		if e.Cause != cmp.Or(analyzed, a.GetServiceId()) {
 			gap += maxIncidentGap
 		}
 		if gap <= nearest {
@@ -59,7 +66,7 @@ func concerns(e store.Entry, a *diagnosisv1.Alert) bool {
 		}
 
 		name := op.GetOperation()
-		if name == route || strings.HasSuffix(name, " "+route) {
+		if isRoute(name, route) {
 			return true
 		}
 
@@ -70,14 +77,7 @@ func concerns(e store.Entry, a *diagnosisv1.Alert) bool {
 	return !hasOtherRoute && slices.Contains(e.Services, service)
 }
 
-// matchedCause returns the cause of the incident of an alert, or "".
-func matchedCause(view store.View, a *diagnosisv1.Alert) string {
-	id := MatchIncident(view, a)
-
-	for _, e := range view.Entries {
-		if e.ID == id {
-			return e.Cause
-		}
-	}
-	return ""
+// isRoute reports whether an operation is a route, with or without its method.
+func isRoute(operation, route string) bool {
+	return operation == route || strings.HasSuffix(operation, " "+route)
 }

@@ -3,6 +3,7 @@ package alerts
 import (
 	"cmp"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,8 +17,16 @@ import (
 const noEntityReason = "The labels match no entity that had telemetry when the alert began. " +
 	"A label such as service, job or deployment must name one, and namespace and cluster must agree."
 
+// Rules are commonly named for their symptom.
+var (
+	slowName   = regexp.MustCompile(`(?i)latency|slow|duration|response.?time|p9\d`)
+	failedName = regexp.MustCompile(`(?i)error|fail|5xx`)
+)
+
 // subject is the part of the system that the labels of an alert select.
 type subject struct {
+	// symptom is the tone of the facts that the name of the alert suggests, or 0. It chooses among simultaneous faults.
+	symptom diff.Tone
 	// id is the ID of the entity. If the labels do not identify exactly one, reason says why.
 	id, reason string
 	// scope selects the facts. isUnknown is true if the labels name something without telemetry, which has no facts.
@@ -76,6 +85,12 @@ func (d directory) subjectOf(labels map[string]string) subject {
 		s.scope.Routes = []string{route}
 	}
 
+	if slowName.MatchString(labels["alertname"]) {
+		s.symptom = diff.ToneSlow
+	} else if failedName.MatchString(labels["alertname"]) {
+		s.symptom = diff.ToneFailed
+	}
+
 	names := namesOf(labels)
 
 	for _, name := range names {
@@ -97,14 +112,19 @@ func (d directory) subjectOf(labels map[string]string) subject {
 		}
 	}
 
-	if namespace := labels["namespace"]; len(names) == 0 && namespace != "" {
+	switch namespace := labels["namespace"]; {
+	case len(names) > 0:
+		s.isUnknown = true
+	case namespace == "":
+		s.reason = "The labels name no entity, so the facts cover the whole system."
+	default:
 		s.scope.Services = d.find(labels, func(e evidence.Entity) bool { return e.Namespace == namespace })
 		s.isUnknown = len(s.scope.Services) == 0
 
-		return s
+		if !s.isUnknown {
+			s.reason = "The labels name no entity, so the facts cover the namespace."
+		}
 	}
-
-	s.isUnknown = len(names) > 0
 
 	return s
 }

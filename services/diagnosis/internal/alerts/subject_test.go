@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/diff"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -52,5 +53,6 @@ func TestLabelsIdentifyEntity(t *testing.T) {
 	assert.Equal(t, []string{cart}, known.subjectOf(labels{"namespace": "shop"}).scope.Services)
 	assert.True(t, known.subjectOf(labels{"instance": "10.9.9.9:9100"}).isUnknown, "an unknown host has no facts")
 	assert.True(t, known.subjectOf(labels{"namespace": "other"}).isUnknown)
-	assert.Equal(t, subject{reason: noEntityReason}, known.subjectOf(labels{"alertname": "Sum"}), "no name selects the whole system")
+	assert.Equal(t, subject{symptom: diff.ToneSlow, reason: "The labels name no entity, so the facts cover the whole system."},
+		known.subjectOf(labels{"alertname": "HighLatency"}))
 }

@@ -53,8 +53,10 @@ func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsReq
 	}
 
 	for _, label := range in.GetLabels() {
-		if !strings.Contains(label, "=") {
-			violations.Add("labels", fmt.Sprintf("must have the form NAME=VALUE, got %.64q", label))
+		name, value, hasValue := strings.Cut(label, "=")
+
+		if isMatcher := strings.HasSuffix(name, "!") || strings.HasPrefix(value, "~"); isMatcher || !hasValue {
+			violations.Add("labels", fmt.Sprintf("must have the form NAME=VALUE, without != or =~, got %.64q", label))
 		}
 	}
 

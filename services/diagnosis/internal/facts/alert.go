@@ -27,8 +27,8 @@ const (
 )
 
 // FaultPeriod returns the period of the fault in a scope for which an alert of another system has fired. The period ends no later than
-// until. If nothing differs before the alert, it is the time around the alert.
-func (r *Reader) FaultPeriod(ctx context.Context, scope diff.Scope, fired, until time.Time) (evidence.Range, error) {
+// until. If nothing differs before the alert, it is the time around the alert. symptom is as in diff.NewEpisodeSearch.
+func (r *Reader) FaultPeriod(ctx context.Context, scope diff.Scope, symptom diff.Tone, fired, until time.Time) (evidence.Range, error) {
 	if until.Before(fired) {
 		fired = until
 	}
@@ -37,7 +37,7 @@ func (r *Reader) FaultPeriod(ctx context.Context, scope diff.Scope, fired, until
 		var found summary.Range
 
 		err := r.run(ctx, func(ctx context.Context, in *reading) (err error) {
-			found, err = in.findEpisode(ctx, Request{Start: fired.Add(-probe), End: fired, Scope: scope, mayWiden: true, isAlerted: true, seeksOnset: true}, until)
+			found, err = in.findEpisode(ctx, Request{Start: fired.Add(-probe), End: fired, Scope: scope, mayWiden: true, isAlerted: true, seeksOnset: true}, symptom, until)
 			return err
 		})
 		if err != nil && status.Code(err) != codes.NotFound {
@@ -54,13 +54,13 @@ func (r *Reader) FaultPeriod(ctx context.Context, scope diff.Scope, fired, until
 }
 
 // findEpisode returns the time in which the main difference of a request has lasted, or the zero range.
-func (in *reading) findEpisode(ctx context.Context, req Request, until time.Time) (summary.Range, error) {
+func (in *reading) findEpisode(ctx context.Context, req Request, symptom diff.Tone, until time.Time) (summary.Range, error) {
 	facts, _, err := in.compare(ctx, req)
 	if err != nil || len(in.Baseline) == 0 || hasLostServices(req.Scope, in.Scope.Services) {
 		return summary.Range{}, err
 	}
 
-	search := diff.NewEpisodeSearch(&in.Input, facts, align(summary.Range{End: until.UnixMilli()}).End)
+	search := diff.NewEpisodeSearch(&in.Input, facts, symptom, align(summary.Range{End: until.UnixMilli()}).End)
 	if search == nil {
 		return summary.Range{}, nil
 	}

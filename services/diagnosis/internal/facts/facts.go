@@ -156,7 +156,7 @@ func (in *reading) diff(ctx context.Context, req Request) (*diagnosisv1.Differen
 		return nil, err
 	}
 
-	if req.mayWiden && len(in.Scope.Routes) > 0 {
+	if req.mayWiden && !req.isAlerted && len(in.Scope.Routes) > 0 {
 		if facts, err = diff.AppendOtherRoutes(facts, in.Input, table); err != nil {
 			return nil, err
 		}

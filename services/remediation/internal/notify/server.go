@@ -35,7 +35,7 @@ func (n *Notifier) TestReceivers(ctx context.Context, _ *remediationv1.TestRecei
 	receivers := n.receiversOf(tenant.FromContext(ctx))
 	if len(receivers) == 0 {
 		return nil, status.Error(codes.FailedPrecondition,
-			"the tenant has no receivers; set --notify-alertmanager, --notify-slack, --notify-slack-channel or --notify-webhook, with TENANT=URL unless it is default")
+			"the tenant has no receivers; set --notify-alertmanager, --notify-slack, --notify-slack-channel, --notify-pagerduty or --notify-webhook, with TENANT=URL unless it is default")
 	}
 
 	e := event.Event{ID: rand.Text(), Type: event.Test, Time: n.deps.Now().UTC()}

@@ -81,6 +81,9 @@ type StatusError struct {
 
 // Error implements error.
 func (e StatusError) Error() string {
+	if e.Reason == "not_in_channel" {
+		return "Slack answered not_in_channel; invite the app to the channel"
+	}
 	if e.Reason != "" {
 		return "Slack answered " + e.Reason
 	}
