@@ -38,7 +38,7 @@ func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert
 		return analysis{reason: s.reason}, nil
 	}
 
-	period, err := d.Facts.FaultPeriod(ctx, s.scope, s.symptom, a.GetFocusTime().AsTime(), until.UTC())
+	period, err := d.Facts.FaultPeriod(ctx, s.scope, 0, a.GetFocusTime().AsTime(), until.UTC())
 	if err != nil {
 		return analysis{}, err
 	}
@@ -51,9 +51,13 @@ func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert
 
 	fault, others := selectFault(faults, s, period.Start)
 
-	// The figures of one fault must not count the requests of another.
-	if routes := routesOf(fault, s); len(others) > 0 && len(s.scope.Routes) == 0 && len(routes) > 0 {
-		s.scope.Routes = routes
+	// A single fault is described by its main symptom. Of several, each has its own routes and period.
+	if len(others) == 0 {
+		s.symptom = 0
+	} else {
+		if len(s.scope.Routes) == 0 {
+			s.scope.Routes = routesOf(fault, s)
+		}
 
 		if period, err = d.Facts.FaultPeriod(ctx, s.scope, s.symptom, a.GetFocusTime().AsTime(), until.UTC()); err != nil {
 			return analysis{}, err
@@ -87,7 +91,7 @@ func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert
 func newReport(s subject, period evidence.Range, facts *diagnosisv1.Difference, fault *diagnosisv1.Incident) *diagnosisv1.Incident {
 	r := &diagnosisv1.Incident{
 		StartTime: timestamppb.New(period.Start.UTC()), LastTime: timestamppb.New(period.End.UTC()),
-		ServiceIds: s.scope.Services, Environment: s.scope.Environment, Impact: &diagnosisv1.Impact{ServiceId: s.id},
+		ServiceIds: s.scope.Services, Environment: s.scope.Environment, Impact: &diagnosisv1.Impact{ServiceId: cmp.Or(s.id, fault.GetImpact().GetServiceId())},
 		Difference: facts, Warnings: facts.GetWarnings(),
 	}
 
