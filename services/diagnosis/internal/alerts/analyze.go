@@ -52,7 +52,7 @@ func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert
 	fault, others := selectFault(faults, s, period.Start)
 
 	// A single fault is described by its main symptom. Of several, each has its own routes and period.
-	if len(others) == 0 {
+	if !slices.ContainsFunc(others, s.isAffectedBy) {
 		s.symptom = 0
 	} else {
 		if len(s.scope.Routes) == 0 {

@@ -16,9 +16,9 @@ func selectFault(found *diagnosisv1.DiagnoseResponse, s subject, start evidence.
 	var affecting []*diagnosisv1.Incident
 
 	for _, i := range append([]*diagnosisv1.Incident{found.GetDiagnosis()}, found.GetConcurrent()...) {
-		switch isAffected := func(id string) bool { return involves(i, id) }; {
+		switch {
 		case report.FirstCause(i) == nil:
-		case len(s.scope.Services) == 0 || slices.ContainsFunc(s.scope.Services, isAffected):
+		case s.isAffectedBy(i):
 			affecting = append(affecting, i)
 		default:
 			others = append(others, i)
@@ -35,6 +35,10 @@ func selectFault(found *diagnosisv1.DiagnoseResponse, s subject, start evidence.
 	})
 
 	return affecting[0], append(affecting[1:], others...)
+}
+
+func (s subject) isAffectedBy(fault *diagnosisv1.Incident) bool {
+	return len(s.scope.Services) == 0 || slices.ContainsFunc(s.scope.Services, func(id string) bool { return involves(fault, id) })
 }
 
 // fitOf ranks the faults that affect a subject. Each criterion outweighs the following ones.

@@ -3,10 +3,10 @@ package alerts
 import (
 	"cmp"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/internal/wordmatch"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
@@ -19,8 +19,8 @@ const noEntityReason = "The labels match no entity that had telemetry when the a
 
 // Rules are commonly named for their symptom.
 var (
-	slowName   = regexp.MustCompile(`(?i)latency|slow|duration|response.?time|p9\d`)
-	failedName = regexp.MustCompile(`(?i)error|fail|5xx`)
+	slowName   = wordmatch.MustCompile(`(?i)latency|slow|duration|response.?time|p9\d`)
+	failedName = wordmatch.MustCompile(`(?i)error|fail|5xx`)
 )
 
 // subject is the part of the system that the labels of an alert select.
