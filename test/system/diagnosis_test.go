@@ -15,8 +15,9 @@ const (
 	baselinePeriod = 70 * time.Second
 	// diagnosisTimeout limits the time from fault injection to a correct incident.
 	diagnosisTimeout = 90 * time.Second
-	// resolveTimeout is long, because a busy test machine does slow the shop, which keeps a slowdown open.
-	resolveTimeout = 6 * time.Minute
+	// resolveTimeout outlasts the unit tests that run meanwhile. A busy machine does slow the shop, and a slowdown that
+	// returns stays open for three times its pause.
+	resolveTimeout = 15 * time.Minute
 )
 
 // The demo shop is instrumented with the OpenTelemetry SDK, so this covers the entire pipeline. The
