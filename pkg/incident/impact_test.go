@@ -84,6 +84,7 @@ func TestRecovery(t *testing.T) {
 		"the harm has fallen":         {after: detect.Tally{Requests: 100, Harmed: 10}, want: NotRecovered, isImproved: true},
 		"the harm has risen":          {after: detect.Tally{Requests: 100, Harmed: 100}, want: NotRecovered, isWorse: true},
 		"the cause still logs errors": {after: detect.Tally{Requests: 100}, hasResolved: true, logger: "payment", want: NotRecovered, isImproved: true},
+		"the caller logs an error":    {after: detect.Tally{Requests: 100}, hasResolved: true, logger: "web", want: Recovered},
 		"another service logs errors": {after: detect.Tally{Requests: 100}, hasResolved: true, logger: "search", want: Recovered},
 		"a new alert fires":           {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "payment", want: NotRecovered},
 		"a caller has another fault":  {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "search", want: Recovered},

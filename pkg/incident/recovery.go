@@ -99,6 +99,7 @@ func (c RecoveryCheck) Run() (r Recovery) {
 }
 
 // addressed returns the deciding alerts that a fix must end. An error log of another service may only have begun at the same time.
+// The error log of a caller also has its ordinary failures, so its requests decide.
 func (g Group) addressed() Group {
 	isLog := func(a *alert.Alert) bool { return a.Kind == detect.NewErrorLog }
 
@@ -107,7 +108,17 @@ func (g Group) addressed() Group {
 		return g.Deciding()
 	}
 
-	return slices.DeleteFunc(slices.Clone(g.Deciding()), func(a *alert.Alert) bool { return isLog(a) && !others.hasParty(a.ServiceID) })
+	return slices.DeleteFunc(slices.Clone(g.Deciding()), func(a *alert.Alert) bool {
+		return isLog(a) && (!others.hasParty(a.ServiceID) || others.isOnlyCaller(a.ServiceID))
+	})
+}
+
+// isOnlyCaller reports whether an alert counts the requests of a service, and none has that service as its owner.
+func (g Group) isOnlyCaller(id string) bool {
+	isCounted := slices.ContainsFunc(g, func(a *alert.Alert) bool { return a.ServiceID == id && countsRequests(a) })
+	isOwner := slices.ContainsFunc(g, func(a *alert.Alert) bool { return a.OwnerID == id })
+
+	return isCounted && !isOwner
 }
 
 func (g Group) hasParty(id string) bool {
