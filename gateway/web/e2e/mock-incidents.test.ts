@@ -133,7 +133,7 @@ test("mutes the namespace of an incident and ends the mute", async () => {
   await page.getByRole("table", { name: "Mutes" }).waitFor({ state: "hidden" });
 
   await page.getByRole("button", { name: "Mute", exact: true }).click();
-  await dialog.getByLabel("Service").fill("ads");
+  await dialog.getByRole("combobox", { name: "Service" }).fill("ads");
   await dialog.getByLabel("Environment").fill("staging");
   await dialog.getByLabel("Reason").fill("Migration");
   await dialog.getByRole("button", { name: "Mute" }).click();
@@ -189,7 +189,7 @@ test("confirms and corrects a cause", async () => {
 
   await selectAction(page, "Correct cause");
   const dialog = page.getByRole("dialog");
-  await dialog.getByLabel("Service").fill("cart-db");
+  await dialog.getByRole("combobox", { name: "Service" }).fill("cart-db");
   await dialog.getByLabel("Fault type").selectOption("disk pressure");
   await dialog.getByLabel("Comment").fill("Volume full");
   await expectAccessible(page);

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../api";
 import { useReadOnly } from "../components/auth";
+import { EntityPicker } from "../components/entity-picker";
 import { FormDialog } from "../components/form-dialog";
 import { Page, RelativeTime, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
@@ -12,7 +13,6 @@ import { notifyChange } from "../live";
 import { type MuteScope, muteLabel } from "../model/incident";
 import { millis, timestamp } from "../model/time";
 import { useQuery } from "../query";
-import { ServiceInput } from "./incident/service-input";
 
 const durationHours = { "1 hour": 1, "4 hours": 4, "1 day": 24, "3 days": 72, "1 week": 168, "4 weeks": 672 };
 
@@ -59,7 +59,7 @@ export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: 
         </label>
       ) : (
         <>
-          <ServiceInput defaultValue="" placeholder="All services" />
+          <EntityPicker placeholder="All services" />
           <label class="field">
             Namespace
             <input name="namespace" autocomplete="off" placeholder="All namespaces" />

@@ -1,5 +1,5 @@
+import { EntityPicker } from "../../components/entity-picker";
 import { setQuery } from "../../router";
-import { ServiceInput } from "../incident/service-input";
 
 /** The filters of the list of alerts, as they appear in the URL. */
 export type Filters = Record<"name" | "service" | "state" | "label", string>;
@@ -22,7 +22,7 @@ export function FilterForm({ filters }: { filters: Filters }) {
         Name
         <input name="name" defaultValue={filters.name} placeholder="All alerts" data-search />
       </label>
-      <ServiceInput defaultValue={filters.service} placeholder="All services" />
+      <EntityPicker defaultValue={filters.service} placeholder="All services" />
       <label class="field">
         State
         <select name="state">

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
+import { EntityPicker } from "../../components/entity-picker";
 import { FactList } from "../../components/facts";
 import { Page, Section } from "../../components/page";
 import { PromptButton } from "../../components/prompt";
@@ -15,7 +16,6 @@ import { absolute, type Bounds, closedBounds, last, requestTimes } from "../../m
 import { useQuery } from "../../query";
 import { useTimeRange } from "../../range";
 import { setQuery, useRoute } from "../../router";
-import { ServiceInput } from "../incident/service-input";
 import { PeriodCharts } from "./charts";
 import { TraceDifferences } from "./traces";
 import "./diff.css";
@@ -55,7 +55,7 @@ export function DiffPage() {
   return (
     <Page title="What is different?" actions={<TimeRangePicker range={shownRange} />}>
       <form key={scopeKey} class="filters diff-scope" onSubmit={submit}>
-        <ServiceInput defaultValue={scope.service ?? ""} placeholder="All services" />
+        <EntityPicker defaultValue={scope.service ?? ""} placeholder="All services" />
         <label class="field">
           Route
           <input name="route" defaultValue={scope.route} placeholder="All routes" />

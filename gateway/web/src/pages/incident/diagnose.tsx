@@ -1,4 +1,5 @@
 import { diagnosis } from "../../api";
+import { EntityPicker } from "../../components/entity-picker";
 import { Page, Section } from "../../components/page";
 import { Empty, QueryView } from "../../components/states";
 import { Warnings } from "../../components/status";
@@ -12,7 +13,6 @@ import { setQuery, useRoute, withQuery } from "../../router";
 import { Alternatives } from "./alternatives";
 import { OtherChanges } from "./changes";
 import { Report } from "./report";
-import { ServiceInput } from "./service-input";
 import { Step } from "./step";
 
 const localTime = (ms: number) => formatTimestamp(ms).slice(0, 19);
@@ -42,7 +42,7 @@ export function DiagnosePage() {
       actions={<TimeRangePicker range={range} />}
     >
       <form key={service} class="filters" onSubmit={submit}>
-        <ServiceInput defaultValue={service} placeholder="All services" />
+        <EntityPicker defaultValue={service} placeholder="All services" />
         <button type="submit" class="button is-primary">
           Diagnose
         </button>

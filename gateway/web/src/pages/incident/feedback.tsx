@@ -3,13 +3,13 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
 import { CommentDialog, CommentField } from "../../components/comment-button";
+import { EntityPicker } from "../../components/entity-picker";
 import { FormDialog, formText } from "../../components/form-dialog";
 import { type Cause, CauseKind } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { Fact } from "../../gen/triflow/diagnosis/v1/diff_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
 import { causeLabels } from "../../model/labels";
-import { ServiceInput } from "./service-input";
 
 const effect = "Feedback is used to rank the causes of later incidents.";
 
@@ -70,7 +70,7 @@ function CauseFields({ facts }: { facts: Fact[] }) {
 
   return (
     <>
-      <ServiceInput required defaultValue="" placeholder="Service or dependency at fault" />
+      <EntityPicker required placeholder="Service or dependency at fault" />
       <label class="field">
         Fault type
         <select name="kind" value={kind} onChange={(e) => setKind(Number(e.currentTarget.value))}>
