@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { formatRelativeTime, formatTime, formatTimestamp } from "../model/time";
+import { formatDay, formatRelativeTime, formatTime, formatTimestamp } from "../model/time";
 import { locate, settingsPlace } from "../navigation";
 import { useNow } from "../now";
 import { listHref, useRoute } from "../router";
@@ -180,6 +180,17 @@ export function TimeOfDay({ ms }: { ms: number }) {
   return (
     <time class="num" dateTime={new Date(ms).toISOString()} title={formatTimestamp(ms)}>
       {formatTime(ms)}
+    </time>
+  );
+}
+
+/** A date and a time of day for the row of a table. A narrow table can break the line between them. */
+export function DateTime({ ms }: { ms: number }) {
+  if (!Number.isFinite(ms)) return <span class="muted">–</span>;
+
+  return (
+    <time class="date-time num" dateTime={new Date(ms).toISOString()} title={formatTimestamp(ms)}>
+      <span class="muted">{formatDay(ms)}</span> <span>{formatTime(ms)}</span>
     </time>
   );
 }

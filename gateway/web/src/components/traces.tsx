@@ -2,7 +2,7 @@ import type { TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
 import { traceLabels } from "../model/labels";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
-import { Stat, TimeOfDay } from "./page";
+import { DateTime, Stat } from "./page";
 import { Status, StatusIcon } from "./status";
 import { Table } from "./table";
 
@@ -92,7 +92,7 @@ export function TraceTable({
             );
           },
         },
-        { title: "Start", alignRight: true, width: "86px", cell: (r) => <TimeOfDay ms={millis(r.startTime)} /> },
+        { title: "Start", alignRight: true, width: "136px", cell: (r) => <DateTime ms={millis(r.startTime)} /> },
         ...(selection
           ? [
               {

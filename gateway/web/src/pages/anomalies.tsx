@@ -1,5 +1,5 @@
 import { anomaly } from "../api";
-import { Page, Section, TimeOfDay } from "../components/page";
+import { DateTime, Page, Section } from "../components/page";
 import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
@@ -123,7 +123,7 @@ export function AnomalyTable({ rows, entity }: { rows: Anomaly[]; entity?: strin
         { title: "Value", width: "22%", cell: (a) => (hasMeasurement(a) ? formatChange(a) : "–") },
         { title: "Score", alignRight: true, width: "76px", hideMedium: true, cell: (a) => a.score.toFixed(1) },
         { title: "Duration", width: "115px", hideSmall: true, cell: (a) => <AnomalyDuration detected={a} /> },
-        { title: "Start", alignRight: true, width: "92px", cell: (a) => <TimeOfDay ms={millis(a.startTime)} /> },
+        { title: "Start", alignRight: true, width: "136px", cell: (a) => <DateTime ms={millis(a.startTime)} /> },
       ]}
     />
   );

@@ -1,5 +1,5 @@
 import { diagnosis } from "../api";
-import { Page, Section } from "../components/page";
+import { DateTime, Page, Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
@@ -10,7 +10,7 @@ import type { Change } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { changeLabel } from "../model/changes";
 import { last } from "../model/range";
 import { serviceHref } from "../model/service";
-import { formatTimestamp, millis } from "../model/time";
+import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { useTimeRange } from "../range";
 import { href, setQuery, useRoute } from "../router";
@@ -67,7 +67,7 @@ export function ChangeTable({ list, step, showService }: { list: ChangeList; ste
       ),
     },
     ...(showService ? [serviceColumn] : []),
-    { title: "Time", width: "170px", cell: (c) => <Time change={c} /> },
+    { title: "Time", width: "170px", cell: (c) => <DateTime ms={millis(c.time)} /> },
   ];
 
   return (
@@ -93,15 +93,4 @@ function details({ version, previousVersion, instance, description, manager, act
   // The instance of a deploy is only the first one of its rollout.
   const parts = [from, !version && instance, description];
   return [...parts, manager && `by ${manager}`, actor && `reported by ${actor}`].filter(Boolean).join(" · ");
-}
-
-/** The date and the time of day, between which a narrow table can break the line. */
-function Time({ change }: { change: Change }) {
-  const text = formatTimestamp(millis(change.time));
-
-  return (
-    <span class="date-time num">
-      <span>{text.slice(0, 10)}</span> <span>{text.slice(11, 19)}</span>
-    </span>
-  );
 }

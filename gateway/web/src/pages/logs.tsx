@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { logs } from "../api";
-import { Page, RelativeTime, Section, Tabs, TimeOfDay } from "../components/page";
+import { DateTime, Page, RelativeTime, Section, Tabs } from "../components/page";
 import { IncrementalList, Paged, usePages } from "../components/paged";
 import { syntaxError } from "../components/query-bar";
 import { Empty, ErrorAlert, Loading, QueryView } from "../components/states";
@@ -161,7 +161,7 @@ export function LogTable({ rows }: { rows: LogRecord[] }) {
       href={(r) => withQuery({ show: r.id === expandedId ? undefined : r.id })}
       renderDetails={(r) => r.id === expandedId && <RecordDetail id={r.id} />}
       columns={[
-        { title: "Time", width: "96px", cell: (r) => <TimeOfDay ms={millis(r.time)} /> },
+        { title: "Time", width: "136px", cell: (r) => <DateTime ms={millis(r.time)} /> },
         { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
         {
           title: "Service",

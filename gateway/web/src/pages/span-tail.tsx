@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { Attributes } from "../components/attributes";
-import { Section, TimeOfDay } from "../components/page";
+import { DateTime, Section } from "../components/page";
 import { syntaxError } from "../components/query-bar";
 import { Empty, ErrorAlert, Loading } from "../components/states";
 import { Status, StatusIcon } from "../components/status";
@@ -85,7 +85,7 @@ function SpanTable({ rows, expandedKey }: { rows: SpanSummary[]; expandedKey: st
       href={(s) => withQuery({ show: spanKey(s) === expandedKey ? undefined : spanKey(s) })}
       renderDetails={(s) => spanKey(s) === expandedKey && <SpanDetails span={s} />}
       columns={[
-        { title: "Start", width: "96px", cell: (s) => <TimeOfDay ms={millis(s.startTime)} /> },
+        { title: "Start", width: "136px", cell: (s) => <DateTime ms={millis(s.startTime)} /> },
         {
           title: "Span",
           cell: (s) => (

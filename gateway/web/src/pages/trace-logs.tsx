@@ -1,5 +1,5 @@
 import { logs } from "../api";
-import { Section, TimeOfDay } from "../components/page";
+import { DateTime, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Severity } from "../components/status";
 import { Table } from "../components/table";
@@ -47,7 +47,7 @@ function MatchTable({ matches }: { matches: LogMatch[] }) {
       href={(r) => withQuery({ show: r.id === expandedId ? undefined : r.id })}
       renderDetails={(r) => r.id === expandedId && <RecordDetail id={r.id} />}
       columns={[
-        { title: "Time", width: "96px", cell: (r) => <TimeOfDay ms={millis(r.time)} /> },
+        { title: "Time", width: "136px", cell: (r) => <DateTime ms={millis(r.time)} /> },
         { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
         { title: "Service", width: "150px", hideSmall: true, cell: (r) => serviceLabel(r.serviceId) },
         { title: "Body", cell: (r) => <span class="body">{logText(r)}</span> },

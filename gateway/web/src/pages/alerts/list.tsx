@@ -1,7 +1,7 @@
 import { createClient } from "@connectrpc/connect";
 import { transport } from "../../api";
 import { StoredFacts } from "../../components/facts";
-import { Page, Section, TimeOfDay } from "../../components/page";
+import { DateTime, Page, Section } from "../../components/page";
 import { Paged } from "../../components/paged";
 import { ServiceName } from "../../components/service";
 import { Empty, QueryView } from "../../components/states";
@@ -94,7 +94,7 @@ function AlertTable({ rows }: { rows: Alert[] }) {
           hideSmall: true,
           cell: (a) => <State alert={a} />,
         },
-        { title: "Start", alignRight: true, width: "92px", cell: (a) => <TimeOfDay ms={millis(a.startTime)} /> },
+        { title: "Start", alignRight: true, width: "136px", cell: (a) => <DateTime ms={millis(a.startTime)} /> },
       ]}
     />
   );

@@ -1,5 +1,5 @@
 import { remediation } from "../../api";
-import { CopyButton, RelativeTime, Section, TimeOfDay } from "../../components/page";
+import { CopyButton, DateTime, RelativeTime, Section } from "../../components/page";
 import { QueryView } from "../../components/states";
 import { Table } from "../../components/table";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
@@ -111,9 +111,9 @@ function Audit({ entries }: { entries: AuditEntry[] }) {
         {
           title: "Time",
           alignRight: true,
-          width: "92px",
+          width: "136px",
           hideSmall: true,
-          cell: (e) => <TimeOfDay ms={millis(e.time)} />,
+          cell: (e) => <DateTime ms={millis(e.time)} />,
         },
       ]}
     />
