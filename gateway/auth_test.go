@@ -180,7 +180,7 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 	require.Equal(t, mutatingMethods, found)
 }
 
-func TestEveryMethodIsMarkedAsStableOrInternal(t *testing.T) {
+func TestEveryMethodHasItsStability(t *testing.T) {
 	base := startWithAuth(t)
 
 	// The web UI calls this method. All other internal methods trust their caller, so no role may reach them.
@@ -189,7 +189,9 @@ func TestEveryMethodIsMarkedAsStableOrInternal(t *testing.T) {
 	for _, m := range allMethods() {
 		stability := proto.GetExtension(m.Options(), apiv1.E_Stability)
 		if proto.HasExtension(m.Options(), annotations.E_Http) {
-			require.Equal(t, apiv1.Stability_STABILITY_STABLE, stability, "%s has a path in /api/v1", m.FullName())
+			public := []apiv1.Stability{apiv1.Stability_STABILITY_STABLE, apiv1.Stability_STABILITY_EXPERIMENTAL}
+			require.Contains(t, public, stability, "%s has a path in /api/v1", m.FullName())
+
 			continue
 		}
 

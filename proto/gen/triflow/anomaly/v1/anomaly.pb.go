@@ -3603,7 +3603,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"GetAnomaly\x12%.triflow.anomaly.v1.GetAnomalyRequest\x1a&.triflow.anomaly.v1.GetAnomalyResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/anomalies/{id}\x12\x9b\x01\n" +
 	"\x0fLocalizeAnomaly\x12*.triflow.anomaly.v1.LocalizeAnomalyRequest\x1a+.triflow.anomaly.v1.LocalizeAnomalyResponse\"/ب\x19\x01\x82\xd3\xe4\x93\x02%\x12#/api/v1/anomalies/{id}/localization\x12p\n" +
 	"\x0fReportAnomalies\x12*.triflow.anomaly.v1.ReportAnomaliesRequest\x1a+.triflow.anomaly.v1.ReportAnomaliesResponse\"\x04ب\x19\x02\x12z\n" +
-	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12~\n" +
+	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x1aب\x19\x03\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12~\n" +
 	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x1bب\x19\x01\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12\x83\x01\n" +
 	"\fChartMetrics\x12'.triflow.anomaly.v1.ChartMetricsRequest\x1a(.triflow.anomaly.v1.ChartMetricsResponse\" ب\x19\x01\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/metric-chart\x12m\n" +
 	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\"\x04ب\x19\x02\x12j\n" +

@@ -51,6 +51,8 @@ type AnomalyServiceClient interface {
 	ReportAnomalies(ctx context.Context, in *ReportAnomaliesRequest, opts ...grpc.CallOption) (*ReportAnomaliesResponse, error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
+	//
+	// Experimental: any release may change or remove it.
 	QuerySeries(ctx context.Context, in *QuerySeriesRequest, opts ...grpc.CallOption) (*QuerySeriesResponse, error)
 	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
@@ -183,6 +185,8 @@ type AnomalyServiceServer interface {
 	ReportAnomalies(context.Context, *ReportAnomaliesRequest) (*ReportAnomaliesResponse, error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
+	//
+	// Experimental: any release may change or remove it.
 	QuerySeries(context.Context, *QuerySeriesRequest) (*QuerySeriesResponse, error)
 	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.

@@ -33,6 +33,8 @@ const (
 	Stability_STABILITY_STABLE Stability = 1
 	// Only Triflow calls the RPC, and any release may change or remove it.
 	Stability_STABILITY_INTERNAL Stability = 2
+	// The gateway serves the RPC like a stable one, but any release may change or remove it.
+	Stability_STABILITY_EXPERIMENTAL Stability = 3
 )
 
 // Enum value maps for Stability.
@@ -41,11 +43,13 @@ var (
 		0: "STABILITY_UNSPECIFIED",
 		1: "STABILITY_STABLE",
 		2: "STABILITY_INTERNAL",
+		3: "STABILITY_EXPERIMENTAL",
 	}
 	Stability_value = map[string]int32{
-		"STABILITY_UNSPECIFIED": 0,
-		"STABILITY_STABLE":      1,
-		"STABILITY_INTERNAL":    2,
+		"STABILITY_UNSPECIFIED":  0,
+		"STABILITY_STABLE":       1,
+		"STABILITY_INTERNAL":     2,
+		"STABILITY_EXPERIMENTAL": 3,
 	}
 )
 
@@ -99,11 +103,12 @@ var File_triflow_api_v1_stability_proto protoreflect.FileDescriptor
 
 const file_triflow_api_v1_stability_proto_rawDesc = "" +
 	"\n" +
-	"\x1etriflow/api/v1/stability.proto\x12\x0etriflow.api.v1\x1a google/protobuf/descriptor.proto*T\n" +
+	"\x1etriflow/api/v1/stability.proto\x12\x0etriflow.api.v1\x1a google/protobuf/descriptor.proto*p\n" +
 	"\tStability\x12\x19\n" +
 	"\x15STABILITY_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10STABILITY_STABLE\x10\x01\x12\x16\n" +
-	"\x12STABILITY_INTERNAL\x10\x02:Y\n" +
+	"\x12STABILITY_INTERNAL\x10\x02\x12\x1a\n" +
+	"\x16STABILITY_EXPERIMENTAL\x10\x03:Y\n" +
 	"\tstability\x12\x1e.google.protobuf.MethodOptions\x18\x8b\x95\x03 \x01(\x0e2\x19.triflow.api.v1.StabilityR\tstabilityB\xb9\x01\n" +
 	"\x12com.triflow.api.v1B\x0eStabilityProtoP\x01Z9github.com/triflow/triflow/proto/gen/triflow/api/v1;apiv1\xa2\x02\x03TAX\xaa\x02\x0eTriflow.Api.V1\xca\x02\x0eTriflow\\Api\\V1\xe2\x02\x1aTriflow\\Api\\V1\\GPBMetadata\xea\x02\x10Triflow::Api::V1b\x06proto3"
 

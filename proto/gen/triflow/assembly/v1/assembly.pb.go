@@ -1562,9 +1562,13 @@ type ListServicesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Length of the range, at least 1 s and rounded up to 5 s. Defaults to 60 s. It cannot be combined
 	// with start_time.
-	Window        *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
-	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	Window    *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1620,11 +1624,27 @@ func (x *ListServicesRequest) GetEndTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ListServicesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListServicesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListServicesResponse lists services.
 type ListServicesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Ordered by name.
-	Services      []*Service `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	Services []*Service `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1664,6 +1684,13 @@ func (x *ListServicesResponse) GetServices() []*Service {
 		return x.Services
 	}
 	return nil
+}
+
+func (x *ListServicesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // GetServiceRequest identifies a service.
@@ -1954,7 +1981,11 @@ type ListChargesRequest struct {
 	Service string `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
 	// Selects the entry operations that have a charge to this service or dependency. They keep all
 	// their charges. A name that is not an ID matches in every namespace and environment.
-	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`
+	// 1 to 1000. Without it, the response has the first 200 rows.
+	PageSize int32 `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2024,13 +2055,29 @@ func (x *ListChargesRequest) GetOwner() string {
 	return ""
 }
 
+func (x *ListChargesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListChargesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListChargesResponse lists entry operations.
 type ListChargesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Most seconds first, at most 200. Operations without charges, such as probes, are omitted.
+	// Most seconds first. Operations without charges, such as probes, are omitted.
 	Entries []*EntryOperation `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Whether entries or the charges of an entry operation were truncated.
-	Truncated     bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2077,6 +2124,13 @@ func (x *ListChargesResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *ListChargesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // EntryOperation sums the entries with one service, span name and span kind. An entry is a request,
@@ -4810,7 +4864,11 @@ type ListStatementsRequest struct {
 	// Selects kept traces, newest first. Pagination fields are ignored.
 	Traces *SearchTracesRequest `protobuf:"bytes,2,opt,name=traces,proto3" json:"traces,omitempty"`
 	// Maximum traces to read, 1 to 5000. Defaults to 500.
-	MaxTraces     int32 `protobuf:"varint,3,opt,name=max_traces,json=maxTraces,proto3" json:"max_traces,omitempty"`
+	MaxTraces int32 `protobuf:"varint,3,opt,name=max_traces,json=maxTraces,proto3" json:"max_traces,omitempty"`
+	// 1 to 1000. Without it, the response has the first 200 rows.
+	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4866,14 +4924,30 @@ func (x *ListStatementsRequest) GetMaxTraces() int32 {
 	return 0
 }
 
+func (x *ListStatementsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListStatementsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListStatementsResponse has the statements of a database.
 type ListStatementsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 200, by descending total time.
+	// By descending total time.
 	Statements []*Statement `protobuf:"bytes,1,rep,name=statements,proto3" json:"statements,omitempty"`
 	// Whether statements with less time are omitted.
-	More          bool      `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	Traces        *TraceSet `protobuf:"bytes,3,opt,name=traces,proto3" json:"traces,omitempty"`
+	More   bool      `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	Traces *TraceSet `protobuf:"bytes,3,opt,name=traces,proto3" json:"traces,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,4,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4927,6 +5001,13 @@ func (x *ListStatementsResponse) GetTraces() *TraceSet {
 		return x.Traces
 	}
 	return nil
+}
+
+func (x *ListStatementsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // Statement has the totals of the calls that differ only in their literals. They are adjusted for sampling.
@@ -5991,14 +6072,18 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\tserver_id\x18\x06 \x01(\tR\bserverId\x12<\n" +
 	"\atransit\x18\a \x01(\v2\".triflow.assembly.v1.DurationStatsR\atransit\x12K\n" +
 	"\x0fconnection_wait\x18\b \x01(\v2\".triflow.assembly.v1.DurationStatsR\x0econnectionWait\x12+\n" +
-	"\x11connection_errors\x18\t \x01(\x04R\x10connectionErrors\"\xba\x01\n" +
+	"\x11connection_errors\x18\t \x01(\x04R\x10connectionErrors\"\xf6\x01\n" +
 	"\x13ListServicesRequest\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"P\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1b\n" +
+	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\"x\n" +
 	"\x14ListServicesResponse\x128\n" +
-	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\"\xd2\x01\n" +
+	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd2\x01\n" +
 	"\x11GetServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x121\n" +
 	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
@@ -6021,17 +6106,21 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"}\n" +
 	"\x10GetGraphResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12/\n" +
-	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xe9\x01\n" +
+	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xa5\x02\n" +
 	"\x12ListChargesRequest\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
 	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x18\n" +
 	"\aservice\x18\x04 \x01(\tR\aservice\x12\x14\n" +
-	"\x05owner\x18\x05 \x01(\tR\x05owner\"r\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\x12\x1b\n" +
+	"\tpage_size\x18\x06 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\a \x01(\tR\tpageToken\"\x9a\x01\n" +
 	"\x13ListChargesResponse\x12=\n" +
 	"\aentries\x18\x01 \x03(\v2#.triflow.assembly.v1.EntryOperationR\aentries\x12\x1c\n" +
-	"\ttruncated\x18\x02 \x01(\bR\ttruncated\"\xde\x02\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xde\x02\n" +
 	"\x0eEntryOperation\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1b\n" +
@@ -6300,20 +6389,24 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"max_traces\x18\x03 \x01(\x05R\tmaxTraces\x12 \n" +
 	"\tmin_share\x18\x04 \x01(\x01H\x00R\bminShare\x88\x01\x01B\f\n" +
 	"\n" +
-	"_min_share\"\x98\x01\n" +
+	"_min_share\"\xd4\x01\n" +
 	"\x15ListStatementsRequest\x12\x1e\n" +
 	"\n" +
 	"dependency\x18\x01 \x01(\tR\n" +
 	"dependency\x12@\n" +
 	"\x06traces\x18\x02 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\x12\x1d\n" +
 	"\n" +
-	"max_traces\x18\x03 \x01(\x05R\tmaxTraces\"\xa3\x01\n" +
+	"max_traces\x18\x03 \x01(\x05R\tmaxTraces\x12\x1b\n" +
+	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\"\xcb\x01\n" +
 	"\x16ListStatementsResponse\x12>\n" +
 	"\n" +
 	"statements\x18\x01 \x03(\v2\x1e.triflow.assembly.v1.StatementR\n" +
 	"statements\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x125\n" +
-	"\x06traces\x18\x03 \x01(\v2\x1d.triflow.assembly.v1.TraceSetR\x06traces\"\xda\x01\n" +
+	"\x06traces\x18\x03 \x01(\v2\x1d.triflow.assembly.v1.TraceSetR\x06traces\x12&\n" +
+	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\"\xda\x01\n" +
 	"\tStatement\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x14\n" +
 	"\x05calls\x18\x02 \x01(\x01R\x05calls\x12!\n" +
@@ -6509,7 +6602,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x10CompareTwoTraces\x12,.triflow.assembly.v1.CompareTwoTracesRequest\x1a-.triflow.assembly.v1.CompareTwoTracesResponse\"0ب\x19\x01\x82\xd3\xe4\x93\x02&\x12$/api/v1/traces/{trace_id}/comparison\x12\x8a\x01\n" +
 	"\x0eGetBottlenecks\x12*.triflow.assembly.v1.GetBottlenecksRequest\x1a+.triflow.assembly.v1.GetBottlenecksResponse\"\x1fب\x19\x01\x82\xd3\xe4\x93\x02\x15\x12\x13/api/v1/bottlenecks\x12\x89\x01\n" +
 	"\x0eListStatements\x12*.triflow.assembly.v1.ListStatementsRequest\x1a+.triflow.assembly.v1.ListStatementsResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/statements\x12\x98\x01\n" +
-	"\x0eGetControlFlow\x12*.triflow.assembly.v1.GetControlFlowRequest\x1a+.triflow.assembly.v1.GetControlFlowResponse\"-ب\x19\x01\x82\xd3\xe4\x93\x02#\x12!/api/v1/traces/{trace_id}/control\x12\x96\x01\n" +
+	"\x0eGetControlFlow\x12*.triflow.assembly.v1.GetControlFlowRequest\x1a+.triflow.assembly.v1.GetControlFlowResponse\"-ب\x19\x03\x82\xd3\xe4\x93\x02#\x12!/api/v1/traces/{trace_id}/control\x12\x96\x01\n" +
 	"\x11ListControlFaults\x12-.triflow.assembly.v1.ListControlFaultsRequest\x1a..triflow.assembly.v1.ListControlFaultsResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/control/faults\x12\x8b\x01\n" +
 	"\x10ListClockOffsets\x12,.triflow.assembly.v1.ListClockOffsetsRequest\x1a-.triflow.assembly.v1.ListClockOffsetsResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/clocks\x12f\n" +
 	"\vListQuality\x12'.triflow.assembly.v1.ListQualityRequest\x1a(.triflow.assembly.v1.ListQualityResponse\"\x04ب\x19\x02\x12v\n" +

@@ -116,6 +116,8 @@ type AssemblyServiceClient interface {
 	ListStatements(ctx context.Context, in *ListStatementsRequest, opts ...grpc.CallOption) (*ListStatementsResponse, error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
+	//
+	// Experimental: any release may change or remove it.
 	GetControlFlow(ctx context.Context, in *GetControlFlowRequest, opts ...grpc.CallOption) (*GetControlFlowResponse, error)
 	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
 	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.
@@ -429,6 +431,8 @@ type AssemblyServiceServer interface {
 	ListStatements(context.Context, *ListStatementsRequest) (*ListStatementsResponse, error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
+	//
+	// Experimental: any release may change or remove it.
 	GetControlFlow(context.Context, *GetControlFlowRequest) (*GetControlFlowResponse, error)
 	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
 	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.

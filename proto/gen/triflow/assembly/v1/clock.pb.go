@@ -179,7 +179,11 @@ func (x *ClockOffset) GetLastSeenTime() *timestamppb.Timestamp {
 type ListClockOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reference host. Defaults to the host that communicates with the most others.
-	Reference     string `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
+	Reference string `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,13 +225,29 @@ func (x *ListClockOffsetsRequest) GetReference() string {
 	return ""
 }
 
+func (x *ListClockOffsetsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListClockOffsetsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListClockOffsetsResponse lists clocks.
 type ListClockOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if no hosts are known.
 	Reference string `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
 	// All hosts by name, the reference included.
-	Clocks        []*ClockOffset `protobuf:"bytes,2,rep,name=clocks,proto3" json:"clocks,omitempty"`
+	Clocks []*ClockOffset `protobuf:"bytes,2,rep,name=clocks,proto3" json:"clocks,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +296,13 @@ func (x *ListClockOffsetsResponse) GetClocks() []*ClockOffset {
 	return nil
 }
 
+func (x *ListClockOffsetsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 var File_triflow_assembly_v1_clock_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_clock_proto_rawDesc = "" +
@@ -287,12 +314,16 @@ const file_triflow_assembly_v1_clock_proto_rawDesc = "" +
 	"\x05lower\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05lower\x12/\n" +
 	"\x05upper\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05upper\x12\x14\n" +
 	"\x05calls\x18\x05 \x01(\x04R\x05calls\x12@\n" +
-	"\x0elast_seen_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\"7\n" +
+	"\x0elast_seen_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\"s\n" +
 	"\x17ListClockOffsetsRequest\x12\x1c\n" +
-	"\treference\x18\x01 \x01(\tR\treference\"r\n" +
+	"\treference\x18\x01 \x01(\tR\treference\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"\x9a\x01\n" +
 	"\x18ListClockOffsetsResponse\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x128\n" +
-	"\x06clocks\x18\x02 \x03(\v2 .triflow.assembly.v1.ClockOffsetR\x06clocks*\x98\x01\n" +
+	"\x06clocks\x18\x02 \x03(\v2 .triflow.assembly.v1.ClockOffsetR\x06clocks\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken*\x98\x01\n" +
 	"\vClockStatus\x12\x1c\n" +
 	"\x18CLOCK_STATUS_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CLOCK_STATUS_UNKNOWN\x10\x01\x12\x16\n" +

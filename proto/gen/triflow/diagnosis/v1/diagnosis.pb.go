@@ -646,6 +646,59 @@ func (WitnessKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
 }
 
+// ListView selects the fields of the incidents in a list.
+type ListView int32
+
+const (
+	ListView_LIST_VIEW_UNSPECIFIED ListView = 0
+	// Only id, title, state, the four times, services, service_ids, verdict, severity, importance, team,
+	// namespace, cluster, environment, live, acknowledgement, disposition and mute.
+	ListView_LIST_VIEW_BASIC ListView = 1
+	// The fields of GetIncident, except those that Incident documents as omitted from lists.
+	ListView_LIST_VIEW_FULL ListView = 2
+)
+
+// Enum value maps for ListView.
+var (
+	ListView_name = map[int32]string{
+		0: "LIST_VIEW_UNSPECIFIED",
+		1: "LIST_VIEW_BASIC",
+		2: "LIST_VIEW_FULL",
+	}
+	ListView_value = map[string]int32{
+		"LIST_VIEW_UNSPECIFIED": 0,
+		"LIST_VIEW_BASIC":       1,
+		"LIST_VIEW_FULL":        2,
+	}
+)
+
+func (x ListView) Enum() *ListView {
+	p := new(ListView)
+	*p = x
+	return p
+}
+
+func (x ListView) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ListView) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[8].Descriptor()
+}
+
+func (ListView) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[8]
+}
+
+func (x ListView) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ListView.Descriptor instead.
+func (ListView) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+}
+
 // Recovery is the state of an incident's signals.
 type Recovery int32
 
@@ -686,11 +739,11 @@ func (x Recovery) String() string {
 }
 
 func (Recovery) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[8].Descriptor()
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[9].Descriptor()
 }
 
 func (Recovery) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[8]
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[9]
 }
 
 func (x Recovery) Number() protoreflect.EnumNumber {
@@ -699,7 +752,7 @@ func (x Recovery) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Recovery.Descriptor instead.
 func (Recovery) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
 }
 
 // ChangeKind is the type of a change.
@@ -750,11 +803,11 @@ func (x ChangeKind) String() string {
 }
 
 func (ChangeKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[9].Descriptor()
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[10].Descriptor()
 }
 
 func (ChangeKind) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[9]
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[10]
 }
 
 func (x ChangeKind) Number() protoreflect.EnumNumber {
@@ -763,7 +816,7 @@ func (x ChangeKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeKind.Descriptor instead.
 func (ChangeKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
 }
 
 // HealthState is the health of a service.
@@ -807,11 +860,11 @@ func (x HealthState) String() string {
 }
 
 func (HealthState) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[10].Descriptor()
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[11].Descriptor()
 }
 
 func (HealthState) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[10]
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[11]
 }
 
 func (x HealthState) Number() protoreflect.EnumNumber {
@@ -820,7 +873,7 @@ func (x HealthState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthState.Descriptor instead.
 func (HealthState) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
 }
 
 // Incident is the period in which one fault caused symptoms. Its times come from the telemetry,
@@ -2981,7 +3034,11 @@ func (x *CreateMuteResponse) GetMute() *Mute {
 
 // ListMutesRequest has no fields.
 type ListMutesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3016,10 +3073,26 @@ func (*ListMutesRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
 }
 
+func (x *ListMutesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListMutesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListMutesResponse lists the active mutes.
 type ListMutesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mutes         []*Mute                `protobuf:"bytes,1,rep,name=mutes,proto3" json:"mutes,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Mutes []*Mute                `protobuf:"bytes,1,rep,name=mutes,proto3" json:"mutes,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3059,6 +3132,13 @@ func (x *ListMutesResponse) GetMutes() []*Mute {
 		return x.Mutes
 	}
 	return nil
+}
+
+func (x *ListMutesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // EndMuteRequest identifies a mute.
@@ -5111,8 +5191,14 @@ type ListIncidentsRequest struct {
 	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Return only incidents that overlap [start_time, end_time). An open incident has no end. Defaults
 	// to all retained incidents.
-	StartTime     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	EndTime       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// Return only incidents that have one of these severities.
+	Severity []Severity `protobuf:"varint,7,rep,packed,name=severity,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity,omitempty"`
+	// Return only the incidents of this team.
+	Team string `protobuf:"bytes,8,opt,name=team,proto3" json:"team,omitempty"`
+	// Selects the fields of each incident. Defaults to FULL.
+	View          ListView `protobuf:"varint,9,opt,name=view,proto3,enum=triflow.diagnosis.v1.ListView" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5187,6 +5273,27 @@ func (x *ListIncidentsRequest) GetEndTime() *timestamppb.Timestamp {
 		return x.EndTime
 	}
 	return nil
+}
+
+func (x *ListIncidentsRequest) GetSeverity() []Severity {
+	if x != nil {
+		return x.Severity
+	}
+	return nil
+}
+
+func (x *ListIncidentsRequest) GetTeam() string {
+	if x != nil {
+		return x.Team
+	}
+	return ""
+}
+
+func (x *ListIncidentsRequest) GetView() ListView {
+	if x != nil {
+		return x.View
+	}
+	return ListView_LIST_VIEW_UNSPECIFIED
 }
 
 // ListIncidentsResponse is a page of incidents, without anomalies, charts, evidence, why-chains,
@@ -7337,7 +7444,11 @@ func (x *StatePosterior) GetUnknown() float64 {
 
 // ListServiceStatesRequest has no fields.
 type ListServiceStatesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7372,11 +7483,27 @@ func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{80}
 }
 
+func (x *ListServiceStatesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListServiceStatesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListServiceStatesResponse lists states by service.
 type ListServiceStatesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Ordered by name, then by ID.
-	States        []*ServiceState `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
+	States []*ServiceState `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7416,6 +7543,13 @@ func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
 		return x.States
 	}
 	return nil
+}
+
+func (x *ListServiceStatesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // ListTenantsRequest has no fields.
@@ -7544,7 +7678,11 @@ type ListMetricMeaningsRequest struct {
 	// The labels of one series of that metric, each as NAME=VALUE.
 	Labels []string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty"`
 	// Whether to return only the metrics whose meaning is guessed.
-	Unmapped      bool `protobuf:"varint,3,opt,name=unmapped,proto3" json:"unmapped,omitempty"`
+	Unmapped bool `protobuf:"varint,3,opt,name=unmapped,proto3" json:"unmapped,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7600,10 +7738,26 @@ func (x *ListMetricMeaningsRequest) GetUnmapped() bool {
 	return false
 }
 
+func (x *ListMetricMeaningsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListMetricMeaningsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListMetricMeaningsResponse lists metrics by name.
 type ListMetricMeaningsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Metrics       []*MetricMeaning       `protobuf:"bytes,1,rep,name=metrics,proto3" json:"metrics,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Metrics []*MetricMeaning       `protobuf:"bytes,1,rep,name=metrics,proto3" json:"metrics,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7643,6 +7797,13 @@ func (x *ListMetricMeaningsResponse) GetMetrics() []*MetricMeaning {
 		return x.Metrics
 	}
 	return nil
+}
+
+func (x *ListMetricMeaningsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // MetricMeaning is the interpretation of a metric. docs/how-to/knowledge-base.md#telling-triflow-what-a-metric-means explains the values.
@@ -7767,7 +7928,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\x1a\x1ftriflow/diagnosis/v1/view.proto\"\xb0\x11\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\x1ftriflow/diagnosis/v1/diff.proto\x1a\x1ftriflow/diagnosis/v1/view.proto\"\xb0\x11\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -7865,10 +8026,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x0fGetRulesRequest\"X\n" +
 	"\x10GetRulesResponse\x120\n" +
 	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
-	"\x04etag\x18\x02 \x01(\tR\x04etag\"Z\n" +
+	"\x04etag\x18\x02 \x01(\tR\x04etag\"_\n" +
 	"\x12UpdateRulesRequest\x120\n" +
-	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x12\n" +
-	"\x04etag\x18\x02 \x01(\tR\x04etag\"E\n" +
+	"\x05rules\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.RuleR\x05rules\x12\x17\n" +
+	"\x04etag\x18\x02 \x01(\tB\x03\xe0A\x02R\x04etag\"E\n" +
 	"\x13UpdateRulesResponse\x12\x12\n" +
 	"\x04etag\x18\x01 \x01(\tR\x04etag\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"G\n" +
@@ -7937,10 +8098,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\vdisposition\x18\x06 \x01(\v2!.triflow.diagnosis.v1.DispositionR\vdisposition\x126\n" +
 	"\x05notes\x18\a \x03(\v2 .triflow.diagnosis.v1.UserActionR\x05notes\x12\x10\n" +
 	"\x03fix\x18\b \x01(\tR\x03fix\x12!\n" +
-	"\ffix_verified\x18\t \x01(\bR\vfixVerified\":\n" +
+	"\ffix_verified\x18\t \x01(\bR\vfixVerified\"?\n" +
 	"\x0eAddNoteRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\acomment\x18\x02 \x01(\tR\acomment\"M\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\acomment\x18\x02 \x01(\tB\x03\xe0A\x02R\acomment\"M\n" +
 	"\x0fAddNoteResponse\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\x9f\x01\n" +
 	"\x15SetDispositionRequest\x12\x0e\n" +
@@ -7959,18 +8120,22 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"createTime\x125\n" +
 	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x14\n" +
 	"\x05actor\x18\a \x01(\tR\x05actor\x12 \n" +
-	"\venvironment\x18\b \x01(\tR\venvironment\"\xbc\x01\n" +
+	"\venvironment\x18\b \x01(\tR\venvironment\"\xc6\x01\n" +
 	"\x11CreateMuteRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12 \n" +
-	"\venvironment\x18\x05 \x01(\tR\venvironment\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x125\n" +
-	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"D\n" +
+	"\venvironment\x18\x05 \x01(\tR\venvironment\x12\x1b\n" +
+	"\x06reason\x18\x03 \x01(\tB\x03\xe0A\x02R\x06reason\x12:\n" +
+	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x02R\aendTime\"D\n" +
 	"\x12CreateMuteResponse\x12.\n" +
-	"\x04mute\x18\x01 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\"\x12\n" +
-	"\x10ListMutesRequest\"E\n" +
+	"\x04mute\x18\x01 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\"N\n" +
+	"\x10ListMutesRequest\x12\x1b\n" +
+	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\"m\n" +
 	"\x11ListMutesResponse\x120\n" +
-	"\x05mutes\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.MuteR\x05mutes\" \n" +
+	"\x05mutes\x18\x01 \x03(\v2\x1a.triflow.diagnosis.v1.MuteR\x05mutes\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\" \n" +
 	"\x0eEndMuteRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"A\n" +
 	"\x0fEndMuteResponse\x12.\n" +
@@ -8162,7 +8327,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x13LogTemplateEvidence\x12\x1f\n" +
 	"\vtemplate_id\x18\x01 \x01(\tR\n" +
 	"templateId\x12\x1a\n" +
-	"\btemplate\x18\x02 \x01(\tR\btemplate\"\x99\x02\n" +
+	"\btemplate\x18\x02 \x01(\tR\btemplate\"\x9d\x03\n" +
 	"\x14ListIncidentsRequest\x129\n" +
 	"\x05state\x18\x01 \x01(\x0e2#.triflow.diagnosis.v1.IncidentStateR\x05state\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1b\n" +
@@ -8171,7 +8336,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"page_token\x18\x04 \x01(\tR\tpageToken\x129\n" +
 	"\n" +
 	"start_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\x81\x02\n" +
+	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12:\n" +
+	"\bseverity\x18\a \x03(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\bseverity\x12\x12\n" +
+	"\x04team\x18\b \x01(\tR\x04team\x122\n" +
+	"\x04view\x18\t \x01(\x0e2\x1e.triflow.diagnosis.v1.ListViewR\x04view\"\x81\x02\n" +
 	"\x15ListIncidentsResponse\x12<\n" +
 	"\tincidents\x18\x01 \x03(\v2\x1e.triflow.diagnosis.v1.IncidentR\tincidents\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12?\n" +
@@ -8315,10 +8483,10 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1a\n" +
 	"\bredacted\x18\x04 \x01(\bR\bredacted\x12\x12\n" +
 	"\x04line\x18\x05 \x01(\x05R\x04line\x12\x16\n" +
-	"\x06marker\x18\x06 \x01(\bR\x06marker\"\xfc\x01\n" +
-	"\x13ReportChangeRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\x124\n" +
-	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12.\n" +
+	"\x06marker\x18\x06 \x01(\bR\x06marker\"\x86\x02\n" +
+	"\x13ReportChangeRequest\x12\x1d\n" +
+	"\aservice\x18\x01 \x01(\tB\x03\xe0A\x02R\aservice\x129\n" +
+	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindB\x03\xe0A\x02R\x04kind\x12.\n" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\tR\aversion\x12)\n" +
 	"\x10previous_version\x18\x05 \x01(\tR\x0fpreviousVersion\x12 \n" +
@@ -8349,10 +8517,14 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\ahealthy\x18\x01 \x01(\x01R\ahealthy\x12\x1a\n" +
 	"\bdegraded\x18\x02 \x01(\x01R\bdegraded\x12\x18\n" +
 	"\afailing\x18\x03 \x01(\x01R\afailing\x12\x18\n" +
-	"\aunknown\x18\x04 \x01(\x01R\aunknown\"\x1a\n" +
-	"\x18ListServiceStatesRequest\"W\n" +
+	"\aunknown\x18\x04 \x01(\x01R\aunknown\"V\n" +
+	"\x18ListServiceStatesRequest\x12\x1b\n" +
+	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\"\x7f\n" +
 	"\x19ListServiceStatesResponse\x12:\n" +
-	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states\"\x14\n" +
+	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x14\n" +
 	"\x12ListTenantsRequest\"\xe4\x02\n" +
 	"\x13ListTenantsResponse\x12\x18\n" +
 	"\atenants\x18\x01 \x03(\tR\atenants\x12@\n" +
@@ -8362,13 +8534,17 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\ralert_tenants\x18\x05 \x03(\tR\falertTenants\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"c\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x9f\x01\n" +
 	"\x19ListMetricMeaningsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06labels\x18\x02 \x03(\tR\x06labels\x12\x1a\n" +
-	"\bunmapped\x18\x03 \x01(\bR\bunmapped\"[\n" +
+	"\bunmapped\x18\x03 \x01(\bR\bunmapped\x12\x1b\n" +
+	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\"\x83\x01\n" +
 	"\x1aListMetricMeaningsResponse\x12=\n" +
-	"\ametrics\x18\x01 \x03(\v2#.triflow.diagnosis.v1.MetricMeaningR\ametrics\"\xe4\x01\n" +
+	"\ametrics\x18\x01 \x03(\v2#.triflow.diagnosis.v1.MetricMeaningR\ametrics\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xe4\x01\n" +
 	"\rMetricMeaning\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06mapped\x18\x02 \x01(\bR\x06mapped\x12\x16\n" +
@@ -8466,7 +8642,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x18WITNESS_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13WITNESS_KIND_CHARGE\x10\x01\x12\x18\n" +
 	"\x14WITNESS_KIND_CONTROL\x10\x02\x12\x16\n" +
-	"\x12WITNESS_KIND_STATE\x10\x03*n\n" +
+	"\x12WITNESS_KIND_STATE\x10\x03*N\n" +
+	"\bListView\x12\x19\n" +
+	"\x15LIST_VIEW_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fLIST_VIEW_BASIC\x10\x01\x12\x12\n" +
+	"\x0eLIST_VIEW_FULL\x10\x02*n\n" +
 	"\bRecovery\x12\x18\n" +
 	"\x14RECOVERY_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12RECOVERY_RECOVERED\x10\x01\x12\x1a\n" +
@@ -8533,7 +8713,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
+var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
 var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                   // 0: triflow.diagnosis.v1.IncidentState
@@ -8544,335 +8724,338 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(DispositionKind)(0),                 // 5: triflow.diagnosis.v1.DispositionKind
 	(TimelineEventKind)(0),               // 6: triflow.diagnosis.v1.TimelineEventKind
 	(WitnessKind)(0),                     // 7: triflow.diagnosis.v1.WitnessKind
-	(Recovery)(0),                        // 8: triflow.diagnosis.v1.Recovery
-	(ChangeKind)(0),                      // 9: triflow.diagnosis.v1.ChangeKind
-	(HealthState)(0),                     // 10: triflow.diagnosis.v1.HealthState
-	(*Incident)(nil),                     // 11: triflow.diagnosis.v1.Incident
-	(*IncidentAlert)(nil),                // 12: triflow.diagnosis.v1.IncidentAlert
-	(*HarmedOperation)(nil),              // 13: triflow.diagnosis.v1.HarmedOperation
-	(*Rule)(nil),                         // 14: triflow.diagnosis.v1.Rule
-	(*GetRulesRequest)(nil),              // 15: triflow.diagnosis.v1.GetRulesRequest
-	(*GetRulesResponse)(nil),             // 16: triflow.diagnosis.v1.GetRulesResponse
-	(*UpdateRulesRequest)(nil),           // 17: triflow.diagnosis.v1.UpdateRulesRequest
-	(*UpdateRulesResponse)(nil),          // 18: triflow.diagnosis.v1.UpdateRulesResponse
-	(*PreviewRulesRequest)(nil),          // 19: triflow.diagnosis.v1.PreviewRulesRequest
-	(*PreviewRulesResponse)(nil),         // 20: triflow.diagnosis.v1.PreviewRulesResponse
-	(*RuleEffect)(nil),                   // 21: triflow.diagnosis.v1.RuleEffect
-	(*IncidentMessage)(nil),              // 22: triflow.diagnosis.v1.IncidentMessage
-	(*Disposition)(nil),                  // 23: triflow.diagnosis.v1.Disposition
-	(*Downgrade)(nil),                    // 24: triflow.diagnosis.v1.Downgrade
-	(*History)(nil),                      // 25: triflow.diagnosis.v1.History
-	(*SimilarIncident)(nil),              // 26: triflow.diagnosis.v1.SimilarIncident
-	(*AddNoteRequest)(nil),               // 27: triflow.diagnosis.v1.AddNoteRequest
-	(*AddNoteResponse)(nil),              // 28: triflow.diagnosis.v1.AddNoteResponse
-	(*SetDispositionRequest)(nil),        // 29: triflow.diagnosis.v1.SetDispositionRequest
-	(*SetDispositionResponse)(nil),       // 30: triflow.diagnosis.v1.SetDispositionResponse
-	(*Mute)(nil),                         // 31: triflow.diagnosis.v1.Mute
-	(*CreateMuteRequest)(nil),            // 32: triflow.diagnosis.v1.CreateMuteRequest
-	(*CreateMuteResponse)(nil),           // 33: triflow.diagnosis.v1.CreateMuteResponse
-	(*ListMutesRequest)(nil),             // 34: triflow.diagnosis.v1.ListMutesRequest
-	(*ListMutesResponse)(nil),            // 35: triflow.diagnosis.v1.ListMutesResponse
-	(*EndMuteRequest)(nil),               // 36: triflow.diagnosis.v1.EndMuteRequest
-	(*EndMuteResponse)(nil),              // 37: triflow.diagnosis.v1.EndMuteResponse
-	(*GetIncidentReportRequest)(nil),     // 38: triflow.diagnosis.v1.GetIncidentReportRequest
-	(*GetIncidentReportResponse)(nil),    // 39: triflow.diagnosis.v1.GetIncidentReportResponse
-	(*UserAction)(nil),                   // 40: triflow.diagnosis.v1.UserAction
-	(*Impact)(nil),                       // 41: triflow.diagnosis.v1.Impact
-	(*ErrorGroup)(nil),                   // 42: triflow.diagnosis.v1.ErrorGroup
-	(*TimelineEvent)(nil),                // 43: triflow.diagnosis.v1.TimelineEvent
-	(*Feedback)(nil),                     // 44: triflow.diagnosis.v1.Feedback
-	(*NextStep)(nil),                     // 45: triflow.diagnosis.v1.NextStep
-	(*Cause)(nil),                        // 46: triflow.diagnosis.v1.Cause
-	(*KubernetesField)(nil),              // 47: triflow.diagnosis.v1.KubernetesField
-	(*Hotspot)(nil),                      // 48: triflow.diagnosis.v1.Hotspot
-	(*Witness)(nil),                      // 49: triflow.diagnosis.v1.Witness
-	(*Cohort)(nil),                       // 50: triflow.diagnosis.v1.Cohort
-	(*WhyStep)(nil),                      // 51: triflow.diagnosis.v1.WhyStep
-	(*RejectedCause)(nil),                // 52: triflow.diagnosis.v1.RejectedCause
-	(*Evidence)(nil),                     // 53: triflow.diagnosis.v1.Evidence
-	(*Chart)(nil),                        // 54: triflow.diagnosis.v1.Chart
-	(*UsualRange)(nil),                   // 55: triflow.diagnosis.v1.UsualRange
-	(*ChartPoint)(nil),                   // 56: triflow.diagnosis.v1.ChartPoint
-	(*EdgeEvidence)(nil),                 // 57: triflow.diagnosis.v1.EdgeEvidence
-	(*TraceEvidence)(nil),                // 58: triflow.diagnosis.v1.TraceEvidence
-	(*LogTemplateEvidence)(nil),          // 59: triflow.diagnosis.v1.LogTemplateEvidence
-	(*ListIncidentsRequest)(nil),         // 60: triflow.diagnosis.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),        // 61: triflow.diagnosis.v1.ListIncidentsResponse
-	(*GetIncidentRequest)(nil),           // 62: triflow.diagnosis.v1.GetIncidentRequest
-	(*GetIncidentResponse)(nil),          // 63: triflow.diagnosis.v1.GetIncidentResponse
-	(*DiagnoseRequest)(nil),              // 64: triflow.diagnosis.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),             // 65: triflow.diagnosis.v1.DiagnoseResponse
-	(*SubmitFeedbackRequest)(nil),        // 66: triflow.diagnosis.v1.SubmitFeedbackRequest
-	(*SubmitFeedbackResponse)(nil),       // 67: triflow.diagnosis.v1.SubmitFeedbackResponse
-	(*DeleteFeedbackRequest)(nil),        // 68: triflow.diagnosis.v1.DeleteFeedbackRequest
-	(*DeleteFeedbackResponse)(nil),       // 69: triflow.diagnosis.v1.DeleteFeedbackResponse
-	(*AcknowledgeIncidentRequest)(nil),   // 70: triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	(*AcknowledgeIncidentResponse)(nil),  // 71: triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	(*ResolveIncidentRequest)(nil),       // 72: triflow.diagnosis.v1.ResolveIncidentRequest
-	(*ResolveIncidentResponse)(nil),      // 73: triflow.diagnosis.v1.ResolveIncidentResponse
-	(*RecoverySignal)(nil),               // 74: triflow.diagnosis.v1.RecoverySignal
-	(*CheckRecoveryRequest)(nil),         // 75: triflow.diagnosis.v1.CheckRecoveryRequest
-	(*CheckRecoveryResponse)(nil),        // 76: triflow.diagnosis.v1.CheckRecoveryResponse
-	(*ReportActionRequest)(nil),          // 77: triflow.diagnosis.v1.ReportActionRequest
-	(*ReportActionResponse)(nil),         // 78: triflow.diagnosis.v1.ReportActionResponse
-	(*ReportOutcomeRequest)(nil),         // 79: triflow.diagnosis.v1.ReportOutcomeRequest
-	(*ReportOutcomeResponse)(nil),        // 80: triflow.diagnosis.v1.ReportOutcomeResponse
-	(*Change)(nil),                       // 81: triflow.diagnosis.v1.Change
-	(*Source)(nil),                       // 82: triflow.diagnosis.v1.Source
-	(*KubernetesObject)(nil),             // 83: triflow.diagnosis.v1.KubernetesObject
-	(*FieldChange)(nil),                  // 84: triflow.diagnosis.v1.FieldChange
-	(*ReportChangeRequest)(nil),          // 85: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),         // 86: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),           // 87: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),          // 88: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                 // 89: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),               // 90: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),     // 91: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),    // 92: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),           // 93: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),          // 94: triflow.diagnosis.v1.ListTenantsResponse
-	(*ListMetricMeaningsRequest)(nil),    // 95: triflow.diagnosis.v1.ListMetricMeaningsRequest
-	(*ListMetricMeaningsResponse)(nil),   // 96: triflow.diagnosis.v1.ListMetricMeaningsResponse
-	(*MetricMeaning)(nil),                // 97: triflow.diagnosis.v1.MetricMeaning
-	nil,                                  // 98: triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	nil,                                  // 99: triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
-	(*timestamppb.Timestamp)(nil),        // 100: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                   // 101: triflow.anomaly.v1.Anomaly
-	(*Difference)(nil),                   // 102: triflow.diagnosis.v1.Difference
-	(*SecondOpinion)(nil),                // 103: triflow.diagnosis.v1.SecondOpinion
-	(*IncidentView)(nil),                 // 104: triflow.diagnosis.v1.IncidentView
-	(*ModelAnswer)(nil),                  // 105: triflow.diagnosis.v1.ModelAnswer
-	(*durationpb.Duration)(nil),          // 106: google.protobuf.Duration
-	(*Fact)(nil),                         // 107: triflow.diagnosis.v1.Fact
-	(*IdentityLink)(nil),                 // 108: triflow.diagnosis.v1.IdentityLink
-	(*DiffRequest)(nil),                  // 109: triflow.diagnosis.v1.DiffRequest
-	(*GetPromptRequest)(nil),             // 110: triflow.diagnosis.v1.GetPromptRequest
-	(*RequestSecondOpinionRequest)(nil),  // 111: triflow.diagnosis.v1.RequestSecondOpinionRequest
-	(*ListIdentitiesRequest)(nil),        // 112: triflow.diagnosis.v1.ListIdentitiesRequest
-	(*CreateIdentityLinkRequest)(nil),    // 113: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*DeleteIdentityLinkRequest)(nil),    // 114: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DiffResponse)(nil),                 // 115: triflow.diagnosis.v1.DiffResponse
-	(*GetPromptResponse)(nil),            // 116: triflow.diagnosis.v1.GetPromptResponse
-	(*RequestSecondOpinionResponse)(nil), // 117: triflow.diagnosis.v1.RequestSecondOpinionResponse
-	(*ListIdentitiesResponse)(nil),       // 118: triflow.diagnosis.v1.ListIdentitiesResponse
-	(*CreateIdentityLinkResponse)(nil),   // 119: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkResponse)(nil),   // 120: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(ListView)(0),                        // 8: triflow.diagnosis.v1.ListView
+	(Recovery)(0),                        // 9: triflow.diagnosis.v1.Recovery
+	(ChangeKind)(0),                      // 10: triflow.diagnosis.v1.ChangeKind
+	(HealthState)(0),                     // 11: triflow.diagnosis.v1.HealthState
+	(*Incident)(nil),                     // 12: triflow.diagnosis.v1.Incident
+	(*IncidentAlert)(nil),                // 13: triflow.diagnosis.v1.IncidentAlert
+	(*HarmedOperation)(nil),              // 14: triflow.diagnosis.v1.HarmedOperation
+	(*Rule)(nil),                         // 15: triflow.diagnosis.v1.Rule
+	(*GetRulesRequest)(nil),              // 16: triflow.diagnosis.v1.GetRulesRequest
+	(*GetRulesResponse)(nil),             // 17: triflow.diagnosis.v1.GetRulesResponse
+	(*UpdateRulesRequest)(nil),           // 18: triflow.diagnosis.v1.UpdateRulesRequest
+	(*UpdateRulesResponse)(nil),          // 19: triflow.diagnosis.v1.UpdateRulesResponse
+	(*PreviewRulesRequest)(nil),          // 20: triflow.diagnosis.v1.PreviewRulesRequest
+	(*PreviewRulesResponse)(nil),         // 21: triflow.diagnosis.v1.PreviewRulesResponse
+	(*RuleEffect)(nil),                   // 22: triflow.diagnosis.v1.RuleEffect
+	(*IncidentMessage)(nil),              // 23: triflow.diagnosis.v1.IncidentMessage
+	(*Disposition)(nil),                  // 24: triflow.diagnosis.v1.Disposition
+	(*Downgrade)(nil),                    // 25: triflow.diagnosis.v1.Downgrade
+	(*History)(nil),                      // 26: triflow.diagnosis.v1.History
+	(*SimilarIncident)(nil),              // 27: triflow.diagnosis.v1.SimilarIncident
+	(*AddNoteRequest)(nil),               // 28: triflow.diagnosis.v1.AddNoteRequest
+	(*AddNoteResponse)(nil),              // 29: triflow.diagnosis.v1.AddNoteResponse
+	(*SetDispositionRequest)(nil),        // 30: triflow.diagnosis.v1.SetDispositionRequest
+	(*SetDispositionResponse)(nil),       // 31: triflow.diagnosis.v1.SetDispositionResponse
+	(*Mute)(nil),                         // 32: triflow.diagnosis.v1.Mute
+	(*CreateMuteRequest)(nil),            // 33: triflow.diagnosis.v1.CreateMuteRequest
+	(*CreateMuteResponse)(nil),           // 34: triflow.diagnosis.v1.CreateMuteResponse
+	(*ListMutesRequest)(nil),             // 35: triflow.diagnosis.v1.ListMutesRequest
+	(*ListMutesResponse)(nil),            // 36: triflow.diagnosis.v1.ListMutesResponse
+	(*EndMuteRequest)(nil),               // 37: triflow.diagnosis.v1.EndMuteRequest
+	(*EndMuteResponse)(nil),              // 38: triflow.diagnosis.v1.EndMuteResponse
+	(*GetIncidentReportRequest)(nil),     // 39: triflow.diagnosis.v1.GetIncidentReportRequest
+	(*GetIncidentReportResponse)(nil),    // 40: triflow.diagnosis.v1.GetIncidentReportResponse
+	(*UserAction)(nil),                   // 41: triflow.diagnosis.v1.UserAction
+	(*Impact)(nil),                       // 42: triflow.diagnosis.v1.Impact
+	(*ErrorGroup)(nil),                   // 43: triflow.diagnosis.v1.ErrorGroup
+	(*TimelineEvent)(nil),                // 44: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                     // 45: triflow.diagnosis.v1.Feedback
+	(*NextStep)(nil),                     // 46: triflow.diagnosis.v1.NextStep
+	(*Cause)(nil),                        // 47: triflow.diagnosis.v1.Cause
+	(*KubernetesField)(nil),              // 48: triflow.diagnosis.v1.KubernetesField
+	(*Hotspot)(nil),                      // 49: triflow.diagnosis.v1.Hotspot
+	(*Witness)(nil),                      // 50: triflow.diagnosis.v1.Witness
+	(*Cohort)(nil),                       // 51: triflow.diagnosis.v1.Cohort
+	(*WhyStep)(nil),                      // 52: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),                // 53: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                     // 54: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                        // 55: triflow.diagnosis.v1.Chart
+	(*UsualRange)(nil),                   // 56: triflow.diagnosis.v1.UsualRange
+	(*ChartPoint)(nil),                   // 57: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),                 // 58: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),                // 59: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),          // 60: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),         // 61: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),        // 62: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),           // 63: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),          // 64: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),              // 65: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),             // 66: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),        // 67: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),       // 68: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*DeleteFeedbackRequest)(nil),        // 69: triflow.diagnosis.v1.DeleteFeedbackRequest
+	(*DeleteFeedbackResponse)(nil),       // 70: triflow.diagnosis.v1.DeleteFeedbackResponse
+	(*AcknowledgeIncidentRequest)(nil),   // 71: triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	(*AcknowledgeIncidentResponse)(nil),  // 72: triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	(*ResolveIncidentRequest)(nil),       // 73: triflow.diagnosis.v1.ResolveIncidentRequest
+	(*ResolveIncidentResponse)(nil),      // 74: triflow.diagnosis.v1.ResolveIncidentResponse
+	(*RecoverySignal)(nil),               // 75: triflow.diagnosis.v1.RecoverySignal
+	(*CheckRecoveryRequest)(nil),         // 76: triflow.diagnosis.v1.CheckRecoveryRequest
+	(*CheckRecoveryResponse)(nil),        // 77: triflow.diagnosis.v1.CheckRecoveryResponse
+	(*ReportActionRequest)(nil),          // 78: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),         // 79: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),         // 80: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),        // 81: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                       // 82: triflow.diagnosis.v1.Change
+	(*Source)(nil),                       // 83: triflow.diagnosis.v1.Source
+	(*KubernetesObject)(nil),             // 84: triflow.diagnosis.v1.KubernetesObject
+	(*FieldChange)(nil),                  // 85: triflow.diagnosis.v1.FieldChange
+	(*ReportChangeRequest)(nil),          // 86: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),         // 87: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),           // 88: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),          // 89: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                 // 90: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),               // 91: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),     // 92: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),    // 93: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),           // 94: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),          // 95: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),    // 96: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),   // 97: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),                // 98: triflow.diagnosis.v1.MetricMeaning
+	nil,                                  // 99: triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	nil,                                  // 100: triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
+	(*timestamppb.Timestamp)(nil),        // 101: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                   // 102: triflow.anomaly.v1.Anomaly
+	(*Difference)(nil),                   // 103: triflow.diagnosis.v1.Difference
+	(*SecondOpinion)(nil),                // 104: triflow.diagnosis.v1.SecondOpinion
+	(*IncidentView)(nil),                 // 105: triflow.diagnosis.v1.IncidentView
+	(*ModelAnswer)(nil),                  // 106: triflow.diagnosis.v1.ModelAnswer
+	(*durationpb.Duration)(nil),          // 107: google.protobuf.Duration
+	(*Fact)(nil),                         // 108: triflow.diagnosis.v1.Fact
+	(*IdentityLink)(nil),                 // 109: triflow.diagnosis.v1.IdentityLink
+	(*DiffRequest)(nil),                  // 110: triflow.diagnosis.v1.DiffRequest
+	(*GetPromptRequest)(nil),             // 111: triflow.diagnosis.v1.GetPromptRequest
+	(*RequestSecondOpinionRequest)(nil),  // 112: triflow.diagnosis.v1.RequestSecondOpinionRequest
+	(*ListIdentitiesRequest)(nil),        // 113: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*CreateIdentityLinkRequest)(nil),    // 114: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*DeleteIdentityLinkRequest)(nil),    // 115: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DiffResponse)(nil),                 // 116: triflow.diagnosis.v1.DiffResponse
+	(*GetPromptResponse)(nil),            // 117: triflow.diagnosis.v1.GetPromptResponse
+	(*RequestSecondOpinionResponse)(nil), // 118: triflow.diagnosis.v1.RequestSecondOpinionResponse
+	(*ListIdentitiesResponse)(nil),       // 119: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*CreateIdentityLinkResponse)(nil),   // 120: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkResponse)(nil),   // 121: triflow.diagnosis.v1.DeleteIdentityLinkResponse
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	100, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	100, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	100, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
-	46,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	101, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	100, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	101, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	101, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	101, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	47,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
+	102, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	101, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
 	2,   // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
 	3,   // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
-	41,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
-	52,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
-	81,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
-	43,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
-	44,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	40,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
-	40,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
-	31,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
-	40,  // 17: triflow.diagnosis.v1.Incident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	23,  // 18: triflow.diagnosis.v1.Incident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	25,  // 19: triflow.diagnosis.v1.Incident.history:type_name -> triflow.diagnosis.v1.History
-	24,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
-	22,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
-	13,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
-	102, // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
-	12,  // 24: triflow.diagnosis.v1.Incident.alerts:type_name -> triflow.diagnosis.v1.IncidentAlert
-	103, // 25: triflow.diagnosis.v1.Incident.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
-	104, // 26: triflow.diagnosis.v1.Incident.view:type_name -> triflow.diagnosis.v1.IncidentView
+	42,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
+	53,  // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
+	82,  // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
+	44,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
+	45,  // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	41,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
+	41,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
+	32,  // 16: triflow.diagnosis.v1.Incident.mute:type_name -> triflow.diagnosis.v1.Mute
+	41,  // 17: triflow.diagnosis.v1.Incident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	24,  // 18: triflow.diagnosis.v1.Incident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	26,  // 19: triflow.diagnosis.v1.Incident.history:type_name -> triflow.diagnosis.v1.History
+	25,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
+	23,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
+	14,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
+	103, // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
+	13,  // 24: triflow.diagnosis.v1.Incident.alerts:type_name -> triflow.diagnosis.v1.IncidentAlert
+	104, // 25: triflow.diagnosis.v1.Incident.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
+	105, // 26: triflow.diagnosis.v1.Incident.view:type_name -> triflow.diagnosis.v1.IncidentView
 	3,   // 27: triflow.diagnosis.v1.IncidentAlert.severity:type_name -> triflow.diagnosis.v1.Severity
-	100, // 28: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
-	100, // 29: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
-	100, // 30: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
-	100, // 31: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
+	101, // 28: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
+	101, // 29: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
+	101, // 30: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
+	101, // 31: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
 	3,   // 32: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
-	14,  // 33: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
-	14,  // 34: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	14,  // 35: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
-	21,  // 36: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
-	100, // 37: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
+	15,  // 33: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
+	15,  // 34: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	15,  // 35: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
+	22,  // 36: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
+	101, // 37: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
 	3,   // 38: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
 	3,   // 39: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
-	100, // 40: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
+	101, // 40: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
 	4,   // 41: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
 	3,   // 42: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
 	2,   // 43: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
-	100, // 44: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
-	105, // 45: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
-	102, // 46: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
-	106, // 47: triflow.diagnosis.v1.IncidentMessage.delay:type_name -> google.protobuf.Duration
-	100, // 48: triflow.diagnosis.v1.IncidentMessage.create_time:type_name -> google.protobuf.Timestamp
+	101, // 44: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
+	106, // 45: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
+	103, // 46: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
+	107, // 47: triflow.diagnosis.v1.IncidentMessage.delay:type_name -> google.protobuf.Duration
+	101, // 48: triflow.diagnosis.v1.IncidentMessage.create_time:type_name -> google.protobuf.Timestamp
 	5,   // 49: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	40,  // 50: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
-	40,  // 51: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
+	41,  // 50: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
+	41,  // 51: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
 	3,   // 52: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
-	26,  // 53: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	100, // 54: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	100, // 55: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
-	44,  // 56: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
-	23,  // 57: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
-	40,  // 58: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
-	11,  // 59: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	27,  // 53: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
+	101, // 54: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	101, // 55: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	45,  // 56: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	24,  // 57: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
+	41,  // 58: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
+	12,  // 59: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
 	5,   // 60: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
-	11,  // 61: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	100, // 62: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	100, // 63: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	100, // 64: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
-	31,  // 65: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 66: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
-	31,  // 67: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	100, // 68: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	54,  // 69: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	106, // 70: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
-	42,  // 71: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	100, // 72: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	12,  // 61: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	101, // 62: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	101, // 63: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	101, // 64: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	32,  // 65: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	32,  // 66: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
+	32,  // 67: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
+	101, // 68: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	55,  // 69: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
+	107, // 70: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	43,  // 71: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
+	101, // 72: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
 	6,   // 73: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
 	1,   // 74: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	100, // 75: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
-	45,  // 76: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	107, // 77: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
-	108, // 78: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
+	101, // 75: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	46,  // 76: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
+	108, // 77: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
+	109, // 78: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
 	1,   // 79: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	53,  // 80: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	54,  // 80: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
 	1,   // 81: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
-	51,  // 82: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	83,  // 83: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	50,  // 84: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
-	45,  // 85: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
-	48,  // 86: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
-	49,  // 87: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
-	47,  // 88: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	83,  // 89: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	106, // 90: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	106, // 91: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	52,  // 82: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	84,  // 83: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	51,  // 84: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
+	46,  // 85: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
+	49,  // 86: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
+	50,  // 87: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
+	48,  // 88: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
+	84,  // 89: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	107, // 90: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	107, // 91: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
 	7,   // 92: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
-	53,  // 93: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	54,  // 93: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
 	1,   // 94: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	101, // 95: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	57,  // 96: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	58,  // 97: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	59,  // 98: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	54,  // 99: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
-	56,  // 100: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	55,  // 101: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	100, // 102: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	98,  // 103: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	102, // 95: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	58,  // 96: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	59,  // 97: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	60,  // 98: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	55,  // 99: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	57,  // 100: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	56,  // 101: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
+	101, // 102: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	99,  // 103: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
 	0,   // 104: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	100, // 105: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 106: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 107: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	100, // 108: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	100, // 109: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
-	11,  // 110: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	100, // 111: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 112: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
-	11,  // 113: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 114: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
-	1,   // 115: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	11,  // 116: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 117: triflow.diagnosis.v1.DeleteFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 118: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	11,  // 119: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	8,   // 120: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	100, // 121: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	106, // 122: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	100, // 123: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	100, // 124: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
-	8,   // 125: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	74,  // 126: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	100, // 127: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	100, // 128: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
-	9,   // 129: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	83,  // 130: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	84,  // 131: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	82,  // 132: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
-	81,  // 133: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	83,  // 134: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	100, // 135: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	9,   // 136: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	100, // 137: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	81,  // 138: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	100, // 139: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	100, // 140: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	81,  // 141: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	10,  // 142: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	90,  // 143: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	89,  // 144: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	106, // 145: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	106, // 146: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	99,  // 147: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
-	97,  // 148: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	60,  // 149: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	62,  // 150: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	38,  // 151: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	64,  // 152: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	109, // 153: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
-	110, // 154: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
-	111, // 155: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
-	112, // 156: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
-	113, // 157: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
-	114, // 158: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	66,  // 159: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	68,  // 160: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
-	70,  // 161: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	72,  // 162: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	27,  // 163: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	29,  // 164: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	75,  // 165: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	77,  // 166: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	79,  // 167: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	85,  // 168: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	87,  // 169: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	32,  // 170: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	34,  // 171: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	36,  // 172: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	15,  // 173: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
-	17,  // 174: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
-	19,  // 175: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
-	91,  // 176: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	95,  // 177: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	93,  // 178: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	61,  // 179: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	63,  // 180: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	39,  // 181: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	65,  // 182: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	115, // 183: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
-	116, // 184: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
-	117, // 185: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
-	118, // 186: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
-	119, // 187: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
-	120, // 188: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	67,  // 189: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	69,  // 190: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
-	71,  // 191: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	73,  // 192: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	28,  // 193: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	30,  // 194: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	76,  // 195: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	78,  // 196: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	80,  // 197: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	86,  // 198: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	88,  // 199: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	33,  // 200: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	35,  // 201: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	37,  // 202: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	16,  // 203: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
-	18,  // 204: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
-	20,  // 205: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
-	92,  // 206: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	96,  // 207: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	94,  // 208: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	179, // [179:209] is the sub-list for method output_type
-	149, // [149:179] is the sub-list for method input_type
-	149, // [149:149] is the sub-list for extension type_name
-	149, // [149:149] is the sub-list for extension extendee
-	0,   // [0:149] is the sub-list for field type_name
+	101, // 105: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	101, // 106: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	3,   // 107: triflow.diagnosis.v1.ListIncidentsRequest.severity:type_name -> triflow.diagnosis.v1.Severity
+	8,   // 108: triflow.diagnosis.v1.ListIncidentsRequest.view:type_name -> triflow.diagnosis.v1.ListView
+	12,  // 109: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	101, // 110: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	101, // 111: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	12,  // 112: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	101, // 113: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	101, // 114: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	12,  // 115: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	12,  // 116: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,   // 117: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	12,  // 118: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	12,  // 119: triflow.diagnosis.v1.DeleteFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	12,  // 120: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	12,  // 121: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	9,   // 122: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	101, // 123: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	107, // 124: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	101, // 125: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	101, // 126: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	9,   // 127: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
+	75,  // 128: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	101, // 129: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	101, // 130: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	10,  // 131: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	84,  // 132: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	85,  // 133: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	83,  // 134: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	82,  // 135: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
+	84,  // 136: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	101, // 137: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	10,  // 138: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	101, // 139: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	82,  // 140: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	101, // 141: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	101, // 142: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	82,  // 143: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	11,  // 144: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	91,  // 145: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	90,  // 146: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	107, // 147: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	107, // 148: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	100, // 149: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
+	98,  // 150: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	61,  // 151: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	63,  // 152: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	39,  // 153: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	65,  // 154: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	110, // 155: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
+	111, // 156: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
+	112, // 157: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
+	113, // 158: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
+	114, // 159: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
+	115, // 160: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	67,  // 161: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	69,  // 162: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
+	71,  // 163: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	73,  // 164: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	28,  // 165: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	30,  // 166: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	76,  // 167: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	78,  // 168: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	80,  // 169: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	86,  // 170: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	88,  // 171: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	33,  // 172: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	35,  // 173: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	37,  // 174: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	16,  // 175: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	18,  // 176: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	20,  // 177: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	92,  // 178: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	96,  // 179: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	94,  // 180: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	62,  // 181: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	64,  // 182: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	40,  // 183: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	66,  // 184: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	116, // 185: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
+	117, // 186: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
+	118, // 187: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
+	119, // 188: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
+	120, // 189: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
+	121, // 190: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	68,  // 191: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	70,  // 192: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
+	72,  // 193: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	74,  // 194: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	29,  // 195: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	31,  // 196: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	77,  // 197: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	79,  // 198: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	81,  // 199: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	87,  // 200: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	89,  // 201: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	34,  // 202: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	36,  // 203: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	38,  // 204: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	17,  // 205: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	19,  // 206: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	21,  // 207: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	93,  // 208: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	97,  // 209: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	95,  // 210: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	181, // [181:211] is the sub-list for method output_type
+	151, // [151:181] is the sub-list for method input_type
+	151, // [151:151] is the sub-list for extension type_name
+	151, // [151:151] is the sub-list for extension extendee
+	0,   // [0:151] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -8889,7 +9072,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
-			NumEnums:      11,
+			NumEnums:      12,
 			NumMessages:   89,
 			NumExtensions: 0,
 			NumServices:   1,

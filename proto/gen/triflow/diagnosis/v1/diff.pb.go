@@ -7,6 +7,7 @@
 package diagnosisv1
 
 import (
+	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
@@ -1783,7 +1784,11 @@ func (*RequestSecondOpinionResponse) Descriptor() ([]byte, []int) {
 type ListIdentitiesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The table covers the 15 minutes before this time. Defaults to the time of the latest telemetry.
-	EndTime       *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	EndTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1825,13 +1830,29 @@ func (x *ListIdentitiesRequest) GetEndTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ListIdentitiesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListIdentitiesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListIdentitiesResponse is the identity table.
 type ListIdentitiesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by ID.
 	Identities []*Identity `protobuf:"bytes,1,rep,name=identities,proto3" json:"identities,omitempty"`
-	// The stored links, including those that match no entity.
-	Links         []*IdentityLink `protobuf:"bytes,2,rep,name=links,proto3" json:"links,omitempty"`
+	// The stored links, including those that match no entity. Only the first page has them.
+	Links []*IdentityLink `protobuf:"bytes,2,rep,name=links,proto3" json:"links,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1878,6 +1899,13 @@ func (x *ListIdentitiesResponse) GetLinks() []*IdentityLink {
 		return x.Links
 	}
 	return nil
+}
+
+func (x *ListIdentitiesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // Identity describes one entity.
@@ -2269,7 +2297,7 @@ var File_triflow_diagnosis_v1_diff_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/diagnosis/v1/diff.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe7\x01\n" +
+	"\x1ftriflow/diagnosis/v1/diff.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe7\x01\n" +
 	"\vDiffRequest\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
@@ -2398,14 +2426,18 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x06prompt\x18\x01 \x01(\tR\x06prompt\"-\n" +
 	"\x1bRequestSecondOpinionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1e\n" +
-	"\x1cRequestSecondOpinionResponse\"N\n" +
+	"\x1cRequestSecondOpinionResponse\"\x8a\x01\n" +
 	"\x15ListIdentitiesRequest\x125\n" +
-	"\bend_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\x92\x01\n" +
+	"\bend_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"\xba\x01\n" +
 	"\x16ListIdentitiesResponse\x12>\n" +
 	"\n" +
 	"identities\x18\x01 \x03(\v2\x1e.triflow.diagnosis.v1.IdentityR\n" +
 	"identities\x128\n" +
-	"\x05links\x18\x02 \x03(\v2\".triflow.diagnosis.v1.IdentityLinkR\x05links\"\xc8\x01\n" +
+	"\x05links\x18\x02 \x03(\v2\".triflow.diagnosis.v1.IdentityLinkR\x05links\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc8\x01\n" +
 	"\bIdentity\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
@@ -2414,15 +2446,15 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\fdependencies\x18\x05 \x03(\v2\x1e.triflow.diagnosis.v1.RelationR\fdependencies\":\n" +
 	"\bRelation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bevidence\x18\x02 \x01(\tR\bevidence\"\x9a\x01\n" +
+	"\bevidence\x18\x02 \x01(\tR\bevidence\"\xa9\x01\n" +
 	"\fIdentityLink\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12:\n" +
-	"\x04kind\x18\x02 \x01(\x0e2&.triflow.diagnosis.v1.IdentityLinkKindR\x04kind\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x04 \x01(\tR\x02to\x12\x1a\n" +
-	"\bevidence\x18\x05 \x01(\tR\bevidence\"S\n" +
-	"\x19CreateIdentityLinkRequest\x126\n" +
-	"\x04link\x18\x01 \x01(\v2\".triflow.diagnosis.v1.IdentityLinkR\x04link\"T\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12?\n" +
+	"\x04kind\x18\x02 \x01(\x0e2&.triflow.diagnosis.v1.IdentityLinkKindB\x03\xe0A\x02R\x04kind\x12\x17\n" +
+	"\x04from\x18\x03 \x01(\tB\x03\xe0A\x02R\x04from\x12\x13\n" +
+	"\x02to\x18\x04 \x01(\tB\x03\xe0A\x02R\x02to\x12\x1a\n" +
+	"\bevidence\x18\x05 \x01(\tR\bevidence\"X\n" +
+	"\x19CreateIdentityLinkRequest\x12;\n" +
+	"\x04link\x18\x01 \x01(\v2\".triflow.diagnosis.v1.IdentityLinkB\x03\xe0A\x02R\x04link\"T\n" +
 	"\x1aCreateIdentityLinkResponse\x126\n" +
 	"\x04link\x18\x01 \x01(\v2\".triflow.diagnosis.v1.IdentityLinkR\x04link\"+\n" +
 	"\x19DeleteIdentityLinkRequest\x12\x0e\n" +

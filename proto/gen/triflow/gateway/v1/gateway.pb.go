@@ -30,11 +30,13 @@ type ChangeKind int32
 
 const (
 	ChangeKind_CHANGE_KIND_UNSPECIFIED ChangeKind = 0
-	// Anything may have changed.
+	// Earlier events are not available. Read the current state, then continue with the stream.
 	ChangeKind_CHANGE_KIND_RESYNC      ChangeKind = 1
 	ChangeKind_CHANGE_KIND_INCIDENT    ChangeKind = 2
 	ChangeKind_CHANGE_KIND_REMEDIATION ChangeKind = 3
 	ChangeKind_CHANGE_KIND_ANOMALY     ChangeKind = 4
+	// Nothing has changed. It is sent when a stream resumes and every 5 s, and has a current resume token.
+	ChangeKind_CHANGE_KIND_BOOKMARK ChangeKind = 5
 )
 
 // Enum value maps for ChangeKind.
@@ -45,6 +47,7 @@ var (
 		2: "CHANGE_KIND_INCIDENT",
 		3: "CHANGE_KIND_REMEDIATION",
 		4: "CHANGE_KIND_ANOMALY",
+		5: "CHANGE_KIND_BOOKMARK",
 	}
 	ChangeKind_value = map[string]int32{
 		"CHANGE_KIND_UNSPECIFIED": 0,
@@ -52,6 +55,7 @@ var (
 		"CHANGE_KIND_INCIDENT":    2,
 		"CHANGE_KIND_REMEDIATION": 3,
 		"CHANGE_KIND_ANOMALY":     4,
+		"CHANGE_KIND_BOOKMARK":    5,
 	}
 )
 
@@ -238,9 +242,15 @@ func (x *Setting) GetHelp() string {
 	return ""
 }
 
-// WatchRequest has no fields.
+// WatchRequest selects events. The filters do not apply to RESYNC and BOOKMARK.
 type WatchRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// INCIDENT, REMEDIATION or ANOMALY. Defaults to all three.
+	Kinds []ChangeKind `protobuf:"varint,1,rep,packed,name=kinds,proto3,enum=triflow.gateway.v1.ChangeKind" json:"kinds,omitempty"`
+	// At most 100 IDs of incidents, plans or anomalies. Defaults to all.
+	Ids []string `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	// The resume_token of the last event that the client has processed. Every gateway accepts it.
+	ResumeToken   string `protobuf:"bytes,3,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,12 +285,35 @@ func (*WatchRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_gateway_v1_gateway_proto_rawDescGZIP(), []int{3}
 }
 
+func (x *WatchRequest) GetKinds() []ChangeKind {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetResumeToken() string {
+	if x != nil {
+		return x.ResumeToken
+	}
+	return ""
+}
+
 // WatchResponse is one change.
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  ChangeKind             `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.gateway.v1.ChangeKind" json:"kind,omitempty"`
-	// ID of the incident, plan or anomaly; empty for RESYNC.
-	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// ID of the incident, plan or anomaly; empty for RESYNC and BOOKMARK.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The position after this event. It is opaque.
+	ResumeToken   string `protobuf:"bytes,3,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -325,6 +358,13 @@ func (x *WatchResponse) GetKind() ChangeKind {
 func (x *WatchResponse) GetId() string {
 	if x != nil {
 		return x.Id
+	}
+	return ""
+}
+
+func (x *WatchResponse) GetResumeToken() string {
+	if x != nil {
+		return x.ResumeToken
 	}
 	return ""
 }
@@ -460,25 +500,30 @@ const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n" +
 	"\adefault\x18\x03 \x01(\tR\adefault\x12\x12\n" +
-	"\x04help\x18\x04 \x01(\tR\x04help\"\x0e\n" +
-	"\fWatchRequest\"S\n" +
+	"\x04help\x18\x04 \x01(\tR\x04help\"y\n" +
+	"\fWatchRequest\x124\n" +
+	"\x05kinds\x18\x01 \x03(\x0e2\x1e.triflow.gateway.v1.ChangeKindR\x05kinds\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\tR\x03ids\x12!\n" +
+	"\fresume_token\x18\x03 \x01(\tR\vresumeToken\"v\n" +
 	"\rWatchResponse\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.triflow.gateway.v1.ChangeKindR\x04kind\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"\x12\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
+	"\fresume_token\x18\x03 \x01(\tR\vresumeToken\"\x12\n" +
 	"\x10GetCallerRequest\"\xa6\x01\n" +
 	"\x11GetCallerResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12%\n" +
 	"\x0ecluster_access\x18\x04 \x01(\bR\rclusterAccess\x12*\n" +
-	"\x11can_select_tenant\x18\x05 \x01(\bR\x0fcanSelectTenant*\x91\x01\n" +
+	"\x11can_select_tenant\x18\x05 \x01(\bR\x0fcanSelectTenant*\xab\x01\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CHANGE_KIND_RESYNC\x10\x01\x12\x18\n" +
 	"\x14CHANGE_KIND_INCIDENT\x10\x02\x12\x1b\n" +
 	"\x17CHANGE_KIND_REMEDIATION\x10\x03\x12\x17\n" +
-	"\x13CHANGE_KIND_ANOMALY\x10\x042\x85\x01\n" +
+	"\x13CHANGE_KIND_ANOMALY\x10\x04\x12\x18\n" +
+	"\x14CHANGE_KIND_BOOKMARK\x10\x052\x85\x01\n" +
 	"\rConfigService\x12t\n" +
 	"\tGetConfig\x12$.triflow.gateway.v1.GetConfigRequest\x1a%.triflow.gateway.v1.GetConfigResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/config2w\n" +
 	"\vLiveService\x12h\n" +
@@ -513,18 +558,19 @@ var file_triflow_gateway_v1_gateway_proto_goTypes = []any{
 }
 var file_triflow_gateway_v1_gateway_proto_depIdxs = []int32{
 	3, // 0: triflow.gateway.v1.GetConfigResponse.settings:type_name -> triflow.gateway.v1.Setting
-	0, // 1: triflow.gateway.v1.WatchResponse.kind:type_name -> triflow.gateway.v1.ChangeKind
-	1, // 2: triflow.gateway.v1.ConfigService.GetConfig:input_type -> triflow.gateway.v1.GetConfigRequest
-	4, // 3: triflow.gateway.v1.LiveService.Watch:input_type -> triflow.gateway.v1.WatchRequest
-	6, // 4: triflow.gateway.v1.CallerService.GetCaller:input_type -> triflow.gateway.v1.GetCallerRequest
-	2, // 5: triflow.gateway.v1.ConfigService.GetConfig:output_type -> triflow.gateway.v1.GetConfigResponse
-	5, // 6: triflow.gateway.v1.LiveService.Watch:output_type -> triflow.gateway.v1.WatchResponse
-	7, // 7: triflow.gateway.v1.CallerService.GetCaller:output_type -> triflow.gateway.v1.GetCallerResponse
-	5, // [5:8] is the sub-list for method output_type
-	2, // [2:5] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	0, // 1: triflow.gateway.v1.WatchRequest.kinds:type_name -> triflow.gateway.v1.ChangeKind
+	0, // 2: triflow.gateway.v1.WatchResponse.kind:type_name -> triflow.gateway.v1.ChangeKind
+	1, // 3: triflow.gateway.v1.ConfigService.GetConfig:input_type -> triflow.gateway.v1.GetConfigRequest
+	4, // 4: triflow.gateway.v1.LiveService.Watch:input_type -> triflow.gateway.v1.WatchRequest
+	6, // 5: triflow.gateway.v1.CallerService.GetCaller:input_type -> triflow.gateway.v1.GetCallerRequest
+	2, // 6: triflow.gateway.v1.ConfigService.GetConfig:output_type -> triflow.gateway.v1.GetConfigResponse
+	5, // 7: triflow.gateway.v1.LiveService.Watch:output_type -> triflow.gateway.v1.WatchResponse
+	7, // 8: triflow.gateway.v1.CallerService.GetCaller:output_type -> triflow.gateway.v1.GetCallerResponse
+	6, // [6:9] is the sub-list for method output_type
+	3, // [3:6] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_triflow_gateway_v1_gateway_proto_init() }

@@ -58,11 +58,19 @@ func local_request_ConfigService_GetConfig_0(ctx context.Context, marshaler runt
 	return msg, metadata, err
 }
 
+var filter_LiveService_Watch_0 = &utilities.DoubleArray{Encoding: map[string]int{}, Base: []int(nil), Check: []int(nil)}
+
 func request_LiveService_Watch_0(ctx context.Context, marshaler runtime.Marshaler, client LiveServiceClient, req *http.Request, pathParams map[string]string) (LiveService_WatchClient, runtime.ServerMetadata, error) {
 	var (
 		protoReq WatchRequest
 		metadata runtime.ServerMetadata
 	)
+	if err := req.ParseForm(); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if err := runtime.PopulateQueryParameters(&protoReq, req.Form, filter_LiveService_Watch_0); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
 	if req.Body != nil {
 		_, _ = io.Copy(io.Discard, req.Body)
 	}

@@ -138,8 +138,9 @@ const (
 //
 // LiveService streams change notifications.
 type LiveServiceClient interface {
-	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
-	// events may have been missed.
+	// Watch sends an event for each change of an incident, plan or anomaly. Without a resume token,
+	// the first event is RESYNC. After that, RESYNC is sent only if events were lost. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when the server stops (call again with the last resume token).
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 }
 
@@ -176,8 +177,9 @@ type LiveService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 //
 // LiveService streams change notifications.
 type LiveServiceServer interface {
-	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
-	// events may have been missed.
+	// Watch sends an event for each change of an incident, plan or anomaly. Without a resume token,
+	// the first event is RESYNC. After that, RESYNC is sent only if events were lost. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when the server stops (call again with the last resume token).
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	mustEmbedUnimplementedLiveServiceServer()
 }

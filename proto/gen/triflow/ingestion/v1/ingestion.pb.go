@@ -1525,7 +1525,11 @@ type ListQualityRequest struct {
 	// Filter by signal. UNSPECIFIED matches all.
 	Signal v1.Signal `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
 	// Filter by service name or ID. Empty matches all.
-	Service       string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1574,11 +1578,27 @@ func (x *ListQualityRequest) GetService() string {
 	return ""
 }
 
+func (x *ListQualityRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListQualityRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListQualityResponse has one entry per service and signal.
 type ListQualityResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Services      []*ServiceQuality      `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
-	Coverage      *Coverage              `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Services []*ServiceQuality      `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	Coverage *Coverage              `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1625,6 +1645,13 @@ func (x *ListQualityResponse) GetCoverage() *Coverage {
 		return x.Coverage
 	}
 	return nil
+}
+
+func (x *ListQualityResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // ServiceQuality is the data quality of one signal across all senders of a service.
@@ -1726,7 +1753,11 @@ func (x *ServiceQuality) GetServiceId() string {
 type ListTenantsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether to list all tenants instead of the caller's. Requires cluster access.
-	AllTenants    bool `protobuf:"varint,1,opt,name=all_tenants,json=allTenants,proto3" json:"all_tenants,omitempty"`
+	AllTenants bool `protobuf:"varint,1,opt,name=all_tenants,json=allTenants,proto3" json:"all_tenants,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1768,13 +1799,29 @@ func (x *ListTenantsRequest) GetAllTenants() bool {
 	return false
 }
 
+func (x *ListTenantsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListTenantsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListTenantsResponse lists tenants that have limits or recent requests.
 type ListTenantsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tenants []*Tenant              `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
 	// Whether rate limits apply across all instances rather than to each instance.
-	GlobalLimits  bool      `protobuf:"varint,2,opt,name=global_limits,json=globalLimits,proto3" json:"global_limits,omitempty"`
-	Coverage      *Coverage `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	GlobalLimits bool      `protobuf:"varint,2,opt,name=global_limits,json=globalLimits,proto3" json:"global_limits,omitempty"`
+	Coverage     *Coverage `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1828,6 +1875,13 @@ func (x *ListTenantsResponse) GetCoverage() *Coverage {
 		return x.Coverage
 	}
 	return nil
+}
+
+func (x *ListTenantsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // Tenant holds the limits and usage of one tenant.
@@ -3360,13 +3414,17 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\r_completenessB\v\n" +
 	"\t_accuracyB\x15\n" +
 	"\x13_timeliness_secondsB\x0e\n" +
-	"\f_consistency\"b\n" +
+	"\f_consistency\"\x9e\x01\n" +
 	"\x12ListQualityRequest\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x18\n" +
-	"\aservice\x18\x02 \x01(\tR\aservice\"\x93\x01\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\"\xbb\x01\n" +
 	"\x13ListQualityResponse\x12@\n" +
 	"\bservices\x18\x01 \x03(\v2$.triflow.ingestion.v1.ServiceQualityR\bservices\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\x9c\x02\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x9c\x02\n" +
 	"\x0eServiceQuality\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x14\n" +
@@ -3375,14 +3433,18 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x03lag\x18\x05 \x01(\v2\x19.triflow.ingestion.v1.LagR\x03lag\x127\n" +
 	"\aquality\x18\x06 \x01(\v2\x1d.triflow.ingestion.v1.QualityR\aquality\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\a \x01(\tR\tserviceId\"5\n" +
+	"service_id\x18\a \x01(\tR\tserviceId\"q\n" +
 	"\x12ListTenantsRequest\x12\x1f\n" +
 	"\vall_tenants\x18\x01 \x01(\bR\n" +
-	"allTenants\"\xae\x01\n" +
+	"allTenants\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"\xd6\x01\n" +
 	"\x13ListTenantsResponse\x126\n" +
 	"\atenants\x18\x01 \x03(\v2\x1c.triflow.ingestion.v1.TenantR\atenants\x12#\n" +
 	"\rglobal_limits\x18\x02 \x01(\bR\fglobalLimits\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xfb\x02\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xfb\x02\n" +
 	"\x06Tenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x13requests_per_second\x18\x02 \x01(\x01R\x11requestsPerSecond\x12(\n" +
@@ -3547,7 +3609,7 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x10IngestionService\x12\x82\x01\n" +
 	"\tGetLedger\x12&.triflow.ingestion.v1.GetLedgerRequest\x1a'.triflow.ingestion.v1.GetLedgerResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/ledger\x12\x89\x01\n" +
 	"\vListSenders\x12(.triflow.ingestion.v1.ListSendersRequest\x1a).triflow.ingestion.v1.ListSendersResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/senders\x12\x89\x01\n" +
-	"\vListQuality\x12(.triflow.ingestion.v1.ListQualityRequest\x1a).triflow.ingestion.v1.ListQualityResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/quality\x12\x89\x01\n" +
+	"\vListQuality\x12(.triflow.ingestion.v1.ListQualityRequest\x1a).triflow.ingestion.v1.ListQualityResponse\"%ب\x19\x03\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/quality\x12\x89\x01\n" +
 	"\vListTenants\x12(.triflow.ingestion.v1.ListTenantsRequest\x1a).triflow.ingestion.v1.ListTenantsResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/tenants\x12\x9d\x01\n" +
 	"\x10ListDestinations\x12-.triflow.ingestion.v1.ListDestinationsRequest\x1a..triflow.ingestion.v1.ListDestinationsResponse\"*ب\x19\x01\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/ingestion/destinations\x12\x8a\x01\n" +
 	"\vGetDataFlow\x12(.triflow.ingestion.v1.GetDataFlowRequest\x1a).triflow.ingestion.v1.GetDataFlowResponse\"&ب\x19\x01\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/dataflow\x12\x9f\x01\n" +

@@ -54,6 +54,8 @@ type IngestionServiceClient interface {
 	ListSenders(ctx context.Context, in *ListSendersRequest, opts ...grpc.CallOption) (*ListSendersResponse, error)
 	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
 	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
+	//
+	// Experimental: any release may change or remove it.
 	ListQuality(ctx context.Context, in *ListQualityRequest, opts ...grpc.CallOption) (*ListQualityResponse, error)
 	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(ctx context.Context, in *ListTenantsRequest, opts ...grpc.CallOption) (*ListTenantsResponse, error)
@@ -193,6 +195,8 @@ type IngestionServiceServer interface {
 	ListSenders(context.Context, *ListSendersRequest) (*ListSendersResponse, error)
 	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
 	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
+	//
+	// Experimental: any release may change or remove it.
 	ListQuality(context.Context, *ListQualityRequest) (*ListQualityResponse, error)
 	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(context.Context, *ListTenantsRequest) (*ListTenantsResponse, error)

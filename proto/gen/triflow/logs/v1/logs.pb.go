@@ -2512,7 +2512,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
 	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x18ب\x19\x01\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12p\n" +
 	"\bTailLogs\x12 .triflow.logs.v1.TailLogsRequest\x1a!.triflow.logs.v1.TailLogsResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/tail-logs0\x01\x12h\n" +
-	"\x06GetLog\x12\x1e.triflow.logs.v1.GetLogRequest\x1a\x1f.triflow.logs.v1.GetLogResponse\"\x1dب\x19\x01\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/logs/{id}\x12\x87\x01\n" +
+	"\x06GetLog\x12\x1e.triflow.logs.v1.GetLogRequest\x1a\x1f.triflow.logs.v1.GetLogResponse\"\x1dب\x19\x03\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/logs/{id}\x12\x87\x01\n" +
 	"\fGetTraceLogs\x12$.triflow.logs.v1.GetTraceLogsRequest\x1a%.triflow.logs.v1.GetTraceLogsResponse\"*ب\x19\x01\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/traces/{trace_id}/logs\x12\x82\x01\n" +
 	"\rAggregateLogs\x12%.triflow.logs.v1.AggregateLogsRequest\x1a&.triflow.logs.v1.AggregateLogsResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/aggregate-logs\x12\x80\x01\n" +
 	"\n" +

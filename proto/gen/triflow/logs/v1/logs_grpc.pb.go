@@ -48,6 +48,8 @@ type LogsServiceClient interface {
 	TailLogs(ctx context.Context, in *TailLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailLogsResponse], error)
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
+	//
+	// Experimental: any release may change or remove it.
 	GetLog(ctx context.Context, in *GetLogRequest, opts ...grpc.CallOption) (*GetLogResponse, error)
 	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
 	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.
@@ -205,6 +207,8 @@ type LogsServiceServer interface {
 	TailLogs(*TailLogsRequest, grpc.ServerStreamingServer[TailLogsResponse]) error
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
+	//
+	// Experimental: any release may change or remove it.
 	GetLog(context.Context, *GetLogRequest) (*GetLogResponse, error)
 	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
 	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.

@@ -211,12 +211,12 @@ var File_triflow_remediation_v1_backup_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"#triflow/remediation/v1/backup.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\x15\n" +
+	"#triflow/remediation/v1/backup.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\x15\n" +
 	"\x13CreateBackupRequest\".\n" +
 	"\x14CreateBackupResponse\x12\x16\n" +
-	"\x06backup\x18\x01 \x01(\fR\x06backup\".\n" +
-	"\x14RestoreBackupRequest\x12\x16\n" +
-	"\x06backup\x18\x01 \x01(\fR\x06backup\"p\n" +
+	"\x06backup\x18\x01 \x01(\fR\x06backup\"3\n" +
+	"\x14RestoreBackupRequest\x12\x1b\n" +
+	"\x06backup\x18\x01 \x01(\fB\x03\xe0A\x02R\x06backup\"p\n" +
 	"\x15RestoreBackupResponse\x12;\n" +
 	"\vcreate_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"createTime\x12\x1a\n" +

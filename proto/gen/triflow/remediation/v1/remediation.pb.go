@@ -1925,7 +1925,11 @@ func (x *Playbook) GetSuccessRate() float64 {
 
 // ListPlaybooksRequest has no fields.
 type ListPlaybooksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1960,12 +1964,28 @@ func (*ListPlaybooksRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{17}
 }
 
+func (x *ListPlaybooksRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListPlaybooksRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListPlaybooksResponse lists playbooks in the order in which they are matched.
 type ListPlaybooksResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Playbooks []*Playbook            `protobuf:"bytes,1,rep,name=playbooks,proto3" json:"playbooks,omitempty"`
 	// Set, with file and line, if the latest version was rejected and an earlier one is active.
-	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2010,6 +2030,13 @@ func (x *ListPlaybooksResponse) GetPlaybooks() []*Playbook {
 func (x *ListPlaybooksResponse) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *ListPlaybooksResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
 	}
 	return ""
 }
@@ -2406,7 +2433,7 @@ var File_triflow_remediation_v1_remediation_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\n" +
-	"(triflow/remediation/v1/remediation.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"d\n" +
+	"(triflow/remediation/v1/remediation.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"d\n" +
 	"\x06Target\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -2539,10 +2566,10 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x99\x01\n" +
 	"\x16GetRemediationResponse\x12E\n" +
 	"\vremediation\x18\x01 \x01(\v2#.triflow.remediation.v1.RemediationR\vremediation\x128\n" +
-	"\x05audit\x18\x02 \x03(\v2\".triflow.remediation.v1.AuditEntryR\x05audit\"\xb6\x01\n" +
+	"\x05audit\x18\x02 \x03(\v2\".triflow.remediation.v1.AuditEntryR\x05audit\"\xbb\x01\n" +
 	"\x19ApproveRemediationRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1b\n" +
-	"\tplan_hash\x18\x02 \x01(\tR\bplanHash\x12\x1a\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
+	"\tplan_hash\x18\x02 \x01(\tB\x03\xe0A\x02R\bplanHash\x12\x1a\n" +
 	"\bapprover\x18\x03 \x01(\tR\bapprover\x12'\n" +
 	"\x0foverride_guards\x18\x04 \x03(\tR\x0eoverrideGuards\x12'\n" +
 	"\x0foverride_reason\x18\x05 \x01(\tR\x0eoverrideReason\"c\n" +
@@ -2564,11 +2591,15 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\finconclusive\x18\a \x01(\x05R\finconclusive\x12\x16\n" +
 	"\x06failed\x18\b \x01(\x05R\x06failed\x12&\n" +
 	"\fsuccess_rate\x18\t \x01(\x01H\x00R\vsuccessRate\x88\x01\x01B\x0f\n" +
-	"\r_success_rate\"\x16\n" +
-	"\x14ListPlaybooksRequest\"m\n" +
+	"\r_success_rate\"R\n" +
+	"\x14ListPlaybooksRequest\x12\x1b\n" +
+	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\"\x95\x01\n" +
 	"\x15ListPlaybooksResponse\x12>\n" +
 	"\tplaybooks\x18\x01 \x03(\v2 .triflow.remediation.v1.PlaybookR\tplaybooks\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\x91\x01\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x91\x01\n" +
 	"\n" +
 	"StopSwitch\x12\x18\n" +
 	"\astopped\x18\x01 \x01(\bR\astopped\x12\x16\n" +
@@ -2579,9 +2610,9 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x14GetStopSwitchRequest\"\\\n" +
 	"\x15GetStopSwitchResponse\x12C\n" +
 	"\vstop_switch\x18\x01 \x01(\v2\".triflow.remediation.v1.StopSwitchR\n" +
-	"stopSwitch\"\\\n" +
-	"\x17UpdateStopSwitchRequest\x12\x1d\n" +
-	"\astopped\x18\x01 \x01(\bH\x00R\astopped\x88\x01\x01\x12\x16\n" +
+	"stopSwitch\"a\n" +
+	"\x17UpdateStopSwitchRequest\x12\"\n" +
+	"\astopped\x18\x01 \x01(\bB\x03\xe0A\x02H\x00R\astopped\x88\x01\x01\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reasonB\n" +
 	"\n" +
 	"\b_stopped\"_\n" +

@@ -225,11 +225,19 @@ func local_request_RemediationService_RejectRemediation_0(ctx context.Context, m
 	return msg, metadata, err
 }
 
+var filter_RemediationService_ListPlaybooks_0 = &utilities.DoubleArray{Encoding: map[string]int{}, Base: []int(nil), Check: []int(nil)}
+
 func request_RemediationService_ListPlaybooks_0(ctx context.Context, marshaler runtime.Marshaler, client RemediationServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
 		protoReq ListPlaybooksRequest
 		metadata runtime.ServerMetadata
 	)
+	if err := req.ParseForm(); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if err := runtime.PopulateQueryParameters(&protoReq, req.Form, filter_RemediationService_ListPlaybooks_0); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
 	if req.Body != nil {
 		_, _ = io.Copy(io.Discard, req.Body)
 	}
@@ -242,6 +250,12 @@ func local_request_RemediationService_ListPlaybooks_0(ctx context.Context, marsh
 		protoReq ListPlaybooksRequest
 		metadata runtime.ServerMetadata
 	)
+	if err := req.ParseForm(); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if err := runtime.PopulateQueryParameters(&protoReq, req.Form, filter_RemediationService_ListPlaybooks_0); err != nil {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
 	msg, err := server.ListPlaybooks(ctx, &protoReq)
 	return msg, metadata, err
 }

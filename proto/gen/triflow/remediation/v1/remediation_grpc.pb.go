@@ -43,12 +43,14 @@ type RemediationServiceClient interface {
 	ListRemediations(ctx context.Context, in *ListRemediationsRequest, opts ...grpc.CallOption) (*ListRemediationsResponse, error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(ctx context.Context, in *GetRemediationRequest, opts ...grpc.CallOption) (*GetRemediationResponse, error)
-	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails and is not overridden.
+	// ApproveRemediation approves a plan for one execution. Repeating an approval returns the plan in
+	// its current state and changes nothing. Errors: NOT_FOUND; INVALID_ARGUMENT; FAILED_PRECONDITION
+	// with the reason PLAN_HASH_MISMATCH, PLAN_RECOMMENDATION_ONLY, PLAN_GUARD_FAILED, PLAN_REJECTED,
+	// PLAN_REFUSED, PLAN_EXPIRED or PLAN_VOID.
 	ApproveRemediation(ctx context.Context, in *ApproveRemediationRequest, opts ...grpc.CallOption) (*ApproveRemediationResponse, error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION.
+	// FAILED_PRECONDITION with the reason PLAN_STARTED, PLAN_REJECTED, PLAN_REFUSED, PLAN_EXPIRED or
+	// PLAN_VOID.
 	RejectRemediation(ctx context.Context, in *RejectRemediationRequest, opts ...grpc.CallOption) (*RejectRemediationResponse, error)
 	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
 	ListPlaybooks(ctx context.Context, in *ListPlaybooksRequest, opts ...grpc.CallOption) (*ListPlaybooksResponse, error)
@@ -160,12 +162,14 @@ type RemediationServiceServer interface {
 	ListRemediations(context.Context, *ListRemediationsRequest) (*ListRemediationsResponse, error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *GetRemediationRequest) (*GetRemediationResponse, error)
-	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails and is not overridden.
+	// ApproveRemediation approves a plan for one execution. Repeating an approval returns the plan in
+	// its current state and changes nothing. Errors: NOT_FOUND; INVALID_ARGUMENT; FAILED_PRECONDITION
+	// with the reason PLAN_HASH_MISMATCH, PLAN_RECOMMENDATION_ONLY, PLAN_GUARD_FAILED, PLAN_REJECTED,
+	// PLAN_REFUSED, PLAN_EXPIRED or PLAN_VOID.
 	ApproveRemediation(context.Context, *ApproveRemediationRequest) (*ApproveRemediationResponse, error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION.
+	// FAILED_PRECONDITION with the reason PLAN_STARTED, PLAN_REJECTED, PLAN_REFUSED, PLAN_EXPIRED or
+	// PLAN_VOID.
 	RejectRemediation(context.Context, *RejectRemediationRequest) (*RejectRemediationResponse, error)
 	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
 	ListPlaybooks(context.Context, *ListPlaybooksRequest) (*ListPlaybooksResponse, error)

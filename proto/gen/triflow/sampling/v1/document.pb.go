@@ -463,7 +463,11 @@ func (*DeleteDocumentResponse) Descriptor() ([]byte, []int) {
 type ListDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name prefix. Empty matches all.
-	Prefix        string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -505,11 +509,27 @@ func (x *ListDocumentsRequest) GetPrefix() string {
 	return ""
 }
 
+func (x *ListDocumentsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListDocumentsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListDocumentsResponse lists documents.
 type ListDocumentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without content.
-	Documents     []*Document `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	Documents []*Document `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -551,10 +571,21 @@ func (x *ListDocumentsResponse) GetDocuments() []*Document {
 	return nil
 }
 
+func (x *ListDocumentsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 // ListDocumentVersionsRequest identifies a document.
 type ListDocumentVersionsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -596,11 +627,27 @@ func (x *ListDocumentVersionsRequest) GetName() string {
 	return ""
 }
 
+func (x *ListDocumentVersionsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListDocumentVersionsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListDocumentVersionsResponse lists its versions.
 type ListDocumentVersionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without content, newest first.
-	Versions      []*Document `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	Versions []*Document `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -640,6 +687,13 @@ func (x *ListDocumentVersionsResponse) GetVersions() []*Document {
 		return x.Versions
 	}
 	return nil
+}
+
+func (x *ListDocumentVersionsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // DiffDocumentRequest identifies two versions.
@@ -1372,7 +1426,11 @@ func (*ReleaseLeaseResponse) Descriptor() ([]byte, []int) {
 type ListLeasesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name prefix. Empty matches all.
-	Prefix        string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// 1 to 1000. Without it, the response has the whole list.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. The filters must be unchanged.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1414,11 +1472,27 @@ func (x *ListLeasesRequest) GetPrefix() string {
 	return ""
 }
 
+func (x *ListLeasesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListLeasesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 // ListLeasesResponse lists leases.
 type ListLeasesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Ordered by name.
-	Leases        []*Lease `protobuf:"bytes,1,rep,name=leases,proto3" json:"leases,omitempty"`
+	Leases []*Lease `protobuf:"bytes,1,rep,name=leases,proto3" json:"leases,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1460,11 +1534,18 @@ func (x *ListLeasesResponse) GetLeases() []*Lease {
 	return nil
 }
 
+func (x *ListLeasesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 var File_triflow_sampling_v1_document_proto protoreflect.FileDescriptor
 
 const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/sampling/v1/document.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xef\x01\n" +
+	"\"triflow/sampling/v1/document.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xef\x01\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\tR\acontent\x12\x18\n" +
@@ -1492,26 +1573,34 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04etag\x18\x02 \x01(\tR\x04etag\x12\x16\n" +
 	"\x06author\x18\x03 \x01(\tR\x06author\"\x18\n" +
-	"\x16DeleteDocumentResponse\".\n" +
+	"\x16DeleteDocumentResponse\"j\n" +
 	"\x14ListDocumentsRequest\x12\x16\n" +
-	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"T\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"|\n" +
 	"\x15ListDocumentsResponse\x12;\n" +
-	"\tdocuments\x18\x01 \x03(\v2\x1d.triflow.sampling.v1.DocumentR\tdocuments\"1\n" +
+	"\tdocuments\x18\x01 \x03(\v2\x1d.triflow.sampling.v1.DocumentR\tdocuments\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"m\n" +
 	"\x1bListDocumentVersionsRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"Y\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"\x81\x01\n" +
 	"\x1cListDocumentVersionsResponse\x129\n" +
-	"\bversions\x18\x01 \x03(\v2\x1d.triflow.sampling.v1.DocumentR\bversions\"k\n" +
+	"\bversions\x18\x01 \x03(\v2\x1d.triflow.sampling.v1.DocumentR\bversions\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"k\n" +
 	"\x13DiffDocumentRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\ffrom_version\x18\x02 \x01(\x04R\vfromVersion\x12\x1d\n" +
 	"\n" +
 	"to_version\x18\x03 \x01(\x04R\ttoVersion\"*\n" +
 	"\x14DiffDocumentResponse\x12\x12\n" +
-	"\x04diff\x18\x01 \x01(\tR\x04diff\"s\n" +
+	"\x04diff\x18\x01 \x01(\tR\x04diff\"}\n" +
 	"\x17RollbackDocumentRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
-	"\x04etag\x18\x03 \x01(\tR\x04etag\x12\x16\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\aversion\x18\x02 \x01(\x04B\x03\xe0A\x02R\aversion\x12\x17\n" +
+	"\x04etag\x18\x03 \x01(\tB\x03\xe0A\x02R\x04etag\x12\x16\n" +
 	"\x06author\x18\x04 \x01(\tR\x06author\"U\n" +
 	"\x18RollbackDocumentResponse\x129\n" +
 	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"/\n" +
@@ -1540,11 +1629,15 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\x13ReleaseLeaseRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\"\x16\n" +
-	"\x14ReleaseLeaseResponse\"+\n" +
+	"\x14ReleaseLeaseResponse\"g\n" +
 	"\x11ListLeasesRequest\x12\x16\n" +
-	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"H\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"p\n" +
 	"\x12ListLeasesResponse\x122\n" +
-	"\x06leases\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.LeaseR\x06leases2\xb1\n" +
+	"\x06leases\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.LeaseR\x06leases\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken2\xb1\n" +
 	"\n" +
 	"\x0fDocumentService\x12\x86\x01\n" +
 	"\vGetDocument\x12'.triflow.sampling.v1.GetDocumentRequest\x1a(.triflow.sampling.v1.GetDocumentResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/documents/{name}\x12\x92\x01\n" +
@@ -1560,7 +1653,7 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\fAcquireLease\x12(.triflow.sampling.v1.AcquireLeaseRequest\x1a).triflow.sampling.v1.AcquireLeaseResponse\"\x04ب\x19\x02\x12i\n" +
 	"\fReleaseLease\x12(.triflow.sampling.v1.ReleaseLeaseRequest\x1a).triflow.sampling.v1.ReleaseLeaseResponse\"\x04ب\x19\x02\x12y\n" +
 	"\n" +
-	"ListLeases\x12&.triflow.sampling.v1.ListLeasesRequest\x1a'.triflow.sampling.v1.ListLeasesResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/leasesB\xdb\x01\n" +
+	"ListLeases\x12&.triflow.sampling.v1.ListLeasesRequest\x1a'.triflow.sampling.v1.ListLeasesResponse\"\x1aب\x19\x03\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/leasesB\xdb\x01\n" +
 	"\x17com.triflow.sampling.v1B\rDocumentProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/sampling/v1;samplingv1\xa2\x02\x03TSX\xaa\x02\x13Triflow.Sampling.V1\xca\x02\x13Triflow\\Sampling\\V1\xe2\x02\x1fTriflow\\Sampling\\V1\\GPBMetadata\xea\x02\x15Triflow::Sampling::V1b\x06proto3"
 
 var (

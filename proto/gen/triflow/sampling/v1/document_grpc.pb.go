@@ -492,6 +492,8 @@ type LeaseServiceClient interface {
 	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(ctx context.Context, in *ReleaseLeaseRequest, opts ...grpc.CallOption) (*ReleaseLeaseResponse, error)
 	// ListLeases returns the active leases.
+	//
+	// Experimental: any release may change or remove it.
 	ListLeases(ctx context.Context, in *ListLeasesRequest, opts ...grpc.CallOption) (*ListLeasesResponse, error)
 }
 
@@ -545,6 +547,8 @@ type LeaseServiceServer interface {
 	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(context.Context, *ReleaseLeaseRequest) (*ReleaseLeaseResponse, error)
 	// ListLeases returns the active leases.
+	//
+	// Experimental: any release may change or remove it.
 	ListLeases(context.Context, *ListLeasesRequest) (*ListLeasesResponse, error)
 	mustEmbedUnimplementedLeaseServiceServer()
 }

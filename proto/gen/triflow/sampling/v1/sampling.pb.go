@@ -4417,7 +4417,7 @@ var File_triflow_sampling_v1_sampling_proto protoreflect.FileDescriptor
 
 const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/sampling/v1/sampling.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xea\x04\n" +
+	"\"triflow/sampling/v1/sampling.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xea\x04\n" +
 	"\n" +
 	"TraceFacts\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12\x1e\n" +
@@ -4628,11 +4628,11 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x13GetPolicySetRequest\"U\n" +
 	"\x14GetPolicySetResponse\x12=\n" +
 	"\n" +
-	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\"\x9d\x01\n" +
-	"\x16UpdatePolicySetRequest\x12=\n" +
+	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\"\xa7\x01\n" +
+	"\x16UpdatePolicySetRequest\x12B\n" +
 	"\n" +
-	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\x12\x12\n" +
-	"\x04etag\x18\x02 \x01(\tR\x04etag\x12\x16\n" +
+	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetB\x03\xe0A\x02R\tpolicySet\x12\x17\n" +
+	"\x04etag\x18\x02 \x01(\tB\x03\xe0A\x02R\x04etag\x12\x16\n" +
 	"\x06author\x18\x03 \x01(\tR\x06author\x12\x18\n" +
 	"\acomment\x18\x04 \x01(\tR\acomment\"X\n" +
 	"\x17UpdatePolicySetResponse\x12=\n" +
@@ -4683,9 +4683,9 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\badjusted\x18\x04 \x01(\x01R\badjusted\"V\n" +
 	"\x15ReportTrafficResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12'\n" +
-	"\x0fbudget_fraction\x18\x02 \x01(\x01R\x0ebudgetFraction\"I\n" +
-	"\x13UpdateVotersRequest\x122\n" +
-	"\x06voters\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.VoterR\x06voters\"J\n" +
+	"\x0fbudget_fraction\x18\x02 \x01(\x01R\x0ebudgetFraction\"N\n" +
+	"\x13UpdateVotersRequest\x127\n" +
+	"\x06voters\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.VoterB\x03\xe0A\x02R\x06voters\"J\n" +
 	"\x14UpdateVotersResponse\x122\n" +
 	"\x06voters\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.VoterR\x06voters\"\x13\n" +
 	"\x11GetClusterRequest\"\x96\x02\n" +
@@ -4764,9 +4764,9 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x0fUpdatePolicySet\x12+.triflow.sampling.v1.UpdatePolicySetRequest\x1a,.triflow.sampling.v1.UpdatePolicySetResponse\"(ب\x19\x01\x82\xd3\xe4\x93\x02\x1e:\x01*\x1a\x19/api/v1/sampling/policies\x12\x8a\x01\n" +
 	"\fUpdateShadow\x12(.triflow.sampling.v1.UpdateShadowRequest\x1a).triflow.sampling.v1.UpdateShadowResponse\"%ب\x19\x01\x82\xd3\xe4\x93\x02\x1b:\x01*\x1a\x16/api/v1/sampling/trial\x12~\n" +
 	"\tGetShadow\x12%.triflow.sampling.v1.GetShadowRequest\x1a&.triflow.sampling.v1.GetShadowResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/sampling/trial\x12\x8b\x01\n" +
-	"\fUpdateVoters\x12(.triflow.sampling.v1.UpdateVotersRequest\x1a).triflow.sampling.v1.UpdateVotersResponse\"&ب\x19\x01\x82\xd3\xe4\x93\x02\x1c:\x01*\x1a\x17/api/v1/sampling/voters\x12\x83\x01\n" +
+	"\fUpdateVoters\x12(.triflow.sampling.v1.UpdateVotersRequest\x1a).triflow.sampling.v1.UpdateVotersResponse\"&ب\x19\x03\x82\xd3\xe4\x93\x02\x1c:\x01*\x1a\x17/api/v1/sampling/voters\x12\x83\x01\n" +
 	"\n" +
-	"GetCluster\x12&.triflow.sampling.v1.GetClusterRequest\x1a'.triflow.sampling.v1.GetClusterResponse\"$ب\x19\x01\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/sampling/clusterB\xdb\x01\n" +
+	"GetCluster\x12&.triflow.sampling.v1.GetClusterRequest\x1a'.triflow.sampling.v1.GetClusterResponse\"$ب\x19\x03\x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/sampling/clusterB\xdb\x01\n" +
 	"\x17com.triflow.sampling.v1B\rSamplingProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/sampling/v1;samplingv1\xa2\x02\x03TSX\xaa\x02\x13Triflow.Sampling.V1\xca\x02\x13Triflow\\Sampling\\V1\xe2\x02\x1fTriflow\\Sampling\\V1\\GPBMetadata\xea\x02\x15Triflow::Sampling::V1b\x06proto3"
 
 var (

@@ -74,8 +74,12 @@ type SamplingServiceClient interface {
 	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
 	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
 	// node ID rejoins without its data.
+	//
+	// Experimental: any release may change or remove it.
 	UpdateVoters(ctx context.Context, in *UpdateVotersRequest, opts ...grpc.CallOption) (*UpdateVotersResponse, error)
 	// GetCluster returns the responding voter's view of the Raft cluster.
+	//
+	// Experimental: any release may change or remove it.
 	GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*GetClusterResponse, error)
 }
 
@@ -245,8 +249,12 @@ type SamplingServiceServer interface {
 	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
 	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
 	// node ID rejoins without its data.
+	//
+	// Experimental: any release may change or remove it.
 	UpdateVoters(context.Context, *UpdateVotersRequest) (*UpdateVotersResponse, error)
 	// GetCluster returns the responding voter's view of the Raft cluster.
+	//
+	// Experimental: any release may change or remove it.
 	GetCluster(context.Context, *GetClusterRequest) (*GetClusterResponse, error)
 	mustEmbedUnimplementedSamplingServiceServer()
 }

@@ -78,6 +78,8 @@ type AnomalyServiceClient interface {
 	ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
+	//
+	// Experimental: any release may change or remove it.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
 	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
@@ -234,6 +236,8 @@ type AnomalyServiceHandler interface {
 	ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
+	//
+	// Experimental: any release may change or remove it.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
 	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.

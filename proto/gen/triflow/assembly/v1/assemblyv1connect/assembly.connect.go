@@ -161,6 +161,8 @@ type AssemblyServiceClient interface {
 	ListStatements(context.Context, *connect.Request[v1.ListStatementsRequest]) (*connect.Response[v1.ListStatementsResponse], error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
+	//
+	// Experimental: any release may change or remove it.
 	GetControlFlow(context.Context, *connect.Request[v1.GetControlFlowRequest]) (*connect.Response[v1.GetControlFlowResponse], error)
 	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
 	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.
@@ -507,6 +509,8 @@ type AssemblyServiceHandler interface {
 	ListStatements(context.Context, *connect.Request[v1.ListStatementsRequest]) (*connect.Response[v1.ListStatementsResponse], error)
 	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
 	// trace they are derived from the sampling decision. Errors: same as GetTrace.
+	//
+	// Experimental: any release may change or remove it.
 	GetControlFlow(context.Context, *connect.Request[v1.GetControlFlowRequest]) (*connect.Response[v1.GetControlFlowResponse], error)
 	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
 	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.

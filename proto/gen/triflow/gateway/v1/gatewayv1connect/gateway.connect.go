@@ -120,8 +120,9 @@ func (UnimplementedConfigServiceHandler) GetConfig(context.Context, *connect.Req
 
 // LiveServiceClient is a client for the triflow.gateway.v1.LiveService service.
 type LiveServiceClient interface {
-	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
-	// events may have been missed.
+	// Watch sends an event for each change of an incident, plan or anomaly. Without a resume token,
+	// the first event is RESYNC. After that, RESYNC is sent only if events were lost. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when the server stops (call again with the last resume token).
 	Watch(context.Context, *connect.Request[v1.WatchRequest]) (*connect.ServerStreamForClient[v1.WatchResponse], error)
 }
 
@@ -157,8 +158,9 @@ func (c *liveServiceClient) Watch(ctx context.Context, req *connect.Request[v1.W
 
 // LiveServiceHandler is an implementation of the triflow.gateway.v1.LiveService service.
 type LiveServiceHandler interface {
-	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
-	// events may have been missed.
+	// Watch sends an event for each change of an incident, plan or anomaly. Without a resume token,
+	// the first event is RESYNC. After that, RESYNC is sent only if events were lost. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when the server stops (call again with the last resume token).
 	Watch(context.Context, *connect.Request[v1.WatchRequest], *connect.ServerStream[v1.WatchResponse]) error
 }
 

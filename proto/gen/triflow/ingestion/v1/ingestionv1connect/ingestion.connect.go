@@ -80,6 +80,8 @@ type IngestionServiceClient interface {
 	ListSenders(context.Context, *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error)
 	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
 	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
+	//
+	// Experimental: any release may change or remove it.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
 	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
@@ -238,6 +240,8 @@ type IngestionServiceHandler interface {
 	ListSenders(context.Context, *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error)
 	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
 	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
+	//
+	// Experimental: any release may change or remove it.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
 	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)

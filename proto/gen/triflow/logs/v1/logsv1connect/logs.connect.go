@@ -71,6 +71,8 @@ type LogsServiceClient interface {
 	TailLogs(context.Context, *connect.Request[v1.TailLogsRequest]) (*connect.ServerStreamForClient[v1.TailLogsResponse], error)
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
+	//
+	// Experimental: any release may change or remove it.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
 	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
 	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.
@@ -244,6 +246,8 @@ type LogsServiceHandler interface {
 	TailLogs(context.Context, *connect.Request[v1.TailLogsRequest], *connect.ServerStream[v1.TailLogsResponse]) error
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
+	//
+	// Experimental: any release may change or remove it.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
 	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
 	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.

@@ -67,12 +67,14 @@ type RemediationServiceClient interface {
 	ListRemediations(context.Context, *connect.Request[v1.ListRemediationsRequest]) (*connect.Response[v1.ListRemediationsResponse], error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
-	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails and is not overridden.
+	// ApproveRemediation approves a plan for one execution. Repeating an approval returns the plan in
+	// its current state and changes nothing. Errors: NOT_FOUND; INVALID_ARGUMENT; FAILED_PRECONDITION
+	// with the reason PLAN_HASH_MISMATCH, PLAN_RECOMMENDATION_ONLY, PLAN_GUARD_FAILED, PLAN_REJECTED,
+	// PLAN_REFUSED, PLAN_EXPIRED or PLAN_VOID.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION.
+	// FAILED_PRECONDITION with the reason PLAN_STARTED, PLAN_REJECTED, PLAN_REFUSED, PLAN_EXPIRED or
+	// PLAN_VOID.
 	RejectRemediation(context.Context, *connect.Request[v1.RejectRemediationRequest]) (*connect.Response[v1.RejectRemediationResponse], error)
 	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
 	ListPlaybooks(context.Context, *connect.Request[v1.ListPlaybooksRequest]) (*connect.Response[v1.ListPlaybooksResponse], error)
@@ -206,12 +208,14 @@ type RemediationServiceHandler interface {
 	ListRemediations(context.Context, *connect.Request[v1.ListRemediationsRequest]) (*connect.Response[v1.ListRemediationsResponse], error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
-	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
-	// the diagnosis has changed, or a guard fails and is not overridden.
+	// ApproveRemediation approves a plan for one execution. Repeating an approval returns the plan in
+	// its current state and changes nothing. Errors: NOT_FOUND; INVALID_ARGUMENT; FAILED_PRECONDITION
+	// with the reason PLAN_HASH_MISMATCH, PLAN_RECOMMENDATION_ONLY, PLAN_GUARD_FAILED, PLAN_REJECTED,
+	// PLAN_REFUSED, PLAN_EXPIRED or PLAN_VOID.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
 	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
-	// FAILED_PRECONDITION.
+	// FAILED_PRECONDITION with the reason PLAN_STARTED, PLAN_REJECTED, PLAN_REFUSED, PLAN_EXPIRED or
+	// PLAN_VOID.
 	RejectRemediation(context.Context, *connect.Request[v1.RejectRemediationRequest]) (*connect.Response[v1.RejectRemediationResponse], error)
 	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
 	ListPlaybooks(context.Context, *connect.Request[v1.ListPlaybooksRequest]) (*connect.Response[v1.ListPlaybooksResponse], error)

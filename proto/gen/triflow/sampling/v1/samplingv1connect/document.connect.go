@@ -390,6 +390,8 @@ type LeaseServiceClient interface {
 	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(context.Context, *connect.Request[v1.ReleaseLeaseRequest]) (*connect.Response[v1.ReleaseLeaseResponse], error)
 	// ListLeases returns the active leases.
+	//
+	// Experimental: any release may change or remove it.
 	ListLeases(context.Context, *connect.Request[v1.ListLeasesRequest]) (*connect.Response[v1.ListLeasesResponse], error)
 }
 
@@ -455,6 +457,8 @@ type LeaseServiceHandler interface {
 	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(context.Context, *connect.Request[v1.ReleaseLeaseRequest]) (*connect.Response[v1.ReleaseLeaseResponse], error)
 	// ListLeases returns the active leases.
+	//
+	// Experimental: any release may change or remove it.
 	ListLeases(context.Context, *connect.Request[v1.ListLeasesRequest]) (*connect.Response[v1.ListLeasesResponse], error)
 }
 

@@ -102,8 +102,12 @@ type SamplingServiceClient interface {
 	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
 	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
 	// node ID rejoins without its data.
+	//
+	// Experimental: any release may change or remove it.
 	UpdateVoters(context.Context, *connect.Request[v1.UpdateVotersRequest]) (*connect.Response[v1.UpdateVotersResponse], error)
 	// GetCluster returns the responding voter's view of the Raft cluster.
+	//
+	// Experimental: any release may change or remove it.
 	GetCluster(context.Context, *connect.Request[v1.GetClusterRequest]) (*connect.Response[v1.GetClusterResponse], error)
 }
 
@@ -290,8 +294,12 @@ type SamplingServiceHandler interface {
 	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
 	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
 	// node ID rejoins without its data.
+	//
+	// Experimental: any release may change or remove it.
 	UpdateVoters(context.Context, *connect.Request[v1.UpdateVotersRequest]) (*connect.Response[v1.UpdateVotersResponse], error)
 	// GetCluster returns the responding voter's view of the Raft cluster.
+	//
+	// Experimental: any release may change or remove it.
 	GetCluster(context.Context, *connect.Request[v1.GetClusterRequest]) (*connect.Response[v1.GetClusterResponse], error)
 }
 

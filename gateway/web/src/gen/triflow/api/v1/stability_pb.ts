@@ -13,7 +13,7 @@ import { file_google_protobuf_descriptor } from "@bufbuild/protobuf/wkt";
  * Describes the file triflow/api/v1/stability.proto.
  */
 export const file_triflow_api_v1_stability: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cmlmbG93L2FwaS92MS9zdGFiaWxpdHkucHJvdG8SDnRyaWZsb3cuYXBpLnYxKlQKCVN0YWJpbGl0eRIZChVTVEFCSUxJVFlfVU5TUEVDSUZJRUQQABIUChBTVEFCSUxJVFlfU1RBQkxFEAESFgoSU1RBQklMSVRZX0lOVEVSTkFMEAI6WQoJc3RhYmlsaXR5Eh4uZ29vZ2xlLnByb3RvYnVmLk1ldGhvZE9wdGlvbnMYi5UDIAEoDjIZLnRyaWZsb3cuYXBpLnYxLlN0YWJpbGl0eVIJc3RhYmlsaXR5QrkBChJjb20udHJpZmxvdy5hcGkudjFCDlN0YWJpbGl0eVByb3RvUAFaOWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2FwaS92MTthcGl2MaICA1RBWKoCDlRyaWZsb3cuQXBpLlYxygIOVHJpZmxvd1xBcGlcVjHiAhpUcmlmbG93XEFwaVxWMVxHUEJNZXRhZGF0YeoCEFRyaWZsb3c6OkFwaTo6VjFiBnByb3RvMw", [file_google_protobuf_descriptor]);
+  fileDesc("Ch50cmlmbG93L2FwaS92MS9zdGFiaWxpdHkucHJvdG8SDnRyaWZsb3cuYXBpLnYxKnAKCVN0YWJpbGl0eRIZChVTVEFCSUxJVFlfVU5TUEVDSUZJRUQQABIUChBTVEFCSUxJVFlfU1RBQkxFEAESFgoSU1RBQklMSVRZX0lOVEVSTkFMEAISGgoWU1RBQklMSVRZX0VYUEVSSU1FTlRBTBADOlkKCXN0YWJpbGl0eRIeLmdvb2dsZS5wcm90b2J1Zi5NZXRob2RPcHRpb25zGIuVAyABKA4yGS50cmlmbG93LmFwaS52MS5TdGFiaWxpdHlSCXN0YWJpbGl0eUK5AQoSY29tLnRyaWZsb3cuYXBpLnYxQg5TdGFiaWxpdHlQcm90b1ABWjlnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hcGkvdjE7YXBpdjGiAgNUQViqAg5UcmlmbG93LkFwaS5WMcoCDlRyaWZsb3dcQXBpXFYx4gIaVHJpZmxvd1xBcGlcVjFcR1BCTWV0YWRhdGHqAhBUcmlmbG93OjpBcGk6OlYxYgZwcm90bzM", [file_google_protobuf_descriptor]);
 
 /**
  * Stability says how an RPC may change between releases.
@@ -39,6 +39,13 @@ export enum Stability {
    * @generated from enum value: STABILITY_INTERNAL = 2;
    */
   INTERNAL = 2,
+
+  /**
+   * The gateway serves the RPC like a stable one, but any release may change or remove it.
+   *
+   * @generated from enum value: STABILITY_EXPERIMENTAL = 3;
+   */
+  EXPERIMENTAL = 3,
 }
 
 /**

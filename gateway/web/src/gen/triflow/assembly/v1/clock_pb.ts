@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/assembly/v1/clock.proto.
  */
 export const file_triflow_assembly_v1_clock: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2Fzc2VtYmx5L3YxL2Nsb2NrLnByb3RvEhN0cmlmbG93LmFzc2VtYmx5LnYxIuQBCgtDbG9ja09mZnNldBIMCgRob3N0GAEgASgJEjAKBnN0YXR1cxgCIAEoDjIgLnRyaWZsb3cuYXNzZW1ibHkudjEuQ2xvY2tTdGF0dXMSKAoFbG93ZXIYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKAoFdXBwZXIYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFY2FsbHMYBSABKAQSMgoObGFzdF9zZWVuX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIiwKF0xpc3RDbG9ja09mZnNldHNSZXF1ZXN0EhEKCXJlZmVyZW5jZRgBIAEoCSJfChhMaXN0Q2xvY2tPZmZzZXRzUmVzcG9uc2USEQoJcmVmZXJlbmNlGAEgASgJEjAKBmNsb2NrcxgCIAMoCzIgLnRyaWZsb3cuYXNzZW1ibHkudjEuQ2xvY2tPZmZzZXQqmAEKC0Nsb2NrU3RhdHVzEhwKGENMT0NLX1NUQVRVU19VTlNQRUNJRklFRBAAEhgKFENMT0NLX1NUQVRVU19VTktOT1dOEAESFgoSQ0xPQ0tfU1RBVFVTX0tOT1dOEAISHQoZQ0xPQ0tfU1RBVFVTX0lOQ09OU0lTVEVOVBADEhoKFkNMT0NLX1NUQVRVU19FU1RJTUFURUQQBELYAQoXY29tLnRyaWZsb3cuYXNzZW1ibHkudjFCCkNsb2NrUHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYXNzZW1ibHkvdjE7YXNzZW1ibHl2MaICA1RBWKoCE1RyaWZsb3cuQXNzZW1ibHkuVjHKAhNUcmlmbG93XEFzc2VtYmx5XFYx4gIfVHJpZmxvd1xBc3NlbWJseVxWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OkFzc2VtYmx5OjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2Fzc2VtYmx5L3YxL2Nsb2NrLnByb3RvEhN0cmlmbG93LmFzc2VtYmx5LnYxIuQBCgtDbG9ja09mZnNldBIMCgRob3N0GAEgASgJEjAKBnN0YXR1cxgCIAEoDjIgLnRyaWZsb3cuYXNzZW1ibHkudjEuQ2xvY2tTdGF0dXMSKAoFbG93ZXIYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKAoFdXBwZXIYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFY2FsbHMYBSABKAQSMgoObGFzdF9zZWVuX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlMKF0xpc3RDbG9ja09mZnNldHNSZXF1ZXN0EhEKCXJlZmVyZW5jZRgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCSJ4ChhMaXN0Q2xvY2tPZmZzZXRzUmVzcG9uc2USEQoJcmVmZXJlbmNlGAEgASgJEjAKBmNsb2NrcxgCIAMoCzIgLnRyaWZsb3cuYXNzZW1ibHkudjEuQ2xvY2tPZmZzZXQSFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJKpgBCgtDbG9ja1N0YXR1cxIcChhDTE9DS19TVEFUVVNfVU5TUEVDSUZJRUQQABIYChRDTE9DS19TVEFUVVNfVU5LTk9XThABEhYKEkNMT0NLX1NUQVRVU19LTk9XThACEh0KGUNMT0NLX1NUQVRVU19JTkNPTlNJU1RFTlQQAxIaChZDTE9DS19TVEFUVVNfRVNUSU1BVEVEEARC2AEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQgpDbG9ja1Byb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fzc2VtYmx5L3YxO2Fzc2VtYmx5djGiAgNUQViqAhNUcmlmbG93LkFzc2VtYmx5LlYxygITVHJpZmxvd1xBc3NlbWJseVxWMeICH1RyaWZsb3dcQXNzZW1ibHlcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpBc3NlbWJseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * ClockOffset estimates how far a host's clock is ahead of a reference clock.
@@ -79,6 +79,20 @@ export type ListClockOffsetsRequest = Message<"triflow.assembly.v1.ListClockOffs
    * @generated from field: string reference = 1;
    */
   reference: string;
+
+  /**
+   * 1 to 1000. Without it, the response has the whole list.
+   *
+   * @generated from field: int32 page_size = 2;
+   */
+  pageSize: number;
+
+  /**
+   * The previous response's next_page_token. The filters must be unchanged.
+   *
+   * @generated from field: string page_token = 3;
+   */
+  pageToken: string;
 };
 
 /**
@@ -107,6 +121,13 @@ export type ListClockOffsetsResponse = Message<"triflow.assembly.v1.ListClockOff
    * @generated from field: repeated triflow.assembly.v1.ClockOffset clocks = 2;
    */
   clocks: ClockOffset[];
+
+  /**
+   * Empty on the last page.
+   *
+   * @generated from field: string next_page_token = 3;
+   */
+  nextPageToken: string;
 };
 
 /**

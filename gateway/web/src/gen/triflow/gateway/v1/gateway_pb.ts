@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/gateway/v1/gateway.proto.
  */
 export const file_triflow_gateway_v1_gateway: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2dhdGV3YXkvdjEvZ2F0ZXdheS5wcm90bxISdHJpZmxvdy5nYXRld2F5LnYxIhIKEEdldENvbmZpZ1JlcXVlc3QiQgoRR2V0Q29uZmlnUmVzcG9uc2USLQoIc2V0dGluZ3MYASADKAsyGy50cmlmbG93LmdhdGV3YXkudjEuU2V0dGluZyJFCgdTZXR0aW5nEgwKBG5hbWUYASABKAkSDQoFdmFsdWUYAiABKAkSDwoHZGVmYXVsdBgDIAEoCRIMCgRoZWxwGAQgASgJIg4KDFdhdGNoUmVxdWVzdCJJCg1XYXRjaFJlc3BvbnNlEiwKBGtpbmQYASABKA4yHi50cmlmbG93LmdhdGV3YXkudjEuQ2hhbmdlS2luZBIKCgJpZBgCIAEoCSISChBHZXRDYWxsZXJSZXF1ZXN0InIKEUdldENhbGxlclJlc3BvbnNlEgwKBG5hbWUYASABKAkSDAoEcm9sZRgCIAEoCRIOCgZ0ZW5hbnQYAyABKAkSFgoOY2x1c3Rlcl9hY2Nlc3MYBCABKAgSGQoRY2FuX3NlbGVjdF90ZW5hbnQYBSABKAgqkQEKCkNoYW5nZUtpbmQSGwoXQ0hBTkdFX0tJTkRfVU5TUEVDSUZJRUQQABIWChJDSEFOR0VfS0lORF9SRVNZTkMQARIYChRDSEFOR0VfS0lORF9JTkNJREVOVBACEhsKF0NIQU5HRV9LSU5EX1JFTUVESUFUSU9OEAMSFwoTQ0hBTkdFX0tJTkRfQU5PTUFMWRAEMoUBCg1Db25maWdTZXJ2aWNlEnQKCUdldENvbmZpZxIkLnRyaWZsb3cuZ2F0ZXdheS52MS5HZXRDb25maWdSZXF1ZXN0GiUudHJpZmxvdy5nYXRld2F5LnYxLkdldENvbmZpZ1Jlc3BvbnNlIhrYqBkBgtPkkwIQEg4vYXBpL3YxL2NvbmZpZzJ3CgtMaXZlU2VydmljZRJoCgVXYXRjaBIgLnRyaWZsb3cuZ2F0ZXdheS52MS5XYXRjaFJlcXVlc3QaIS50cmlmbG93LmdhdGV3YXkudjEuV2F0Y2hSZXNwb25zZSIY2KgZAYLT5JMCDhIML2FwaS92MS9saXZlMAEybwoNQ2FsbGVyU2VydmljZRJeCglHZXRDYWxsZXISJC50cmlmbG93LmdhdGV3YXkudjEuR2V0Q2FsbGVyUmVxdWVzdBolLnRyaWZsb3cuZ2F0ZXdheS52MS5HZXRDYWxsZXJSZXNwb25zZSIE2KgZAkLTAQoWY29tLnRyaWZsb3cuZ2F0ZXdheS52MUIMR2F0ZXdheVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2dhdGV3YXkvdjE7Z2F0ZXdheXYxogIDVEdYqgISVHJpZmxvdy5HYXRld2F5LlYxygISVHJpZmxvd1xHYXRld2F5XFYx4gIeVHJpZmxvd1xHYXRld2F5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6R2F0ZXdheTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_triflow_api_v1_stability]);
+  fileDesc("CiB0cmlmbG93L2dhdGV3YXkvdjEvZ2F0ZXdheS5wcm90bxISdHJpZmxvdy5nYXRld2F5LnYxIhIKEEdldENvbmZpZ1JlcXVlc3QiQgoRR2V0Q29uZmlnUmVzcG9uc2USLQoIc2V0dGluZ3MYASADKAsyGy50cmlmbG93LmdhdGV3YXkudjEuU2V0dGluZyJFCgdTZXR0aW5nEgwKBG5hbWUYASABKAkSDQoFdmFsdWUYAiABKAkSDwoHZGVmYXVsdBgDIAEoCRIMCgRoZWxwGAQgASgJImAKDFdhdGNoUmVxdWVzdBItCgVraW5kcxgBIAMoDjIeLnRyaWZsb3cuZ2F0ZXdheS52MS5DaGFuZ2VLaW5kEgsKA2lkcxgCIAMoCRIUCgxyZXN1bWVfdG9rZW4YAyABKAkiXwoNV2F0Y2hSZXNwb25zZRIsCgRraW5kGAEgASgOMh4udHJpZmxvdy5nYXRld2F5LnYxLkNoYW5nZUtpbmQSCgoCaWQYAiABKAkSFAoMcmVzdW1lX3Rva2VuGAMgASgJIhIKEEdldENhbGxlclJlcXVlc3QicgoRR2V0Q2FsbGVyUmVzcG9uc2USDAoEbmFtZRgBIAEoCRIMCgRyb2xlGAIgASgJEg4KBnRlbmFudBgDIAEoCRIWCg5jbHVzdGVyX2FjY2VzcxgEIAEoCBIZChFjYW5fc2VsZWN0X3RlbmFudBgFIAEoCCqrAQoKQ2hhbmdlS2luZBIbChdDSEFOR0VfS0lORF9VTlNQRUNJRklFRBAAEhYKEkNIQU5HRV9LSU5EX1JFU1lOQxABEhgKFENIQU5HRV9LSU5EX0lOQ0lERU5UEAISGwoXQ0hBTkdFX0tJTkRfUkVNRURJQVRJT04QAxIXChNDSEFOR0VfS0lORF9BTk9NQUxZEAQSGAoUQ0hBTkdFX0tJTkRfQk9PS01BUksQBTKFAQoNQ29uZmlnU2VydmljZRJ0CglHZXRDb25maWcSJC50cmlmbG93LmdhdGV3YXkudjEuR2V0Q29uZmlnUmVxdWVzdBolLnRyaWZsb3cuZ2F0ZXdheS52MS5HZXRDb25maWdSZXNwb25zZSIa2KgZAYLT5JMCEBIOL2FwaS92MS9jb25maWcydwoLTGl2ZVNlcnZpY2USaAoFV2F0Y2gSIC50cmlmbG93LmdhdGV3YXkudjEuV2F0Y2hSZXF1ZXN0GiEudHJpZmxvdy5nYXRld2F5LnYxLldhdGNoUmVzcG9uc2UiGNioGQGC0+STAg4SDC9hcGkvdjEvbGl2ZTABMm8KDUNhbGxlclNlcnZpY2USXgoJR2V0Q2FsbGVyEiQudHJpZmxvdy5nYXRld2F5LnYxLkdldENhbGxlclJlcXVlc3QaJS50cmlmbG93LmdhdGV3YXkudjEuR2V0Q2FsbGVyUmVzcG9uc2UiBNioGQJC0wEKFmNvbS50cmlmbG93LmdhdGV3YXkudjFCDEdhdGV3YXlQcm90b1ABWkFnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9nYXRld2F5L3YxO2dhdGV3YXl2MaICA1RHWKoCElRyaWZsb3cuR2F0ZXdheS5WMcoCElRyaWZsb3dcR2F0ZXdheVxWMeICHlRyaWZsb3dcR2F0ZXdheVxWMVxHUEJNZXRhZGF0YeoCFFRyaWZsb3c6OkdhdGV3YXk6OlYxYgZwcm90bzM", [file_google_api_annotations, file_triflow_api_v1_stability]);
 
 /**
  * GetConfigRequest has no fields.
@@ -95,11 +95,31 @@ export const SettingSchema: GenMessage<Setting> = /*@__PURE__*/
   messageDesc(file_triflow_gateway_v1_gateway, 2);
 
 /**
- * WatchRequest has no fields.
+ * WatchRequest selects events. The filters do not apply to RESYNC and BOOKMARK.
  *
  * @generated from message triflow.gateway.v1.WatchRequest
  */
 export type WatchRequest = Message<"triflow.gateway.v1.WatchRequest"> & {
+  /**
+   * INCIDENT, REMEDIATION or ANOMALY. Defaults to all three.
+   *
+   * @generated from field: repeated triflow.gateway.v1.ChangeKind kinds = 1;
+   */
+  kinds: ChangeKind[];
+
+  /**
+   * At most 100 IDs of incidents, plans or anomalies. Defaults to all.
+   *
+   * @generated from field: repeated string ids = 2;
+   */
+  ids: string[];
+
+  /**
+   * The resume_token of the last event that the client has processed. Every gateway accepts it.
+   *
+   * @generated from field: string resume_token = 3;
+   */
+  resumeToken: string;
 };
 
 /**
@@ -121,11 +141,18 @@ export type WatchResponse = Message<"triflow.gateway.v1.WatchResponse"> & {
   kind: ChangeKind;
 
   /**
-   * ID of the incident, plan or anomaly; empty for RESYNC.
+   * ID of the incident, plan or anomaly; empty for RESYNC and BOOKMARK.
    *
    * @generated from field: string id = 2;
    */
   id: string;
+
+  /**
+   * The position after this event. It is opaque.
+   *
+   * @generated from field: string resume_token = 3;
+   */
+  resumeToken: string;
 };
 
 /**
@@ -211,7 +238,7 @@ export enum ChangeKind {
   UNSPECIFIED = 0,
 
   /**
-   * Anything may have changed.
+   * Earlier events are not available. Read the current state, then continue with the stream.
    *
    * @generated from enum value: CHANGE_KIND_RESYNC = 1;
    */
@@ -231,6 +258,13 @@ export enum ChangeKind {
    * @generated from enum value: CHANGE_KIND_ANOMALY = 4;
    */
   ANOMALY = 4,
+
+  /**
+   * Nothing has changed. It is sent when a stream resumes and every 5 s, and has a current resume token.
+   *
+   * @generated from enum value: CHANGE_KIND_BOOKMARK = 5;
+   */
+  BOOKMARK = 5,
 }
 
 /**
@@ -265,8 +299,9 @@ export const ConfigService: GenService<{
  */
 export const LiveService: GenService<{
   /**
-   * Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
-   * events may have been missed.
+   * Watch sends an event for each change of an incident, plan or anomaly. Without a resume token,
+   * the first event is RESYNC. After that, RESYNC is sent only if events were lost. Errors:
+   * INVALID_ARGUMENT; UNAVAILABLE when the server stops (call again with the last resume token).
    *
    * @generated from rpc triflow.gateway.v1.LiveService.Watch
    */
