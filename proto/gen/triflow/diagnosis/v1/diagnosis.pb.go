@@ -2587,8 +2587,10 @@ type AddNoteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the incident.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Required. At most 1,024 bytes.
-	Comment       string `protobuf:"bytes,2,opt,name=comment,proto3" json:"comment,omitempty"`
+	// Required. At most 4,096 bytes.
+	Comment string `protobuf:"bytes,2,opt,name=comment,proto3" json:"comment,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2633,6 +2635,13 @@ func (x *AddNoteRequest) GetId() string {
 func (x *AddNoteRequest) GetComment() string {
 	if x != nil {
 		return x.Comment
+	}
+	return ""
+}
+
+func (x *AddNoteRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
 	}
 	return ""
 }
@@ -2692,7 +2701,9 @@ type SetDispositionRequest struct {
 	// Required for DUPLICATE, and not allowed otherwise. The other incident must not be a duplicate.
 	DuplicateOf string `protobuf:"bytes,3,opt,name=duplicate_of,json=duplicateOf,proto3" json:"duplicate_of,omitempty"`
 	// At most 1,024 bytes.
-	Comment       string `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`
+	Comment string `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author        string `protobuf:"bytes,5,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2751,6 +2762,13 @@ func (x *SetDispositionRequest) GetDuplicateOf() string {
 func (x *SetDispositionRequest) GetComment() string {
 	if x != nil {
 		return x.Comment
+	}
+	return ""
+}
+
+func (x *SetDispositionRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
 	}
 	return ""
 }
@@ -2917,7 +2935,11 @@ type CreateMuteRequest struct {
 	// Required.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Required. In the future, by at most 30 days.
-	EndTime       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	EndTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author string `protobuf:"bytes,6,opt,name=author,proto3" json:"author,omitempty"`
+	// Accepts a name that no telemetry has, even if it looks like a misspelling of a known name.
+	AllowUnknown  bool `protobuf:"varint,7,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2985,6 +3007,20 @@ func (x *CreateMuteRequest) GetEndTime() *timestamppb.Timestamp {
 		return x.EndTime
 	}
 	return nil
+}
+
+func (x *CreateMuteRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *CreateMuteRequest) GetAllowUnknown() bool {
+	if x != nil {
+		return x.AllowUnknown
+	}
+	return false
 }
 
 // CreateMuteResponse contains the stored mute.
@@ -5587,8 +5623,8 @@ type SubmitFeedbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the incident.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Name or ID of the entity at fault. Defaults to that of the first cause. An entity without telemetry is
-	// accepted only together with a type.
+	// Name or ID of the entity at fault. Defaults to the entity of the existing feedback, or else of the first
+	// cause. An entity without telemetry is accepted only with allow_unknown, or with a type other than UNKNOWN.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// The type, as either a kind or a name in the knowledge base. Defaults to the type diagnosed for
 	// the entity, or UNKNOWN.
@@ -5601,7 +5637,11 @@ type SubmitFeedbackRequest struct {
 	FactKeys []string `protobuf:"bytes,6,rep,name=fact_keys,json=factKeys,proto3" json:"fact_keys,omitempty"`
 	// Name or ID of a service that uses the entity at fault, although its spans do not show that. The
 	// dependency is added to the identity table.
-	Dependent     string `protobuf:"bytes,7,opt,name=dependent,proto3" json:"dependent,omitempty"`
+	Dependent string `protobuf:"bytes,7,opt,name=dependent,proto3" json:"dependent,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author string `protobuf:"bytes,8,opt,name=author,proto3" json:"author,omitempty"`
+	// Accepts a name that no telemetry has, even if it looks like a misspelling of a known name.
+	AllowUnknown  bool `protobuf:"varint,9,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5685,6 +5725,20 @@ func (x *SubmitFeedbackRequest) GetDependent() string {
 	return ""
 }
 
+func (x *SubmitFeedbackRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *SubmitFeedbackRequest) GetAllowUnknown() bool {
+	if x != nil {
+		return x.AllowUnknown
+	}
+	return false
+}
+
 // SubmitFeedbackResponse contains the incident with its feedback.
 type SubmitFeedbackResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5732,8 +5786,10 @@ func (x *SubmitFeedbackResponse) GetIncident() *Incident {
 
 // DeleteFeedbackRequest identifies an incident.
 type DeleteFeedbackRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author        string `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5771,6 +5827,13 @@ func (*DeleteFeedbackRequest) Descriptor() ([]byte, []int) {
 func (x *DeleteFeedbackRequest) GetId() string {
 	if x != nil {
 		return x.Id
+	}
+	return ""
+}
+
+func (x *DeleteFeedbackRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
 	}
 	return ""
 }
@@ -5825,7 +5888,9 @@ type AcknowledgeIncidentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// At most 1,024 bytes.
-	Comment       string `protobuf:"bytes,2,opt,name=comment,proto3" json:"comment,omitempty"`
+	Comment string `protobuf:"bytes,2,opt,name=comment,proto3" json:"comment,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5870,6 +5935,13 @@ func (x *AcknowledgeIncidentRequest) GetId() string {
 func (x *AcknowledgeIncidentRequest) GetComment() string {
 	if x != nil {
 		return x.Comment
+	}
+	return ""
+}
+
+func (x *AcknowledgeIncidentRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
 	}
 	return ""
 }
@@ -5924,7 +5996,9 @@ type ResolveIncidentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// At most 1,024 bytes.
-	Comment       string `protobuf:"bytes,2,opt,name=comment,proto3" json:"comment,omitempty"`
+	Comment string `protobuf:"bytes,2,opt,name=comment,proto3" json:"comment,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5969,6 +6043,13 @@ func (x *ResolveIncidentRequest) GetId() string {
 func (x *ResolveIncidentRequest) GetComment() string {
 	if x != nil {
 		return x.Comment
+	}
+	return ""
+}
+
+func (x *ResolveIncidentRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
 	}
 	return ""
 }
@@ -8098,17 +8179,19 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\vdisposition\x18\x06 \x01(\v2!.triflow.diagnosis.v1.DispositionR\vdisposition\x126\n" +
 	"\x05notes\x18\a \x03(\v2 .triflow.diagnosis.v1.UserActionR\x05notes\x12\x10\n" +
 	"\x03fix\x18\b \x01(\tR\x03fix\x12!\n" +
-	"\ffix_verified\x18\t \x01(\bR\vfixVerified\"?\n" +
+	"\ffix_verified\x18\t \x01(\bR\vfixVerified\"W\n" +
 	"\x0eAddNoteRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
-	"\acomment\x18\x02 \x01(\tB\x03\xe0A\x02R\acomment\"M\n" +
+	"\acomment\x18\x02 \x01(\tB\x03\xe0A\x02R\acomment\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06author\"M\n" +
 	"\x0fAddNoteResponse\x12:\n" +
-	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\x9f\x01\n" +
+	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\xb7\x01\n" +
 	"\x15SetDispositionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x129\n" +
 	"\x04kind\x18\x02 \x01(\x0e2%.triflow.diagnosis.v1.DispositionKindR\x04kind\x12!\n" +
 	"\fduplicate_of\x18\x03 \x01(\tR\vduplicateOf\x12\x18\n" +
-	"\acomment\x18\x04 \x01(\tR\acomment\"T\n" +
+	"\acomment\x18\x04 \x01(\tR\acomment\x12\x16\n" +
+	"\x06author\x18\x05 \x01(\tR\x06author\"T\n" +
 	"\x16SetDispositionResponse\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\x92\x02\n" +
 	"\x04Mute\x12\x0e\n" +
@@ -8120,13 +8203,15 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"createTime\x125\n" +
 	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x14\n" +
 	"\x05actor\x18\a \x01(\tR\x05actor\x12 \n" +
-	"\venvironment\x18\b \x01(\tR\venvironment\"\xc6\x01\n" +
+	"\venvironment\x18\b \x01(\tR\venvironment\"\x83\x02\n" +
 	"\x11CreateMuteRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12 \n" +
 	"\venvironment\x18\x05 \x01(\tR\venvironment\x12\x1b\n" +
 	"\x06reason\x18\x03 \x01(\tB\x03\xe0A\x02R\x06reason\x12:\n" +
-	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x02R\aendTime\"D\n" +
+	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x02R\aendTime\x12\x16\n" +
+	"\x06author\x18\x06 \x01(\tR\x06author\x12#\n" +
+	"\rallow_unknown\x18\a \x01(\bR\fallowUnknown\"D\n" +
 	"\x12CreateMuteResponse\x12.\n" +
 	"\x04mute\x18\x01 \x01(\v2\x1a.triflow.diagnosis.v1.MuteR\x04mute\"N\n" +
 	"\x10ListMutesRequest\x12\x1b\n" +
@@ -8358,7 +8443,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\tdiagnosis\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\tdiagnosis\x12>\n" +
 	"\n" +
 	"concurrent\x18\x02 \x03(\v2\x1e.triflow.diagnosis.v1.IncidentR\n" +
-	"concurrent\"\xea\x01\n" +
+	"concurrent\"\xa7\x02\n" +
 	"\x15SubmitFeedbackRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x123\n" +
@@ -8367,21 +8452,26 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"fault_type\x18\x04 \x01(\tR\tfaultType\x12\x18\n" +
 	"\acomment\x18\x05 \x01(\tR\acomment\x12\x1b\n" +
 	"\tfact_keys\x18\x06 \x03(\tR\bfactKeys\x12\x1c\n" +
-	"\tdependent\x18\a \x01(\tR\tdependent\"T\n" +
+	"\tdependent\x18\a \x01(\tR\tdependent\x12\x16\n" +
+	"\x06author\x18\b \x01(\tR\x06author\x12#\n" +
+	"\rallow_unknown\x18\t \x01(\bR\fallowUnknown\"T\n" +
 	"\x16SubmitFeedbackResponse\x12:\n" +
-	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"'\n" +
+	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"?\n" +
 	"\x15DeleteFeedbackRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"T\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06author\x18\x02 \x01(\tR\x06author\"T\n" +
 	"\x16DeleteFeedbackResponse\x12:\n" +
-	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"F\n" +
+	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"^\n" +
 	"\x1aAcknowledgeIncidentRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\acomment\x18\x02 \x01(\tR\acomment\"Y\n" +
+	"\acomment\x18\x02 \x01(\tR\acomment\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06author\"Y\n" +
 	"\x1bAcknowledgeIncidentResponse\x12:\n" +
-	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"B\n" +
+	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"Z\n" +
 	"\x16ResolveIncidentRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\acomment\x18\x02 \x01(\tR\acomment\"U\n" +
+	"\acomment\x18\x02 \x01(\tR\acomment\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06author\"U\n" +
 	"\x17ResolveIncidentResponse\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\xd5\x01\n" +
 	"\x0eRecoverySignal\x12\x14\n" +

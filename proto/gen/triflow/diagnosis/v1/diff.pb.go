@@ -1322,7 +1322,11 @@ type FactSource struct {
 	TraceIds   []string `protobuf:"bytes,3,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
 	TemplateId string   `protobuf:"bytes,4,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
 	// The OTLP name of a metric.
-	Metric        string `protobuf:"bytes,5,opt,name=metric,proto3" json:"metric,omitempty"`
+	Metric string `protobuf:"bytes,5,opt,name=metric,proto3" json:"metric,omitempty"`
+	// The names of all spans that the fact counts, if there are two to ten. span_name is the most frequent.
+	SpanNames []string `protobuf:"bytes,6,rep,name=span_names,json=spanNames,proto3" json:"span_names,omitempty"`
+	// Whether all spans that the fact counts have failed.
+	Failed        bool `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1390,6 +1394,20 @@ func (x *FactSource) GetMetric() string {
 		return x.Metric
 	}
 	return ""
+}
+
+func (x *FactSource) GetSpanNames() []string {
+	if x != nil {
+		return x.SpanNames
+	}
+	return nil
+}
+
+func (x *FactSource) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
 }
 
 // SecondOpinion is what a language model has said about some facts. It has no effect on pages, severities, verdicts
@@ -2123,8 +2141,12 @@ func (x *IdentityLink) GetEvidence() string {
 
 // CreateIdentityLinkRequest contains the link.
 type CreateIdentityLinkRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Link          *IdentityLink          `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Link  *IdentityLink          `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author string `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
+	// Accepts a name that no telemetry has, even if it looks like a misspelling of a known name.
+	AllowUnknown  bool `protobuf:"varint,3,opt,name=allow_unknown,json=allowUnknown,proto3" json:"allow_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2164,6 +2186,20 @@ func (x *CreateIdentityLinkRequest) GetLink() *IdentityLink {
 		return x.Link
 	}
 	return nil
+}
+
+func (x *CreateIdentityLinkRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *CreateIdentityLinkRequest) GetAllowUnknown() bool {
+	if x != nil {
+		return x.AllowUnknown
+	}
+	return false
 }
 
 // CreateIdentityLinkResponse contains the stored link.
@@ -2390,7 +2426,7 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x05level\x18\x03 \x01(\bR\x05level\"4\n" +
 	"\x06Figure\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x01R\x05value\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x01R\x05total\"\x9e\x01\n" +
+	"\x05total\x18\x02 \x01(\x01R\x05total\"\xd5\x01\n" +
 	"\n" +
 	"FactSource\x12\x1d\n" +
 	"\n" +
@@ -2399,7 +2435,10 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\ttrace_ids\x18\x03 \x03(\tR\btraceIds\x12\x1f\n" +
 	"\vtemplate_id\x18\x04 \x01(\tR\n" +
 	"templateId\x12\x16\n" +
-	"\x06metric\x18\x05 \x01(\tR\x06metric\"\x9f\x02\n" +
+	"\x06metric\x18\x05 \x01(\tR\x06metric\x12\x1d\n" +
+	"\n" +
+	"span_names\x18\x06 \x03(\tR\tspanNames\x12\x16\n" +
+	"\x06failed\x18\a \x01(\bR\x06failed\"\x9f\x02\n" +
 	"\rSecondOpinion\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x129\n" +
 	"\x06answer\x18\x02 \x01(\v2!.triflow.diagnosis.v1.ModelAnswerR\x06answer\x12\x14\n" +
@@ -2452,9 +2491,11 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x0e2&.triflow.diagnosis.v1.IdentityLinkKindB\x03\xe0A\x02R\x04kind\x12\x17\n" +
 	"\x04from\x18\x03 \x01(\tB\x03\xe0A\x02R\x04from\x12\x13\n" +
 	"\x02to\x18\x04 \x01(\tB\x03\xe0A\x02R\x02to\x12\x1a\n" +
-	"\bevidence\x18\x05 \x01(\tR\bevidence\"X\n" +
+	"\bevidence\x18\x05 \x01(\tR\bevidence\"\x95\x01\n" +
 	"\x19CreateIdentityLinkRequest\x12;\n" +
-	"\x04link\x18\x01 \x01(\v2\".triflow.diagnosis.v1.IdentityLinkB\x03\xe0A\x02R\x04link\"T\n" +
+	"\x04link\x18\x01 \x01(\v2\".triflow.diagnosis.v1.IdentityLinkB\x03\xe0A\x02R\x04link\x12\x16\n" +
+	"\x06author\x18\x02 \x01(\tR\x06author\x12#\n" +
+	"\rallow_unknown\x18\x03 \x01(\bR\fallowUnknown\"T\n" +
 	"\x1aCreateIdentityLinkResponse\x126\n" +
 	"\x04link\x18\x01 \x01(\v2\".triflow.diagnosis.v1.IdentityLinkR\x04link\"+\n" +
 	"\x19DeleteIdentityLinkRequest\x12\x0e\n" +

@@ -41,8 +41,10 @@ type Receiver struct {
 	// The latest groups of alerts for which PagerDuty has no incident, at most 20, since Triflow has started.
 	// Their route differs from the route that pages.
 	UnmatchedGroups []*UnmatchedGroup `protobuf:"bytes,7,rep,name=unmatched_groups,json=unmatchedGroups,proto3" json:"unmatched_groups,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// While error is set, the incidents whose notifications await delivery, latest first.
+	UndeliveredIncidentIds []string `protobuf:"bytes,8,rep,name=undelivered_incident_ids,json=undeliveredIncidentIds,proto3" json:"undelivered_incident_ids,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *Receiver) Reset() {
@@ -120,6 +122,13 @@ func (x *Receiver) GetSelector() string {
 func (x *Receiver) GetUnmatchedGroups() []*UnmatchedGroup {
 	if x != nil {
 		return x.UnmatchedGroups
+	}
+	return nil
+}
+
+func (x *Receiver) GetUndeliveredIncidentIds() []string {
+	if x != nil {
+		return x.UndeliveredIncidentIds
 	}
 	return nil
 }
@@ -365,7 +374,7 @@ var File_triflow_remediation_v1_notification_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
 	"\n" +
-	")triflow/remediation/v1/notification.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\x99\x02\n" +
+	")triflow/remediation/v1/notification.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xd3\x02\n" +
 	"\bReceiver\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
@@ -373,7 +382,8 @@ const file_triflow_remediation_v1_notification_proto_rawDesc = "" +
 	"\x11last_success_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastSuccessTime\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1a\n" +
 	"\bselector\x18\x06 \x01(\tR\bselector\x12Q\n" +
-	"\x10unmatched_groups\x18\a \x03(\v2&.triflow.remediation.v1.UnmatchedGroupR\x0funmatchedGroups\"\\\n" +
+	"\x10unmatched_groups\x18\a \x03(\v2&.triflow.remediation.v1.UnmatchedGroupR\x0funmatchedGroups\x128\n" +
+	"\x18undelivered_incident_ids\x18\b \x03(\tR\x16undeliveredIncidentIds\"\\\n" +
 	"\x0eUnmatchedGroup\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
 	"\balert_id\x18\x02 \x01(\tR\aalertId\x12\x1d\n" +

@@ -2198,7 +2198,9 @@ type UpdateStopSwitchRequest struct {
 	// Required.
 	Stopped *bool `protobuf:"varint,1,opt,name=stopped,proto3,oneof" json:"stopped,omitempty"`
 	// At most 1,024 bytes.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The name to record if authentication is disabled, at most 128 bytes. It is marked as unverified.
+	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2243,6 +2245,13 @@ func (x *UpdateStopSwitchRequest) GetStopped() bool {
 func (x *UpdateStopSwitchRequest) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *UpdateStopSwitchRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
 	}
 	return ""
 }
@@ -2610,10 +2619,11 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x14GetStopSwitchRequest\"\\\n" +
 	"\x15GetStopSwitchResponse\x12C\n" +
 	"\vstop_switch\x18\x01 \x01(\v2\".triflow.remediation.v1.StopSwitchR\n" +
-	"stopSwitch\"a\n" +
+	"stopSwitch\"y\n" +
 	"\x17UpdateStopSwitchRequest\x12\"\n" +
 	"\astopped\x18\x01 \x01(\bB\x03\xe0A\x02H\x00R\astopped\x88\x01\x01\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reasonB\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06authorB\n" +
 	"\n" +
 	"\b_stopped\"_\n" +
 	"\x18UpdateStopSwitchResponse\x12C\n" +

@@ -44,7 +44,10 @@ type Document struct {
 	Author  string `protobuf:"bytes,6,opt,name=author,proto3" json:"author,omitempty"`
 	Comment string `protobuf:"bytes,7,opt,name=comment,proto3" json:"comment,omitempty"`
 	// Set on the last version of a document that was deleted. Output only.
-	Deleted       bool `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Deleted bool `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// For "policies" and "shadow", the text that was submitted, with its comments and layout. For a set that
+	// was not submitted as text, GetDocument returns the set in YAML. Output only.
+	Source        string `protobuf:"bytes,9,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +136,13 @@ func (x *Document) GetDeleted() bool {
 		return x.Deleted
 	}
 	return false
+}
+
+func (x *Document) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
 }
 
 // GetDocumentRequest identifies a document.
@@ -243,8 +253,12 @@ type UpdateDocumentRequest struct {
 	// The etag of the version that was read. Empty if the document does not exist yet.
 	Etag string `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
 	// As in Document.
-	Author        string `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
-	Comment       string `protobuf:"bytes,5,opt,name=comment,proto3" json:"comment,omitempty"`
+	Author  string `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
+	Comment string `protobuf:"bytes,5,opt,name=comment,proto3" json:"comment,omitempty"`
+	// Required to activate policies that drop every trace.
+	AllowDropAll bool `protobuf:"varint,6,opt,name=allow_drop_all,json=allowDropAll,proto3" json:"allow_drop_all,omitempty"`
+	// Set by the server when it replicates the request. The value of a client is ignored.
+	Source        string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +324,20 @@ func (x *UpdateDocumentRequest) GetAuthor() string {
 func (x *UpdateDocumentRequest) GetComment() string {
 	if x != nil {
 		return x.Comment
+	}
+	return ""
+}
+
+func (x *UpdateDocumentRequest) GetAllowDropAll() bool {
+	if x != nil {
+		return x.AllowDropAll
+	}
+	return false
+}
+
+func (x *UpdateDocumentRequest) GetSource() string {
+	if x != nil {
+		return x.Source
 	}
 	return ""
 }
@@ -815,7 +843,9 @@ type RollbackDocumentRequest struct {
 	// The etag of the current version. Required.
 	Etag string `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
 	// As in Document.
-	Author        string `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
+	Author string `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
+	// Required to activate policies that drop every trace.
+	AllowDropAll  bool `protobuf:"varint,5,opt,name=allow_drop_all,json=allowDropAll,proto3" json:"allow_drop_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -876,6 +906,13 @@ func (x *RollbackDocumentRequest) GetAuthor() string {
 		return x.Author
 	}
 	return ""
+}
+
+func (x *RollbackDocumentRequest) GetAllowDropAll() bool {
+	if x != nil {
+		return x.AllowDropAll
+	}
+	return false
 }
 
 // RollbackDocumentResponse contains the new version.
@@ -1545,7 +1582,7 @@ var File_triflow_sampling_v1_document_proto protoreflect.FileDescriptor
 
 const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/sampling/v1/document.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\xef\x01\n" +
+	"\"triflow/sampling/v1/document.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1etriflow/api/v1/stability.proto\"\x87\x02\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\tR\acontent\x12\x18\n" +
@@ -1555,18 +1592,21 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"updateTime\x12\x16\n" +
 	"\x06author\x18\x06 \x01(\tR\x06author\x12\x18\n" +
 	"\acomment\x18\a \x01(\tR\acomment\x12\x18\n" +
-	"\adeleted\x18\b \x01(\bR\adeleted\"B\n" +
+	"\adeleted\x18\b \x01(\bR\adeleted\x12\x16\n" +
+	"\x06source\x18\t \x01(\tR\x06source\"B\n" +
 	"\x12GetDocumentRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"P\n" +
 	"\x13GetDocumentResponse\x129\n" +
-	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"\x8b\x01\n" +
+	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"\xc9\x01\n" +
 	"\x15UpdateDocumentRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\tR\acontent\x12\x12\n" +
 	"\x04etag\x18\x03 \x01(\tR\x04etag\x12\x16\n" +
 	"\x06author\x18\x04 \x01(\tR\x06author\x12\x18\n" +
-	"\acomment\x18\x05 \x01(\tR\acomment\"S\n" +
+	"\acomment\x18\x05 \x01(\tR\acomment\x12$\n" +
+	"\x0eallow_drop_all\x18\x06 \x01(\bR\fallowDropAll\x12\x16\n" +
+	"\x06source\x18\a \x01(\tR\x06source\"S\n" +
 	"\x16UpdateDocumentResponse\x129\n" +
 	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"W\n" +
 	"\x15DeleteDocumentRequest\x12\x12\n" +
@@ -1596,12 +1636,13 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"to_version\x18\x03 \x01(\x04R\ttoVersion\"*\n" +
 	"\x14DiffDocumentResponse\x12\x12\n" +
-	"\x04diff\x18\x01 \x01(\tR\x04diff\"}\n" +
+	"\x04diff\x18\x01 \x01(\tR\x04diff\"\xa3\x01\n" +
 	"\x17RollbackDocumentRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\x04B\x03\xe0A\x02R\aversion\x12\x17\n" +
 	"\x04etag\x18\x03 \x01(\tB\x03\xe0A\x02R\x04etag\x12\x16\n" +
-	"\x06author\x18\x04 \x01(\tR\x06author\"U\n" +
+	"\x06author\x18\x04 \x01(\tR\x06author\x12$\n" +
+	"\x0eallow_drop_all\x18\x05 \x01(\bR\fallowDropAll\"U\n" +
 	"\x18RollbackDocumentResponse\x129\n" +
 	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"/\n" +
 	"\x15WatchDocumentsRequest\x12\x16\n" +

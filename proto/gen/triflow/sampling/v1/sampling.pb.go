@@ -3312,8 +3312,10 @@ type UpdatePolicySetRequest struct {
 	// The etag of the set that was read. Required.
 	Etag string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
 	// Client-supplied author and change description for the version history, at most 256 bytes each.
-	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
-	Comment       string `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`
+	Author  string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
+	Comment string `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`
+	// Required to activate policies that drop every trace.
+	AllowDropAll  bool `protobuf:"varint,5,opt,name=allow_drop_all,json=allowDropAll,proto3" json:"allow_drop_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3374,6 +3376,13 @@ func (x *UpdatePolicySetRequest) GetComment() string {
 		return x.Comment
 	}
 	return ""
+}
+
+func (x *UpdatePolicySetRequest) GetAllowDropAll() bool {
+	if x != nil {
+		return x.AllowDropAll
+	}
+	return false
 }
 
 // UpdatePolicySetResponse contains the new set.
@@ -4628,13 +4637,14 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x13GetPolicySetRequest\"U\n" +
 	"\x14GetPolicySetResponse\x12=\n" +
 	"\n" +
-	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\"\xa7\x01\n" +
+	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\"\xcd\x01\n" +
 	"\x16UpdatePolicySetRequest\x12B\n" +
 	"\n" +
 	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetB\x03\xe0A\x02R\tpolicySet\x12\x17\n" +
 	"\x04etag\x18\x02 \x01(\tB\x03\xe0A\x02R\x04etag\x12\x16\n" +
 	"\x06author\x18\x03 \x01(\tR\x06author\x12\x18\n" +
-	"\acomment\x18\x04 \x01(\tR\acomment\"X\n" +
+	"\acomment\x18\x04 \x01(\tR\acomment\x12$\n" +
+	"\x0eallow_drop_all\x18\x05 \x01(\bR\fallowDropAll\"X\n" +
 	"\x17UpdatePolicySetResponse\x12=\n" +
 	"\n" +
 	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\"\x86\x01\n" +
