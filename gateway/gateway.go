@@ -167,11 +167,12 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
 	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))
 	plans := remediationv1.NewRemediationServiceClient(deps.Conn(remediationv1.RemediationService_ServiceDesc.ServiceName))
+	lists := wholeLists()
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
 			c = ledgerConn{sampleDeletingConn{traceQLConn{partialHeaderConn{deps.Conn(service)}}, ingestion, evidence}, deps.Conn}
-			c = reportConn{c, plans}
+			c = pagingConn{reportConn{c, plans}, lists}
 		}
 		return authorizedConn{streams.wrap(analysisTimeoutConn{c}), access}
 	}

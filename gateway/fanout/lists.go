@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -14,7 +15,7 @@ import (
 // listSenders reads every member's full list, since a sender may appear anywhere in each. The lists
 // are bounded to a few thousand rows.
 func listSenders(ctx context.Context, members []member, q *ingestionv1.ListSendersRequest) (*ingestionv1.ListSendersResponse, error) {
-	p, err := newPager(q)
+	p, err := pagination.NewPager(q, pagination.ByRank, defaultPageSize, maxPageSize)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +40,7 @@ func listSenders(ctx context.Context, members []member, q *ingestionv1.ListSende
 	slices.SortStableFunc(rows, func(a, b *ingestionv1.Sender) int { return compareTime(b.GetLastTime(), a.GetLastTime()) })
 
 	out := &response{Evicted: sum(responses, (*response).GetEvicted), Coverage: coverage}
-	out.Senders, out.NextPageToken = nextPage(p, rows, senderOf)
+	out.Senders, out.NextPageToken = pagination.Page(p, rows, func(s *ingestionv1.Sender) string { return pagination.StructKey(senderOf(s)) })
 	return out, nil
 }
 
@@ -70,7 +71,7 @@ func mergeSender(p []*ingestionv1.Sender) *ingestionv1.Sender {
 
 // listFaults reads and merges every member's full list.
 func listFaults(ctx context.Context, members []member, q *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
-	p, err := newPager(q)
+	p, err := pagination.NewPager(q, pagination.ByRank, defaultPageSize, maxPageSize)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func listFaults(ctx context.Context, members []member, q *ingestionv1.ListFaults
 	slices.SortStableFunc(rows, func(a, b *ingestionv1.Fault) int { return compareTime(b.GetLastTime(), a.GetLastTime()) })
 
 	out := &ingestionv1.ListFaultsResponse{Coverage: coverage}
-	out.Faults, out.NextPageToken = nextPage(p, rows, faultOf)
+	out.Faults, out.NextPageToken = pagination.Page(p, rows, func(f *ingestionv1.Fault) string { return pagination.StructKey(faultOf(f)) })
 	return out, nil
 }
 

@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/triflow/triflow/pkg/rpc/pagination"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
@@ -98,10 +96,10 @@ func TestMergePreservesAllFields(t *testing.T) {
 	}, "outcomes")
 	requireAllFieldsSet(t, func(p []*ingestionv1.ListQualityResponse) *ingestionv1.ListQualityResponse {
 		return mergeServiceQuality(p, coverage)
-	})
+	}, "next_page_token") // the gateway paginates the merged list
 	requireAllFieldsSet(t, func(p []*ingestionv1.ListTenantsResponse) *ingestionv1.ListTenantsResponse {
 		return mergeTenants(p, coverage)
-	})
+	}, "next_page_token")
 	requireAllFieldsSet(t, func(p []*ingestionv1.ListDestinationsResponse) *ingestionv1.ListDestinationsResponse {
 		return mergeDestinations(p, coverage)
 	})
@@ -194,31 +192,6 @@ func TestTenantsSortedByVolume(t *testing.T) {
 	require.True(t, proto.Equal(want, got), "%v", got)
 	all := parseMessages[*ingestionv1.ListTenantsResponse](t, `{"globalLimits": true}`, `{"globalLimits": true}`)
 	require.True(t, mergeTenants(all, nil).GetGlobalLimits())
-}
-
-func TestPaginationSurvivesReordering(t *testing.T) {
-	q := &ingestionv1.ListFaultsRequest{PageSize: 2}
-	key := func(row string) string { return row }
-	var seen string
-	for _, rows := range []string{"abcdef", "fbadce", "gecabdf", "efgabcd"} {
-		r, err := newPager(q)
-		require.NoError(t, err)
-
-		page, token := nextPage(r, strings.Split(rows, ""), key)
-		seen += strings.Join(page, "")
-		q.PageToken = token
-	}
-	require.Equal(t, "abfdgec", seen)
-	require.Empty(t, q.GetPageToken())
-}
-
-func TestRejectsSingleInstanceToken(t *testing.T) {
-	q := &ingestionv1.ListSendersRequest{}
-	for _, cursor := range []string{"3.100", "1234", cursorPrefix + "abc"} {
-		q.PageToken = pagination.Encode(q, cursor)
-		_, err := newPager(q)
-		require.ErrorContains(t, err, "request the first page again", cursor)
-	}
 }
 
 func TestMergeLagIgnoresEmptyParts(t *testing.T) {

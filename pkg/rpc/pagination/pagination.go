@@ -68,7 +68,7 @@ func Decode(filter proto.Message, token string) (string, error) {
 	return string(b[8:]), nil
 }
 
-// hashFilter hashes the request without its page_size and page_token fields.
+// hashFilter hashes the request without its page_size and page_token fields and the values of its times.
 func hashFilter(filter proto.Message) uint64 {
 	m := proto.Clone(filter)
 	r := m.ProtoReflect()
@@ -79,9 +79,25 @@ func hashFilter(filter proto.Message) uint64 {
 		}
 	}
 
+	clearTimes(r)
+
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		return 0
 	}
 	return xxhash.Sum64(b)
+}
+
+// clearTimes sets every timestamp in m to zero. A relative time such as "now-2h" has another value
+// in each request.
+func clearTimes(m protoreflect.Message) {
+	for field, value := range m.Range {
+		switch {
+		case field.Message() == nil || field.IsList() || field.IsMap():
+		case field.Message().FullName() == "google.protobuf.Timestamp":
+			proto.Reset(value.Message().Interface())
+		default:
+			clearTimes(value.Message())
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -46,4 +47,14 @@ func TestEmptyCursor(t *testing.T) {
 	cursor, err := pagination.Decode(&logsv1.SearchLogsRequest{}, "")
 	require.NoError(t, err)
 	require.Empty(t, cursor)
+}
+
+func TestTokenAllowsRelativeTimes(t *testing.T) {
+	token := pagination.Encode(&logsv1.SearchLogsRequest{StartTime: &timestamppb.Timestamp{Seconds: 100}}, "k")
+
+	_, err := pagination.Decode(&logsv1.SearchLogsRequest{StartTime: &timestamppb.Timestamp{Seconds: 101}}, token)
+	require.NoError(t, err, `"now-2h" is a different time in each request`)
+
+	_, err = pagination.Decode(&logsv1.SearchLogsRequest{}, token)
+	require.ErrorIs(t, err, pagination.ErrInvalidToken)
 }

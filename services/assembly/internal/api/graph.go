@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/history"
 )
@@ -57,7 +58,10 @@ func (srv *Server) ListCharges(ctx context.Context, req *assemblyv1.ListChargesR
 		return nil, err
 	}
 
-	resp, err := srv.history.Charges(ctx, history.ChargeQuery{Range: r, Service: req.GetService(), Owner: req.GetOwner()})
+	resp, err := srv.history.Charges(ctx, history.ChargeQuery{
+		Range: r, Service: req.GetService(), Owner: req.GetOwner(),
+		AllEntries: pagination.IsRequested(req), // the gateway selects the page
+	})
 	return resp, serviceStatus(err, req.GetService())
 }
 

@@ -12,13 +12,14 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracesample"
 )
 
-// maxStatements bounds the response.
+// maxStatements bounds a response that is not paginated.
 const maxStatements = 200
 
 func (srv *Server) ListStatements(ctx context.Context, req *assemblyv1.ListStatementsRequest) (*assemblyv1.ListStatementsResponse, error) {
@@ -60,8 +61,13 @@ func (srv *Server) ListStatements(ctx context.Context, req *assemblyv1.ListState
 	})
 
 	resp.Traces.More = found.More || !all
-	resp.Statements = sorted[:min(len(sorted), maxStatements)]
-	resp.More = len(sorted) > maxStatements
+	resp.Statements = sorted
+
+	// The gateway selects a requested page from the whole list.
+	if len(sorted) > maxStatements && !pagination.IsRequested(req) {
+		resp.Statements = sorted[:maxStatements]
+		resp.More = true
+	}
 
 	return resp, nil
 }

@@ -26,6 +26,8 @@ const minChargedSeconds = 1e-6
 type ChargeQuery struct {
 	Range
 	Service, Owner string
+	// AllEntries removes the limit on the number of entry operations.
+	AllEntries bool
 }
 
 // Charges returns the entry operations of a range with their charges. It returns ErrNotFound or
@@ -63,7 +65,12 @@ func (rd *Reader) Charges(ctx context.Context, filter ChargeQuery) (*assemblyv1.
 	}
 
 	slices.SortFunc(entries, compareEntries)
-	return truncateEntries(entries), nil
+
+	limit := maxEntries
+	if filter.AllEntries {
+		limit = len(entries)
+	}
+	return truncateEntries(entries, limit), nil
 }
 
 // entryKey identifies an entry operation.
@@ -251,10 +258,10 @@ func (g *graph) isChargedTo(operation *assemblyv1.EntryOperation, owner string) 
 }
 
 // truncateEntries applies the limits to sorted entry operations.
-func truncateEntries(entries []*assemblyv1.EntryOperation) *assemblyv1.ListChargesResponse {
+func truncateEntries(entries []*assemblyv1.EntryOperation, limit int) *assemblyv1.ListChargesResponse {
 	resp := &assemblyv1.ListChargesResponse{Entries: entries}
-	if len(entries) > maxEntries {
-		resp.Entries = entries[:maxEntries]
+	if len(entries) > limit {
+		resp.Entries = entries[:limit]
 		resp.Truncated = true
 	}
 

@@ -197,6 +197,11 @@ func TestChargesAreTruncated(t *testing.T) {
 	assert.True(t, resp.GetTruncated())
 	assert.Len(t, resp.GetEntries(), maxEntries)
 
+	resp, err = h.Charges(t.Context(), ChargeQuery{Range: lastMinute, Service: "front", AllEntries: true})
+	require.NoError(t, err)
+	assert.False(t, resp.GetTruncated())
+	assert.Len(t, resp.GetEntries(), maxEntries+1)
+
 	resp, err = h.Charges(t.Context(), ChargeQuery{Range: lastMinute, Service: "batch"})
 	require.NoError(t, err)
 	assert.True(t, resp.GetTruncated())
