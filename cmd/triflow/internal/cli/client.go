@@ -124,7 +124,7 @@ func (f ClientFlags) ListPlans(ctx context.Context, incidentID string, state rem
 // CompleteIncidentID is CompleteID for incidents.
 func (f ClientFlags) CompleteIncidentID(ctx context.Context, id *string) error {
 	return CompleteID(id, func() ([]*diagnosisv1.Incident, error) {
-		req := &diagnosisv1.ListIncidentsRequest{PageSize: 200}
+		req := &diagnosisv1.ListIncidentsRequest{PageSize: 200, View: diagnosisv1.ListView_LIST_VIEW_BASIC}
 		all, err := AllPages(ctx, "incidents", f.Diagnosis().ListIncidents, req, &req.PageToken)
 		return all.GetIncidents(), err
 	})

@@ -42,15 +42,21 @@ type Incidents struct {
 type listIncidentsCmd struct {
 	cli.ClientFlags
 	cli.OutputFlags
-	Service string        `help:"List only the incidents that involve the service with this name or ID."`
-	State   string        `enum:"all,open,resolved" default:"all" help:"State of the incidents: ${enum}."`
-	Since   time.Duration `help:"List only the incidents that were open within this long before now."`
+	Service  string        `help:"List only the incidents that involve the service with this name or ID."`
+	State    string        `enum:"all,open,resolved" default:"all" help:"State of the incidents: ${enum}."`
+	Severity []string      `enum:"info,warning,critical" help:"List only the incidents with one of these severities: ${enum}."`
+	Team     string        `help:"List only the incidents of this team."`
+	Since    time.Duration `help:"List only the incidents that were open within this long before now."`
 }
 
 // Run prints all matching incidents.
 func (c listIncidentsCmd) Run(ctx context.Context, k *kong.Context) error {
 	state := diagnosisv1.IncidentState_value["INCIDENT_STATE_"+strings.ToUpper(c.State)] // 0 matches all
-	req := &diagnosisv1.ListIncidentsRequest{Service: c.Service, State: diagnosisv1.IncidentState(state)}
+	req := &diagnosisv1.ListIncidentsRequest{Service: c.Service, State: diagnosisv1.IncidentState(state), Team: c.Team}
+
+	for _, name := range c.Severity {
+		req.Severity = append(req.Severity, diagnosisv1.Severity(diagnosisv1.Severity_value["SEVERITY_"+strings.ToUpper(name)]))
+	}
 	if c.Since != 0 {
 		req.StartTime = cli.TimestampOrNil(time.Now().Add(-c.Since.Abs()))
 	}

@@ -15,18 +15,15 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/knowledge"
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incidentreport"
 	"github.com/triflow/triflow/pkg/incidentview"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/security/redact/response"
 	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/facts"
-	"github.com/triflow/triflow/services/diagnosis/internal/history"
 	"github.com/triflow/triflow/services/diagnosis/internal/opinions"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
@@ -91,62 +88,6 @@ type Server interface {
 // NewServer returns a Server.
 func NewServer(deps Deps) Server { return &server{Deps: deps} }
 
-func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
-	var violations rpc.Violations
-	size, before := pagination.Parse(&violations, in, defaultPage, maxPage)
-	if _, known := diagnosisv1.IncidentState_name[int32(in.GetState())]; !known {
-		violations.Add("state", fmt.Sprintf("unknown IncidentState %d", in.GetState()))
-	}
-
-	during := parseInterval(&violations, in.GetStartTime(), in.GetEndTime())
-	if err := violations.Err(); err != nil {
-		return nil, err
-	}
-
-	name := tenant.FromContext(ctx)
-	out := new(diagnosisv1.ListIncidentsResponse)
-	if t := srv.Follower.AnalyzedTime(name); !t.IsZero() { // read first, so that the incidents are no older
-		out.AnalyzedTime = timestamppb.New(t)
-	}
-
-	if t, ok := srv.Follower.AnalyzedUntil(name); ok {
-		out.AnalyzedUntil = timestamppb.New(t.UTC())
-	}
-
-	records, err := srv.Store.Select(name, size+1, func(e store.Entry) bool {
-		if before != "" && e.ID >= before {
-			return false
-		}
-
-		startedBeforeEnd := e.Fault.Start < during.end
-		lastedUntilStart := isOpen(e) || e.Fault.End >= during.start
-		return startedBeforeEnd && lastedUntilStart && matches(in, e)
-	})
-	if err != nil {
-		return nil, status.Error(codes.Internal, err.Error())
-	}
-
-	if len(records) > size {
-		records = records[:size]
-		out.NextPageToken = pagination.Encode(in, records[size-1].GetIncident().GetId())
-	}
-
-	precedents := srv.Store.View(name).Precedents()
-	for _, r := range records {
-		i := summarize(r, precedents)
-		srv.addOpinion(ctx, i)
-		out.Incidents = append(out.Incidents, report.Summary(i))
-	}
-	return out, srv.setMutes(ctx, out.GetIncidents()...)
-}
-
-// summarize returns an incident in the form that lists have.
-func summarize(record *diagnosisv1.IncidentRecord, precedents []*history.Precedent) *diagnosisv1.Incident {
-	i := report.Public(record)
-	history.Apply(i, record, precedents)
-	return report.Summary(i)
-}
-
 // interval is the time range [start, end) of a list request.
 type interval struct{ start, end evidence.Time }
 
@@ -165,20 +106,6 @@ func parseInterval(violations *rpc.Violations, start, end *timestamppb.Timestamp
 		violations.Add("end_time", "must be after start_time, got "+end.AsTime().Format(time.RFC3339Nano))
 	}
 	return out
-}
-
-func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {
-	wantsOpen := in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
-	if in.GetState() != 0 && isOpen(e) != wantsOpen {
-		return false
-	}
-
-	for _, id := range e.Services {
-		if entity.MatchService(in.GetService(), id) {
-			return true
-		}
-	}
-	return false
 }
 
 func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
