@@ -19,6 +19,7 @@ import (
 
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/internal/truncate"
+	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -260,7 +261,7 @@ func (a authorizer) identifier(r *http.Request, pattern string) identifyFunc {
 
 // writeAuthError writes err in the protocol of the request.
 func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
-	s := status.Convert(err)
+	s := rpc.PublicStatus(err)
 	if s.Code() == codes.Unauthenticated {
 		w.Header().Set("WWW-Authenticate", auth.Challenge)
 	}

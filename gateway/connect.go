@@ -9,12 +9,12 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/triflow/triflow/gateway/internal/route"
+	"github.com/triflow/triflow/pkg/rpc"
 )
 
 // message wraps a generated message, so that one handler type serves all methods.
@@ -105,9 +105,9 @@ func (p methodProxy) stream(ctx context.Context, req *connect.Request[message], 
 	}
 }
 
-// toConnectError converts a gRPC error, preserving its code and details.
+// toConnectError converts a gRPC error, preserving its code and details, and adds its reason.
 func toConnectError(err error) error {
-	s := status.Convert(err)
+	s := rpc.PublicStatus(err)
 	out := connect.NewError(connect.Code(s.Code()), errors.New(s.Message()))
 	for _, detail := range s.Proto().GetDetails() {
 		if d, err := connect.NewErrorDetail(detail); err == nil {

@@ -289,7 +289,7 @@ func TestConnectAndGRPCSharePort(t *testing.T) {
 			require.Equal(t, connect.CodeInvalidArgument, connect.CodeOf(err))
 			var ce *connect.Error
 			require.ErrorAs(t, err, &ce)
-			require.Len(t, ce.Details(), 1)
+			require.Len(t, ce.Details(), 2)
 			require.Equal(t, "google.rpc.BadRequest", ce.Details()[0].Type())
 		})
 	}

@@ -36,6 +36,7 @@ func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface, versi
 		runtime.SetQueryParameterParser(strictQuery{}),
 		runtime.WithForwardResponseOption(nameDownload),
 		runtime.WithErrorHandler(writeError),
+		runtime.WithStreamErrorHandler(func(_ context.Context, err error) *status.Status { return rpc.PublicStatus(err) }),
 		runtime.WithRoutingErrorHandler(writeRoutingError),
 		runtime.WithIncomingHeaderMatcher(func(string) (string, bool) { return "", false }), // backends trust metadata
 		runtime.WithOutgoingHeaderMatcher(func(string) (string, bool) { return "", false }), // partialHeaderConn forwards the only public header
@@ -217,12 +218,13 @@ func writeError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler,
 			err = rpc.InvalidArgument(part[1], part[2])
 		}
 	}
-	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
+	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, rpc.PublicStatus(err).Err())
 }
 
 // writeRoutingError reports an unknown path or method.
 func writeRoutingError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, code int) {
-	err := error(&runtime.HTTPStatusError{HTTPStatus: code, Err: status.Error(codes.InvalidArgument, "the path is malformed")})
+	err := status.Error(codes.InvalidArgument, "the path is malformed")
+
 	switch code {
 	case http.StatusNotFound:
 		err = status.Errorf(codes.NotFound, "no route for %s, see /openapi.json", r.URL.Path)
@@ -230,7 +232,7 @@ func writeRoutingError(ctx context.Context, mux *runtime.ServeMux, m runtime.Mar
 			err = status.Errorf(codes.NotFound, "no route for %s; plans are at /api/v1/remediations%s", r.URL.Path, rest)
 		}
 	case http.StatusMethodNotAllowed:
-		err = &runtime.HTTPStatusError{HTTPStatus: code, Err: status.Errorf(codes.Unimplemented, "method %s is not allowed for %s, see /openapi.json", r.Method, r.URL.Path)}
+		err = status.Errorf(codes.Unimplemented, "method %s is not allowed for %s, see /openapi.json", r.Method, r.URL.Path)
 	}
-	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
+	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, &runtime.HTTPStatusError{HTTPStatus: code, Err: rpc.PublicStatus(err).Err()})
 }

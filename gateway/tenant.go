@@ -1,11 +1,11 @@
 package gateway
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -17,7 +17,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-var errClusterAccess = status.Error(codes.PermissionDenied, `cluster-wide state is restricted to operators of the tenant "default"`)
+var errClusterAccess = rpc.Error(codes.PermissionDenied, rpc.ReasonClusterAccessRequired, `cluster-wide state is restricted to operators of the tenant "default"`)
 
 // requestedTenant returns the tenant that the given headers name, or "". Conflicting values are
 // rejected, so that a client cannot override a header that a proxy adds.
@@ -67,7 +67,8 @@ func isClusterWide(method, callerTenant string, request any) bool {
 // checkTenantField rejects a request whose tenant field names a tenant other than the caller's.
 func checkTenantField(callerTenant string, request any) error {
 	if v := requestField(request, "tenant"); v.IsValid() && v.String() != callerTenant {
-		return status.Errorf(codes.PermissionDenied, "tenant must be %q, the tenant of the request's token or %s header", callerTenant, tenant.Header)
+		message := fmt.Sprintf("tenant must be %q, the tenant of the request's token or %s header", callerTenant, tenant.Header)
+		return rpc.Error(codes.PermissionDenied, rpc.ReasonTenantMismatch, message)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func TestApprovedPlanRunsOnce(t *testing.T) {
 		require.Empty(t, f.applied)
 
 		require.NoError(t, f.approve(p))
-		require.Equal(t, codes.FailedPrecondition, status.Code(f.approve(p)))
+		require.NoError(t, f.approve(p), "an approval can be repeated")
 		require.Equal(t, "ann (unverified)", f.expect(time.Minute, "first recovered").GetDecidedBy())
 		require.Equal(t, []remediationv1.ActionKind{restart}, f.applied)
 

@@ -3,6 +3,8 @@ package auth
 import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/rpc"
 )
 
 // Error is an authentication or authorization failure. Its gRPC code is Unauthenticated,
@@ -32,5 +34,14 @@ const Challenge = `Bearer realm="triflow"`
 // Error implements error.
 func (e *Error) Error() string { return e.message }
 
-// GRPCStatus returns the error as a gRPC status.
-func (e *Error) GRPCStatus() *status.Status { return status.New(e.code, e.message) }
+// GRPCStatus returns the error as a gRPC status. The errors of tokens, roles and tenants have a reason.
+func (e *Error) GRPCStatus() *status.Status {
+	reasons := map[string]rpc.Reason{
+		"no_token": rpc.ReasonTokenMissing, "unknown_token": rpc.ReasonTokenInvalid, "expired_token": rpc.ReasonTokenExpired,
+		"role": rpc.ReasonRoleRequired, "tenant": rpc.ReasonTenantMismatch,
+	}
+	if reason, ok := reasons[e.Reason]; ok {
+		return status.Convert(rpc.Error(e.code, reason, e.message))
+	}
+	return status.New(e.code, e.message)
+}

@@ -90,7 +90,7 @@ func RunContext(runCtx context.Context, grammar any, args []string, stdout, stde
 		err = ctx.Run(ctx)
 	}
 	if err != nil {
-		fmt.Fprintln(stderr, "triflow:", escape(err.Error()))
+		fmt.Fprintln(stderr, "triflow:", escape(withoutStatusCode(err)))
 
 		switch {
 		case errors.Is(err, syscall.EADDRINUSE):
@@ -109,6 +109,14 @@ func RunContext(runCtx context.Context, grammar any, args []string, stdout, stde
 		return ExitFailed
 	}
 	return 0
+}
+
+// withoutStatusCode returns the text of err without the code of an RPC error, which its message would repeat.
+func withoutStatusCode(err error) string {
+	if failed, ok := errors.AsType[*connect.Error](err); ok && failed.Message() != "" {
+		return strings.Replace(err.Error(), failed.Error(), failed.Message(), 1)
+	}
+	return err.Error()
 }
 
 // unsetEmptyPaths removes the empty variables of flags that name a file. Kong would expand them to the working directory.

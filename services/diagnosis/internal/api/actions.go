@@ -28,7 +28,7 @@ var errUnchanged = errors.New("incident is unchanged")
 func (srv *server) AcknowledgeIncident(ctx context.Context, in *diagnosisv1.AcknowledgeIncidentRequest) (*diagnosisv1.AcknowledgeIncidentResponse, error) {
 	i, err := srv.applyUserAction(ctx, in.GetId(), in.GetComment(), func(r *diagnosisv1.IncidentRecord, a *diagnosisv1.UserAction) error {
 		if !report.IsOpen(report.Public(r)) {
-			return status.Errorf(codes.FailedPrecondition, "incident %q is already resolved", in.GetId())
+			return rpc.Error(codes.FailedPrecondition, rpc.ReasonIncidentResolved, fmt.Sprintf("incident %q is already resolved", in.GetId()))
 		}
 		if r.GetIncident().GetAcknowledgement() != nil {
 			return keepComment(r, a, r.GetIncident().GetAcknowledgement())

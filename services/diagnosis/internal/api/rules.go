@@ -35,7 +35,7 @@ func (srv *server) UpdateRules(ctx context.Context, in *diagnosisv1.UpdateRulesR
 
 	err := srv.Store.UpdateRules(tenant.FromContext(ctx), list, in.GetEtag(), srv.Now())
 	if errors.Is(err, store.ErrStaleRules) {
-		return nil, status.Error(codes.Aborted, err.Error())
+		return nil, rpc.Error(codes.Aborted, rpc.ReasonEtagMismatch, err.Error())
 	}
 	if err != nil {
 		return nil, writeError(err)

@@ -99,8 +99,8 @@ func checkLength(s string, limit int) error {
 }
 
 func toStatus(err error) error {
-	if errors.Is(err, planner.ErrPrecondition) {
-		return status.Error(codes.FailedPrecondition, err.Error())
+	if failed, ok := errors.AsType[*planner.PreconditionError](err); ok {
+		return rpc.Error(codes.FailedPrecondition, failed.Reason, err.Error())
 	}
 	return status.Error(codes.Unavailable, err.Error())
 }

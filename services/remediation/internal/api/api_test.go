@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -55,7 +56,7 @@ func TestDecisionUsesCallerAndTenant(t *testing.T) {
 	require.Equal(t, "ann", out.GetRemediation().GetDecidedBy())
 
 	_, err = s.RejectRemediation(ctx, in)
-	require.Equal(t, codes.FailedPrecondition, status.Code(err))
+	require.Equal(t, rpc.ReasonPlanRejected, rpc.ReasonOf(err))
 }
 
 func TestStopSwitchDetailsRequireClusterAccess(t *testing.T) {
@@ -72,3 +73,63 @@ func TestStopSwitchDetailsRequireClusterAccess(t *testing.T) {
 		require.Equal(t, reason, out.GetStopSwitch().GetReason())
 	}
 }
+
+func TestApprovalDependsOnStateAndHash(t *testing.T) {
+	blocked := []*remediationv1.GuardResult{{Name: "cooldown", Overridable: true}}
+
+	for name, c := range map[string]struct {
+		states   []remediationv1.RemediationState
+		mode     remediationv1.Mode
+		isStale  bool
+		override []string
+		want     rpc.Reason
+	}{
+		"stale hash":           {states: states{plan.Planned}, isStale: true, want: rpc.ReasonPlanHashMismatch},
+		"recommendation":       {states: states{plan.Planned}, mode: remediationv1.Mode_MODE_RECOMMEND, want: rpc.ReasonPlanRecommendationOnly},
+		"refused":              {states: states{plan.Refused}, want: rpc.ReasonPlanRefused},
+		"rejected":             {states: states{plan.Planned, plan.Rejected}, want: rpc.ReasonPlanRejected},
+		"expired":              {states: states{plan.Planned, plan.Expired}, want: rpc.ReasonPlanExpired},
+		"void after approval":  {states: states{plan.Planned, plan.Approved, plan.Void}, want: rpc.ReasonPlanVoid},
+		"repeat":               {states: states{plan.Planned, plan.Approved}},
+		"repeat after the end": {states: states{plan.Planned, plan.Approved, plan.Executing, plan.Completed}},
+		"repeat, stale hash":   {states: states{plan.Planned, plan.Approved}, isStale: true, want: rpc.ReasonPlanHashMismatch},
+		"repeat, new override": {states: states{plan.Planned, plan.Approved}, override: []string{"cooldown"}, want: rpc.ReasonPlanGuardFailed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newServer(t)
+			p := &remediationv1.Remediation{Id: "p", Tenant: tenant.Default, State: c.states[0], Mode: c.mode, Guards: blocked, DecidedBy: "ann"}
+			p.PlanHash = plan.Hash(p)
+			p, err := s.Store.Create(p, "")
+			require.NoError(t, err)
+
+			for _, state := range c.states[1:] {
+				p, err = s.Store.Update(tenant.Default, "p", func(next *remediationv1.Remediation) (store.Event, error) {
+					next.State = state
+					return store.Event{}, nil
+				})
+				require.NoError(t, err)
+			}
+
+			in := &remediationv1.ApproveRemediationRequest{Id: "p", PlanHash: p.GetPlanHash(), Approver: "bob", OverrideGuards: c.override}
+			if c.isStale {
+				in.PlanHash = "stale"
+			}
+			if c.override != nil {
+				in.OverrideReason = "urgent"
+			}
+
+			out, err := s.ApproveRemediation(t.Context(), in)
+			require.True(t, proto.Equal(p, s.Store.Get(tenant.Default, "p")), "the plan is unchanged")
+			if c.want != "" {
+				require.Equal(t, codes.FailedPrecondition, status.Code(err))
+				require.Equal(t, c.want, rpc.ReasonOf(err))
+				return
+			}
+
+			require.NoError(t, err)
+			require.Equal(t, "ann", out.GetRemediation().GetDecidedBy())
+		})
+	}
+}
+
+type states = []remediationv1.RemediationState

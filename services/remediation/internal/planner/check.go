@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/remediation/playbook"
+	"github.com/triflow/triflow/pkg/rpc"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
@@ -30,22 +31,15 @@ func (pl *Planner) Preflight(ctx context.Context, p *remediationv1.Remediation) 
 	return checkReady(p, plan.Approved)
 }
 
-// checkReady returns ErrPrecondition unless p has the given state and its guards have passed.
+// checkReady returns a PreconditionError unless p has the given state and its guards have passed.
 func checkReady(p *remediationv1.Remediation, state remediationv1.RemediationState) error {
 	if p.GetState() != state {
 		return stateError(p)
 	}
 	if err := guard.Err(p); err != nil {
-		return fmt.Errorf("%w: %w", ErrPrecondition, err)
+		return &PreconditionError{Reason: rpc.ReasonPlanGuardFailed, Message: err.Error()}
 	}
 	return nil
-}
-
-func stateError(p *remediationv1.Remediation) error {
-	if p.GetReason() != "" && plan.IsFinal(p.GetState()) {
-		return fmt.Errorf("%w: plan is %s: %s", ErrPrecondition, describeState(p), p.GetReason())
-	}
-	return fmt.Errorf("%w: plan is %s", ErrPrecondition, describeState(p))
 }
 
 func describeState(p *remediationv1.Remediation) string {

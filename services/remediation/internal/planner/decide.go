@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/remediation/playbook"
+	"github.com/triflow/triflow/pkg/rpc"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/guard"
@@ -20,23 +21,53 @@ type Override struct {
 	Reason string
 }
 
-// Approve approves p if it has the given hash and may start now. Otherwise it returns
-// ErrPrecondition, or another error if the diagnosis or the target cannot be read.
+// Approve approves p if it has the given hash and may start now. If p is already approved, it returns
+// p unchanged. Otherwise it returns a PreconditionError, or another error if the diagnosis or the
+// target cannot be read.
 func (pl *Planner) Approve(ctx context.Context, p *remediationv1.Remediation, hash, actor string, override Override) (*remediationv1.Remediation, error) {
 	switch {
-	case p.GetState() != plan.Planned:
+	case p.GetState() != plan.Planned && !isApproved(p):
 		return nil, stateError(p)
 	case p.GetMode() == remediationv1.Mode_MODE_RECOMMEND:
-		return nil, fmt.Errorf("%w: playbook %s only recommends this plan", ErrPrecondition, p.GetPlaybook())
+		message := fmt.Sprintf("playbook %s only recommends this plan", p.GetPlaybook())
+		return nil, &PreconditionError{Reason: rpc.ReasonPlanRecommendationOnly, Message: message}
 	case hash != p.GetPlanHash() || hash != plan.Hash(p):
-		return nil, fmt.Errorf("%w: plan_hash does not match; review the plan again", ErrPrecondition)
+		return nil, &PreconditionError{Reason: rpc.ReasonPlanHashMismatch, Message: "plan_hash does not match; review the plan again"}
+	case isApproved(p):
+		return repeatApproval(p, override)
 	}
 
-	p, err := pl.refresh(ctx, p)
-	if err != nil {
-		return nil, err
+	approved, err := pl.refresh(ctx, p)
+	if err == nil {
+		approved, err = pl.approve(approved, actor, p.GetTitle(), override)
 	}
-	return pl.approve(p, actor, p.GetTitle(), override)
+
+	// A concurrent request may have approved the plan during the refresh.
+	if current := pl.deps.Store.Get(p.GetTenant(), p.GetId()); err != nil && isApproved(current) {
+		return repeatApproval(current, override)
+	}
+	return approved, err
+}
+
+// isApproved reports whether p is approved and waits for its start, or has started.
+func isApproved(p *remediationv1.Remediation) bool {
+	switch p.GetState() {
+	case remediationv1.RemediationState_REMEDIATION_STATE_UNSPECIFIED, plan.Planned, plan.Rejected, plan.Refused, plan.Expired, plan.Void:
+		return false
+	}
+	return true
+}
+
+// repeatApproval returns the approved plan p, unless the approver expects a new override to unblock it.
+func repeatApproval(p *remediationv1.Remediation, override Override) (*remediationv1.Remediation, error) {
+	for _, g := range p.GetGuards() {
+		blocks := p.GetState() == plan.Approved && !g.GetPassed() && !slices.Contains(p.GetOverriddenGuards(), g.GetName())
+		if blocks && slices.Contains(override.Guards, g.GetName()) {
+			message := fmt.Sprintf("the plan is already approved, so guard %s can no longer be overridden", g.GetName())
+			return nil, &PreconditionError{Reason: rpc.ReasonPlanGuardFailed, Message: message}
+		}
+	}
+	return p, nil
 }
 
 func (pl *Planner) approveAutomatic(p *remediationv1.Remediation) (err error) {
@@ -68,7 +99,7 @@ func (pl *Planner) approve(p *remediationv1.Remediation, actor, detail string, o
 	})
 }
 
-// Reject rejects p. It returns ErrPrecondition if p has started or ended.
+// Reject rejects p. It returns a PreconditionError if p has started or ended.
 func (pl *Planner) Reject(p *remediationv1.Remediation, actor, reason string) (*remediationv1.Remediation, error) {
 	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
 		next.State = plan.Rejected

@@ -28,9 +28,6 @@ const (
 	optionalTimeout = 2 * time.Second
 )
 
-// ErrPrecondition reports that the state, hash or guards of a plan do not allow an operation.
-var ErrPrecondition = errors.New("precondition failed")
-
 const (
 	// approvalTimeout is the time after which a plan that has not started expires.
 	approvalTimeout = time.Hour

@@ -38,7 +38,7 @@ func (pl *Planner) Reconcile(ctx context.Context, incidentID string) (reason str
 			if err == nil {
 				err = pl.approveAutomatic(p)
 			}
-			if !errors.Is(err, ErrPrecondition) { // the plan was decided concurrently
+			if !isPreconditionError(err) { // the plan was decided concurrently
 				errs = append(errs, err)
 			}
 		}

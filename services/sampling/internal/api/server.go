@@ -87,8 +87,12 @@ func toStatus(err error) error {
 		}
 	}
 
+	if errors.Is(err, document.ErrStale) {
+		return rpc.Error(codes.Aborted, rpc.ReasonEtagMismatch, err.Error())
+	}
+
 	for sentinel, code := range map[error]codes.Code{
-		document.ErrNotFound: codes.NotFound, document.ErrStale: codes.Aborted, document.ErrHeld: codes.Aborted,
+		document.ErrNotFound: codes.NotFound, document.ErrHeld: codes.Aborted,
 		document.ErrFull: codes.ResourceExhausted, document.ErrRequired: codes.FailedPrecondition,
 	} {
 		if errors.Is(err, sentinel) {
