@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
@@ -33,7 +32,7 @@ func (r actorRecorder) Invoke(ctx context.Context, _ string, _, _ any, _ ...grpc
 func TestClientCannotForgeActor(t *testing.T) {
 	backend := actorRecorder{actors: make(chan string, 1)}
 	withBackend := func(d *gateway.Deps) { d.Conn = func(string) grpc.ClientConnInterface { return backend } }
-	open, _ := start(t, &pubsub.Bus{}, withBackend)
+	open, _ := start(t, withBackend)
 	forged := base64.StdEncoding.EncodeToString([]byte("eve"))
 	header := map[string]string{"Triflow-Actor-Bin": forged, "Grpc-Metadata-Triflow-Actor-Bin": forged}
 

@@ -30,7 +30,6 @@ import (
 
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/internal/testing/testca"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	apiv1 "github.com/triflow/triflow/proto/gen/triflow/api/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
@@ -48,7 +47,7 @@ func startWithAuth(t *testing.T, with ...func(*gateway.Deps)) (base string) {
 		LookupEnv: func(role string) (string, bool) { return tokens[role], true },
 	})
 	require.NoError(t, err)
-	base, _ = start(t, &pubsub.Bus{}, append(with, func(d *gateway.Deps) {
+	base, _ = start(t, append(with, func(d *gateway.Deps) {
 		d.Access = control
 		d.Admin = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	})...)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestJaegerUploadSizeLimit(t *testing.T) {
-	base, _ := start(t, nil)
+	base, _ := start(t)
 	for spaces, want := range map[int]int{5 << 20: http.StatusOK, 16 << 20: http.StatusRequestEntityTooLarge} {
 		code, body := call(t, http.MethodPost, base+"/jaeger/api/transform", strings.Repeat(" ", spaces)+`{"resourceSpans":[]}`)
 		require.Equal(t, want, code, body)

@@ -20,7 +20,6 @@ import (
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -55,8 +54,8 @@ type Deps struct {
 	Guard *origin.Guard
 	// Listen opens the listener. It defaults to Access.Listen.
 	Listen func(address string) (net.Listener, error)
-	// Changes is the source of change notifications.
-	Changes Watcher
+	// Feeds has the events that Watch sends.
+	Feeds Feeds
 	// Settings is the active configuration with secrets masked.
 	Settings []*gatewayv1.Setting
 	// UI holds the built web UI, or nil if the binary does not include it.
@@ -67,12 +66,6 @@ type Deps struct {
 	Memory *membudget.Budget
 	// Version is the version of Triflow, for the OpenAPI description and MCP clients.
 	Version string
-}
-
-// Watcher delivers change notifications and closes the channel when ctx is done. pubsub.Bus
-// implements it.
-type Watcher interface {
-	Watch(ctx context.Context) <-chan pubsub.Change
 }
 
 // Gateway is the public HTTP server.
@@ -162,7 +155,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 }
 
 func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (http.Handler, error) {
-	local := newLocalConns(deps.Settings, deps.Changes, deps.Interceptors)
+	local := newLocalConns(deps.Settings, deps.Feeds, deps.Interceptors)
 	access := authorizer{log: deps.Log, control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
 	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))

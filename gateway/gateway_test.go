@@ -26,13 +26,10 @@ import (
 
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
-	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/gateway/v1/gatewayv1connect"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -110,14 +107,14 @@ func (documents) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 }
 
 // start runs a gateway with fake backends until the test ends and returns its URL.
-func start(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly) {
+func start(t *testing.T, with ...func(*gateway.Deps)) (base string, backend *assembly) {
 	t.Helper()
-	base, backend, _ = startStoppable(t, bus, with...)
+	base, backend, _ = startStoppable(t, with...)
 	return base, backend
 }
 
 // startStoppable is like start but also returns a function that stops the gateway.
-func startStoppable(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly, end func()) {
+func startStoppable(t *testing.T, with ...func(*gateway.Deps)) (base string, backend *assembly, end func()) {
 	t.Helper()
 
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
@@ -130,7 +127,7 @@ func startStoppable(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) 
 	anomalyv1.RegisterSeriesServiceServer(local, &series{})
 
 	deps := gateway.Deps{
-		Log: slog.New(slog.DiscardHandler), Interceptors: i, Changes: bus,
+		Log: slog.New(slog.DiscardHandler), Interceptors: i, Feeds: newFeeds(),
 		Conn:     func(string) grpc.ClientConnInterface { return local.Conn() },
 		Admin:    http.NotFoundHandler(),
 		Settings: []*gatewayv1.Setting{{Name: "data", Value: "/data"}},
@@ -173,7 +170,7 @@ func get(t *testing.T, url string) (code int, header http.Header, body string) {
 }
 
 func TestRESTTraceHasHexIDs(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	code, header, body := get(t, base+"/api/v1/traces/"+traceID)
 	require.Equal(t, http.StatusOK, code, body)
 	require.Equal(t, "application/json", header.Get("Content-Type"))
@@ -197,7 +194,7 @@ func TestRESTTraceHasHexIDs(t *testing.T) {
 }
 
 func TestRESTFlameGraphFormats(t *testing.T) {
-	base, backend := start(t, &pubsub.Bus{})
+	base, backend := start(t)
 	code, header, body := get(t, base+"/api/v1/flame-graph?traces.service=cart&format=FLAME_FORMAT_SVG")
 	require.Equal(t, []any{200, "image/svg+xml", "<svg/>"}, []any{code, header.Get("Content-Type"), body})
 	require.Equal(t, "cart", backend.searched.GetService())
@@ -207,7 +204,7 @@ func TestRESTFlameGraphFormats(t *testing.T) {
 }
 
 func TestRESTErrorsNameField(t *testing.T) {
-	base, backend := start(t, &pubsub.Bus{})
+	base, backend := start(t)
 	for name, c := range map[string]struct {
 		path, field, message string
 		code                 int
@@ -257,7 +254,7 @@ func TestRESTErrorsNameField(t *testing.T) {
 }
 
 func TestRESTUpdateDocumentChecksEtag(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	for etag, want := range map[string]struct {
 		code int
 		text string
@@ -274,7 +271,7 @@ func TestRESTUpdateDocumentChecksEtag(t *testing.T) {
 }
 
 func TestConnectAndGRPCSharePort(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	ctx := context.Background()
 	for name, options := range map[string][]connect.ClientOption{
 		"connect": nil, "connect with JSON": {connect.WithProtoJSON()}, "gRPC-Web": {connect.WithGRPCWeb()},
@@ -305,7 +302,7 @@ func TestConnectAndGRPCSharePort(t *testing.T) {
 }
 
 func TestPartialHeaderIsForwarded(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	unreachable := partialHeader.Get(rpc.PartialHeader)
 	for _, path := range []string{"/api/v1/services", "/jaeger/api/dependencies"} {
 		_, header, _ := get(t, base+path)
@@ -321,7 +318,7 @@ func TestPartialHeaderIsForwarded(t *testing.T) {
 }
 
 func TestJaegerGetTraceOverGRPC(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
@@ -346,7 +343,7 @@ func TestJaegerGetTraceOverGRPC(t *testing.T) {
 }
 
 func TestJaegerSearchWithoutPrefix(t *testing.T) {
-	base, backend := start(t, &pubsub.Bus{})
+	base, backend := start(t)
 	code, _, body := get(t, base+"/api/traces?service=cart&limit=20")
 	require.Equal(t, http.StatusOK, code, body)
 	require.JSONEq(t, `{"data":[],"total":0,"limit":0,"offset":0,"errors":null}`, body)
@@ -355,32 +352,15 @@ func TestJaegerSearchWithoutPrefix(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, code)
 }
 
-func TestWatchSendsResyncThenChanges(t *testing.T) {
-	bus := &pubsub.Bus{}
-	base, _ := start(t, bus)
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-
-	stream, err := gatewayv1connect.NewLiveServiceClient(http.DefaultClient, base).Watch(ctx, connect.NewRequest(&gatewayv1.WatchRequest{}))
-	require.NoError(t, err)
-	defer stream.Close()
-	require.True(t, stream.Receive(), "%v", stream.Err())
-	require.Equal(t, gatewayv1.ChangeKind_CHANGE_KIND_RESYNC, stream.Msg().GetKind())
-	bus.Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: gateway.ChangedIncident, ID: "i1"})
-	require.True(t, stream.Receive(), "%v", stream.Err())
-	require.Equal(t, gatewayv1.ChangeKind_CHANGE_KIND_INCIDENT, stream.Msg().GetKind())
-	require.Equal(t, "i1", stream.Msg().GetId())
-}
-
 func TestGetConfig(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	code, _, body := get(t, base+"/api/v1/config")
 	require.Equal(t, 200, code)
 	require.Contains(t, body, `"/data"`)
 }
 
 func TestUIRoutesServeIndex(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	for _, path := range []string{"/", "/incidents/20261125T0", "/traces/" + traceID} {
 		code, header, body := get(t, base+path)
 		require.Equal(t, 200, code)
@@ -401,7 +381,7 @@ func TestUIRoutesServeIndex(t *testing.T) {
 }
 
 func TestRejectsCrossSiteRequests(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
+	base, _ := start(t)
 	r, err := http.NewRequest(http.MethodPost, base+"/api/v1/remediations/x:approve", strings.NewReader("{}"))
 	require.NoError(t, err)
 	r.Header.Set("Sec-Fetch-Site", "cross-site")
@@ -412,15 +392,15 @@ func TestRejectsCrossSiteRequests(t *testing.T) {
 }
 
 func TestNewReportsListenErrors(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{})
-	_, err := gateway.New(gateway.Config{Listen: strings.TrimPrefix(base, "http://")}, gateway.Deps{Changes: &pubsub.Bus{}})
+	base, _ := start(t)
+	_, err := gateway.New(gateway.Config{Listen: strings.TrimPrefix(base, "http://")}, gateway.Deps{})
 	require.ErrorContains(t, err, "gateway.listen: ")
 	_, err = gateway.New(gateway.Config{Listen: "8080"}, gateway.Deps{})
 	require.EqualError(t, err, `gateway.listen must be host:port, got "8080"`)
 }
 
 func TestRESTAcceptsRelativeTimes(t *testing.T) {
-	base, backend := start(t, &pubsub.Bus{})
+	base, backend := start(t)
 	before := time.Now()
 
 	code, _, body := get(t, base+"/api/v1/traces?start_time=now-2h&end_time=now")

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
 )
 
 func checkHealth(t *testing.T, base, service string) (*healthv1.HealthCheckResponse, error) {
@@ -29,7 +28,7 @@ func TestGRPCHealthFollowsReadiness(t *testing.T) {
 		admin := http.NewServeMux()
 		admin.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) })
 
-		base, _ := start(t, &pubsub.Bus{}, func(d *gateway.Deps) { d.Admin = admin })
+		base, _ := start(t, func(d *gateway.Deps) { d.Admin = admin })
 
 		resp, err := checkHealth(t, base, "")
 		require.NoError(t, err)

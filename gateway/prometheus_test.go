@@ -37,7 +37,7 @@ func (*series) QueryPrometheus(_ context.Context, in *anomalyv1.QueryPrometheusR
 }
 
 func TestPrometheusClient(t *testing.T) {
-	base, _ := start(t, nil)
+	base, _ := start(t)
 	client, err := api.NewClient(api.Config{Address: base + "/prometheus"})
 	require.NoError(t, err)
 
@@ -54,7 +54,7 @@ func TestPrometheusClient(t *testing.T) {
 
 // The methods match those used by Grafana's Prometheus data source.
 func TestPrometheusRequestsAreForwarded(t *testing.T) {
-	base, _ := start(t, nil)
+	base, _ := start(t)
 	for _, c := range []struct{ method, path, form, want string }{
 		{"POST", "query", "query=up", `{"status":"success","data":["query","query=up"],"warnings":["beware"],"infos":["by the way"]}`},
 		{"POST", "query_range", "step=15", `"data":["query_range","step=15"]`},
@@ -76,7 +76,7 @@ func TestPrometheusRequestsAreForwarded(t *testing.T) {
 }
 
 func TestPrometheusErrorTypes(t *testing.T) {
-	base, _ := start(t, nil)
+	base, _ := start(t)
 	for form, want := range map[string]struct {
 		code int
 		text string

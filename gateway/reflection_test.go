@@ -24,7 +24,6 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
 )
 
 // callReflection sends one request on a new reflection stream.
@@ -110,7 +109,7 @@ func TestReflectionRequiresReadRole(t *testing.T) {
 }
 
 func TestOpenAPIHasTitleAndVersion(t *testing.T) {
-	base, _ := start(t, &pubsub.Bus{}, func(d *gateway.Deps) { d.Version = "v1.2.3" })
+	base, _ := start(t, func(d *gateway.Deps) { d.Version = "v1.2.3" })
 	_, _, body := get(t, base+"/openapi.json")
 	var doc struct {
 		Info  struct{ Title, Description, Version string }

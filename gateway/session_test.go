@@ -26,7 +26,6 @@ import (
 
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/internal/testing/testca"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/gateway/v1/gatewayv1connect"
@@ -84,7 +83,7 @@ func (r *revocations) IsRevoked(_ context.Context, id string, _ time.Time) (bool
 type replicas struct {
 	t            *testing.T
 	a, b         string
-	bus          *pubsub.Bus // of b
+	feeds        gateway.Feeds // of b
 	issuer, file string
 	revoked      revocations
 	skew         atomic.Int64 // added to the clock
@@ -108,8 +107,8 @@ func startReplicas(t *testing.T) *replicas {
 		})
 		require.NoError(t, err)
 
-		r.bus = &pubsub.Bus{}
-		*base, _ = start(t, r.bus, func(d *gateway.Deps) { d.Access = control })
+		r.feeds = newFeeds()
+		*base, _ = start(t, withFeeds(r.feeds), func(d *gateway.Deps) { d.Access = control })
 	}
 	return r
 }
@@ -277,7 +276,7 @@ func TestRevokingTokenEndsSessionAndStreams(t *testing.T) {
 
 	r.configure("[]", "{sre: operate}")
 	require.Eventually(t, func() bool { return strings.Contains(r.caller(session), "no longer valid") }, time.Minute, 50*time.Millisecond)
-	r.bus.Publish(ctx, pubsub.Change{Tenant: "default", Kind: gateway.ChangedIncident, ID: "1"})
+	r.feeds.Incidents.Publish("default", "1")
 
 	for stream.Receive() {
 		require.Empty(t, stream.Msg().GetId(), "change delivered after the revocation")

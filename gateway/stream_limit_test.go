@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/rpc/feed"
 	"github.com/triflow/triflow/pkg/tenant"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
@@ -24,7 +24,8 @@ func TestStreamLimit(t *testing.T) {
 	all := newStreamLimiter()
 	defer all.close()
 
-	client := gatewayv1.NewLiveServiceClient(all.wrap(newLocalConns(nil, &pubsub.Bus{}, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
+	feeds := Feeds{Incidents: feed.New(), Remediations: feed.New(), Anomalies: feed.New()}
+	client := gatewayv1.NewLiveServiceClient(all.wrap(newLocalConns(nil, feeds, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
 	first, cancel := context.WithCancel(t.Context())
 	for n := range maxStreams {
 		ctx := t.Context()

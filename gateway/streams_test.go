@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/sampling/v1/samplingv1connect"
 )
@@ -74,7 +73,7 @@ func TestWatchDocumentsEndsOnShutdown(t *testing.T) {
 		"Connect": overConnect(), "gRPC-Web": overConnect(connect.WithGRPCWeb()), "gRPC": overGRPC, "REST": overREST,
 	} {
 		t.Run(name, func(t *testing.T) {
-			base, _, end := startStoppable(t, &pubsub.Bus{})
+			base, _, end := startStoppable(t)
 			first, last := begin(t, base)
 			require.Equal(t, "agent.edge", first)
 			end()

@@ -84,6 +84,8 @@ func (p *process) addSingleton(service string, apis []*grpc.ServiceDesc, open fu
 	if err != nil {
 		return nil, err
 	}
+
+	p.addFeed(service, dir)
 	if p.clickhouse == nil {
 		s, err := open(dir, nil)
 		if err != nil {
@@ -114,6 +116,8 @@ func (p *process) addReplica(service string, s stage, opts election.Options) (_ 
 		if opts.Lease.Address, err = p.rpcAddress(); err != nil {
 			return nil, err
 		}
+
+		serveFeedWhileActive(&opts, p.feeds[service])
 	}
 
 	replica := election.NewReplica(opts)

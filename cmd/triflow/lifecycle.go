@@ -19,7 +19,7 @@ const (
 	stageWorkers                // assembly, logs, diagnosis, remediation
 	stageAnomaly                // receives metrics from the workers
 	stageSampling               // makes decisions for assembly
-	stageAdmin                  // admin server, change notifications
+	stageAdmin                  // admin server, change feeds
 	numStages
 )
 

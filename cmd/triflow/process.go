@@ -24,7 +24,7 @@ import (
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
-	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/rpc/feed"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate"
 	"github.com/triflow/triflow/pkg/security/origin"
@@ -40,7 +40,7 @@ const rpcTimeout = 10 * time.Second
 type commonFlags struct {
 	// Without its empty default, Kong would expand an empty value of Data to the working directory.
 	Data         string       `name:"data" type:"path" default:"" help:"Data directory, with one subdirectory per service. Defaults to $$STATE_DIRECTORY, $$XDG_STATE_HOME/triflow or ~/.local/state/triflow. With --demo, it defaults to a temporary directory." placeholder:"DIR"`
-	Redis        settings.URL `name:"redis" help:"Optional Redis server, or any node of a Redis Cluster (redis://host:port), for sharing cached decisions, tenant limits and change notifications. It needs no persistence." placeholder:"URL"`
+	Redis        settings.URL `name:"redis" help:"Optional Redis server, or any node of a Redis Cluster (redis://host:port), for sharing cached decisions and tenant limits. It needs no persistence." placeholder:"URL"`
 	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. Caches and buffers follow it. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
 	LogLevel     string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
 	LogFormat    string       `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
@@ -54,12 +54,6 @@ type commonFlags struct {
 	ClickHouse clickhouse.Config `embed:""`
 }
 
-// bus delivers change notifications, in-process or through Redis.
-type bus interface {
-	Publish(ctx context.Context, c pubsub.Change)
-	Watch(ctx context.Context) <-chan pubsub.Change
-}
-
 // process holds the components of a process and the resources they share.
 type process struct {
 	service      string
@@ -67,7 +61,7 @@ type process struct {
 	log          *slog.Logger
 	metrics      *selfmetrics.Metrics
 	interceptors *rpc.Interceptors
-	bus          bus
+	feeds        map[string]*feed.Feed // of the services of this process
 	redis        redis.UniversalClient // nil if not configured
 	clickhouse   *clickhouse.DB        // nil if not configured
 	conn         func(service string) grpc.ClientConnInterface
@@ -98,7 +92,7 @@ func newStatelessProcess(service string, s commonFlags, stderr io.Writer) (_ *pr
 		return nil, err
 	}
 
-	p := &process{service: service, flags: s, log: newLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
+	p := &process{service: service, flags: s, log: newLogger(stderr, level, s.LogFormat), feeds: map[string]*feed.Feed{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
@@ -184,9 +178,6 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		redis.SetLogger(redisLog{p.log})
 		p.redis = client
 		p.closers = append(p.closers, p.redis.Close)
-		shared := pubsub.NewRedis(p.redis, p.log)
-		p.bus = shared
-		p.add(stageAdmin, "change notifications", shared.Run, nil)
 	}
 	return p, nil
 }
@@ -227,11 +218,6 @@ func (p *process) close() error {
 
 func (p *process) logger(service string) *slog.Logger { return p.log.With("triflow.service", service) }
 func (p *process) meter(service string) metric.Meter  { return p.metrics.Meter(service) }
-
-// publishChange notifies connected web UI clients.
-func (p *process) publishChange(tenant, kind, id string) {
-	p.bus.Publish(context.Background(), pubsub.Change{Tenant: tenant, Kind: kind, ID: id})
-}
 
 // ready returns nil if all components are ready. A full disk does not count, because queries still
 // work.

@@ -323,6 +323,9 @@ func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error
 		handoffv1.RegisterPartitionServiceServer(s.server, s.fence)
 		p.add(stageFrontend, "partitions", s.fence.Run, nil)
 	}
+	if f := p.feeds[service]; f != nil && p.clickhouse == nil { // otherwise, svc is a replica that registers it
+		f.Register(s.server)
+	}
 	p.processServer().Register(s.server)
 	healthv1.RegisterHealthServer(s.server, s.health)
 	reflection.Register(s.server)

@@ -65,10 +65,14 @@ func (p *process) samplingClient() samplingv1.SamplingServiceClient {
 
 func (p *process) anomalyDeps() (anomaly.Deps, error) {
 	dir, err := p.dir("anomaly")
+	if err != nil {
+		return anomaly.Deps{}, err
+	}
 	return anomaly.Deps{
 		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Memory: p.memory.Budget, Disk: p.volume.Budget, Now: now, Dir: dir,
-		Logs: logsv1.NewLogsServiceClient(p.conn("logs")), Events: evidencev1.NewLogEvidenceServiceClient(p.conn("logs")), OnChange: p.publishChange,
-	}, err
+		Logs: logsv1.NewLogsServiceClient(p.conn("logs")), Events: evidencev1.NewLogEvidenceServiceClient(p.conn("logs")),
+		OnChange: p.addFeed("anomaly", dir).Publish,
+	}, nil
 }
 
 // anomaly adds the only instance of the anomaly service, which keeps its state in the data directory.
@@ -168,7 +172,7 @@ func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
 			Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir, Shared: shared,
 			Stores:   diagnosis.NewStores(p.conn("anomaly"), p.conn("assembly"), p.conn("logs")),
 			Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
-			OnChange: p.publishChange, InputEnd: p.inputEnd,
+			OnChange: p.feeds["diagnosis"].Publish, InputEnd: p.inputEnd,
 		})
 	})
 }
@@ -178,7 +182,7 @@ func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File
 		s, err := remediation.New(cfg, remediation.Deps{
 			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: rand.Uint32,
 			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"), Ingestion: p.conn("ingestion"),
-			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
+			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.feeds["remediation"].Publish,
 			Damage: p.data.DamagedControlState(), CountDamagedStores: p.data.CountDamagedStores,
 		})
 		if err == nil {
@@ -226,7 +230,7 @@ func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*
 	assets, _ := web.Files()
 	g, err := gateway.New(cfg, gateway.Deps{
 		Log: p.logger("gateway"), Interceptors: p.interceptors, Conn: conn, Access: access, Guard: p.guard, Listen: p.listen,
-		Changes: p.bus, Settings: effective, UI: assets, Admin: p.admin(p.metrics.Handler()), Version: version, Memory: p.memory.Budget,
+		Feeds: p.gatewayFeeds(), Settings: effective, UI: assets, Admin: p.admin(p.metrics.Handler()), Version: version, Memory: p.memory.Budget,
 	})
 	if err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func newHarnessWithMeter(t testing.TB, change func(*Config), meter metric.Meter)
 	h.deps = Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: meter, Dir: t.TempDir(), Logs: &h.templates,
 		Now:      func() time.Time { return begin.Add(time.Duration(h.clock.Load())) },
-		OnChange: func(_, _, _ string) { h.changes.Add(1) },
+		OnChange: func(_, _ string) { h.changes.Add(1) },
 	}
 	h.open()
 	t.Cleanup(func() {

@@ -49,9 +49,9 @@ type Deps struct {
 	Logs api.LogsClient
 	// Events provides Kubernetes events and the reports of the watcher. It may be nil.
 	Events loop.EventsClient
-	// OnChange, if set, is called with the kind "anomaly" after an anomaly is stored or deleted. It
+	// OnChange, if set, is called after an anomaly is stored or deleted. It
 	// may be called concurrently and must not block.
-	OnChange func(tenant, kind, id string)
+	OnChange func(tenant, id string)
 }
 
 // ErrStopped is returned after Run has ended.
@@ -196,7 +196,7 @@ func (s *Service) openExport(cfg Config) (err error) {
 func (s *Service) notify(tenant, id string) {
 	s.metrics.changes.Add(context.Background(), 1)
 	if s.deps.OnChange != nil {
-		s.deps.OnChange(tenant, "anomaly", id)
+		s.deps.OnChange(tenant, id)
 	}
 }
 

@@ -40,9 +40,9 @@ type Deps struct {
 	Stores Stores
 	// Anomaly provides the anomalies that incidents list.
 	Anomaly anomalies.Client
-	// OnChange, if set, is called with (tenant, "incident", id) when an incident is stored or deleted.
+	// OnChange, if set, is called when an incident is stored or deleted.
 	// It must not block.
-	OnChange func(tenant, kind, id string)
+	OnChange func(tenant, id string)
 	// InputEnd, if set, is closed when a finite input has been ingested. The analysis waits for that, so that its
 	// result does not depend on the speed of ingestion.
 	InputEnd <-chan struct{}
@@ -101,7 +101,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 
 	onChange := func(tenant, id string) {
 		if deps.OnChange != nil {
-			deps.OnChange(tenant, "incident", id)
+			deps.OnChange(tenant, id)
 		}
 	}
 

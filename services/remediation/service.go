@@ -55,8 +55,8 @@ type Deps struct {
 	Playbooks []playbook.File
 	// GatewayURL, if set, returns the default base URL of links in notifications.
 	GatewayURL func() string
-	// OnChange, if set, is called with (tenant, "remediation", id) when a plan changes. It must not block.
-	OnChange func(tenant, kind, id string)
+	// OnChange, if set, is called when a plan changes. It must not block.
+	OnChange func(tenant, id string)
 }
 
 // Service is the remediation service. It is safe for concurrent use.
@@ -222,7 +222,7 @@ func (s *Service) activeTenants() []string {
 // handleChange is called after each write to the store. Either argument may be nil.
 func (s *Service) handleChange(p *remediationv1.Remediation, e *remediationv1.AuditEntry) {
 	if p != nil && s.deps.OnChange != nil {
-		s.deps.OnChange(p.GetTenant(), "remediation", p.GetId())
+		s.deps.OnChange(p.GetTenant(), p.GetId())
 	}
 	if e == nil {
 		return

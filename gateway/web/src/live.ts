@@ -1,5 +1,6 @@
-// Change notifications from the server, with a polling fallback.
+// Change notifications from the server, and periodic refreshes for data that has none.
 
+import { Code, ConnectError } from "@connectrpc/connect";
 import { live as client } from "./api";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import type { StreamState } from "./model/freshness";
@@ -12,10 +13,11 @@ type Listener = (kind: ChangeKind, id: string) => void;
 
 const listeners = new Set<Listener>();
 
-const pollMillis = 5000;
+/** Statistics, received alerts, rules and the stop switch change without an event. */
+const refreshMillis = 5000;
 const maxBackoffMillis = 30_000;
 
-/** The server sends a message every 5 s. A stream that misses three is broken. */
+/** The server sends a bookmark every 5 s. A stream that misses three is broken. */
 const maxSilenceMillis = 17_000;
 
 /** Calls the listener on every change until the returned function is called. */
@@ -29,12 +31,20 @@ export function notifyChange(kind: ChangeKind, id: string): void {
   for (const l of [...listeners]) l(kind, id);
 }
 
-/** Opens the stream. While it is down, polls and reconnects with exponential backoff from 1 s to 30 s. */
+/**
+ * Opens the stream, and refreshes a visible page periodically. If the stream breaks, resumes it with
+ * exponential backoff from 1 s to 30 s.
+ */
 export function startLive(): void {
+  const refresh = () => {
+    if (!document.hidden) notifyChange(ChangeKind.RESYNC, "");
+  };
+
+  setInterval(refresh, refreshMillis);
+  document.addEventListener("visibilitychange", refresh);
+
   let backoff = 1000;
-  setInterval(() => {
-    if (liveState.get() === "polling" && !document.hidden) notifyChange(ChangeKind.RESYNC, "");
-  }, pollMillis);
+  let resumeToken = "";
 
   const watch = async () => {
     const controller = new AbortController();
@@ -42,16 +52,18 @@ export function startLive(): void {
     let silence = abortLater();
 
     try {
-      for await (const change of client.watch({}, { signal: controller.signal })) {
+      for await (const change of client.watch({ resumeToken }, { signal: controller.signal })) {
         clearTimeout(silence);
         silence = abortLater();
 
         liveState.set("live");
         backoff = 1000;
-        notifyChange(change.kind, change.id);
+        resumeToken = change.resumeToken;
+        if (change.kind !== ChangeKind.BOOKMARK) notifyChange(change.kind, change.id);
       }
-    } catch {
-      // Fall back to polling. If the server is down, the next request displays the error.
+    } catch (caught) {
+      // If the server is down, the next refresh displays the error. Another version may reject the token.
+      if (ConnectError.from(caught).code === Code.InvalidArgument) resumeToken = "";
     }
 
     clearTimeout(silence);
