@@ -7,9 +7,10 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/gateway/internal/route"
+	"github.com/triflow/triflow/gateway/web"
 )
 
-const noUIMessage = "This binary does not include the web UI; build it with `make build`. The REST API is at /api/v1 and is described at /openapi.json.\n"
+const noUIMessage = web.MissingMessage + "\nThe REST API is at /api/v1 and is described at /openapi.json."
 
 // mountUI serves the web UI on all otherwise unmatched paths. files may be nil.
 func mountUI(mux *route.Mux, files fs.FS) {
@@ -21,9 +22,9 @@ func mountUI(mux *route.Mux, files fs.FS) {
 			serveUI(w, r, files)
 		case r.URL.Path == "/":
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			_, _ = w.Write([]byte(noUIMessage))
-		default:
-			http.NotFound(w, r)
+			_, _ = w.Write([]byte(noUIMessage + "\n"))
+		default: // such as the link of a notification
+			http.Error(w, noUIMessage, http.StatusNotFound)
 		}
 	})
 }

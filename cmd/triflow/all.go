@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/configuration"
 	"github.com/triflow/triflow/cmd/triflow/internal/datadir"
 	"github.com/triflow/triflow/gateway"
+	"github.com/triflow/triflow/gateway/web"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -100,10 +101,18 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 
 	grpcAddr, httpAddr := otlp.Addrs()
 	return p.run(ctx, func(context.Context) {
-		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
+		fmt.Fprintf(out, "Triflow %s is ready.\n", buildVersion())
 
 		scheme := p.scheme()
 		fmt.Fprintf(out, "  Home page  %s://%s\n", scheme, localAddress(g.Addr()))
+
+		tokenUsers := "the web UI and the API"
+		if !web.IsEmbedded() {
+			tokenUsers = "the API"
+
+			fmt.Fprintf(out, "             %s\n", web.MissingMessage)
+		}
+
 		fmt.Fprintf(out, "  REST       %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, localAddress(g.Addr()))
 		fmt.Fprintf(out, "  OTLP       %s over gRPC, %s://%s over HTTP\n", localAddress(grpcAddr), scheme, localAddress(httpAddr))
 
@@ -113,7 +122,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		}
 		fmt.Fprintf(out, "  Data       %s%s\n", p.flags.Data, note)
 		if p.access.generated != nil {
-			fmt.Fprintf(out, "  Token      %s (required for the web UI and the API; \"triflow tools token\" prints it)\n", datadir.TokenPath(p.flags.Data))
+			fmt.Fprintf(out, "  Token      %s (required for %s; \"triflow tools token\" prints it)\n", datadir.TokenPath(p.flags.Data), tokenUsers)
 		}
 		if c.Demo {
 			c.printBanner(out, c.controlURL)

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 
 	"github.com/alecthomas/kong"
@@ -23,9 +22,6 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/toolscmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/tracecmd"
 )
-
-// version is set by the linker.
-var version = "unversioned"
 
 // commands defines the command line. Kong calls the Run method of the selected command. The
 // subcommands of a command with the tag "shortcuts" also work without its name.
@@ -125,12 +121,4 @@ func run(args []string, stdout, stderr io.Writer) int {
 		kong.PostBuild(hideMicroservicesFlags), kong.Bind(diagnosecmd.RunServices(runOffline)),
 		kong.Description("Tail sampling, root cause analysis and remediation for OpenTelemetry.\n\n"+
 			`To start a server with demo data, run "triflow all --demo".`))
-}
-
-type versionCmd struct{}
-
-// Run prints the version.
-func (versionCmd) Run(out io.Writer) error {
-	_, err := fmt.Fprintln(out, "triflow", version)
-	return err
 }

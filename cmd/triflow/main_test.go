@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/gateway/web"
 )
 
 func TestMain(m *testing.M) {
@@ -114,9 +115,16 @@ func TestHelpAndVersion(t *testing.T) {
 	code, stdout, _ := triflow("--help")
 	require.Zero(t, code)
 	require.Contains(t, stdout, "Run all services in one process.")
-	code, stdout, _ = triflow("version")
+	code, stdout, stderr := triflow("version")
 	require.Zero(t, code)
 	require.Equal(t, "triflow unversioned\n", stdout)
+	require.Equal(t, web.MissingMessage+"\n", stderr)
+}
+
+func TestOpenRequiresWebUI(t *testing.T) {
+	code, _, stderr := triflow("diagnose", "--open", "traces.json")
+	require.NotZero(t, code)
+	require.Contains(t, stderr, web.MissingMessage)
 }
 
 func TestConfigPrecedence(t *testing.T) {

@@ -110,7 +110,7 @@ func newStatelessProcess(service string, s commonFlags, stderr io.Writer) (_ *pr
 	}
 
 	p.closers = append(p.closers, p.memory.Close)
-	if p.metrics, err = selfmetrics.New(service, version); err != nil {
+	if p.metrics, err = selfmetrics.New(service, buildVersion()); err != nil {
 		return nil, err
 	}
 

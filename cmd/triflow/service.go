@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/configuration"
 	"github.com/triflow/triflow/cmd/triflow/internal/datadir"
 	"github.com/triflow/triflow/gateway"
+	"github.com/triflow/triflow/gateway/web"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/delivery/partition"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -224,6 +225,9 @@ func (c *gatewayCmd) Run(ctx context.Context, k *kong.Context) (err error) {
 	}
 	return p.run(ctx, func(context.Context) {
 		p.log.Info("serving", "triflow.service", "gateway", "server.address", g.Addr().String())
+		if !web.IsEmbedded() {
+			p.log.Warn(web.MissingMessage)
+		}
 	})
 }
 
@@ -281,7 +285,7 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 
 		registration := discovery.Registration{
 			ID: consulName(service) + "@" + net.JoinHostPort(host, strconv.Itoa(port)), Name: consulName(service), Address: host, Port: port,
-			Meta: map[string]string{"version": version}, TLS: p.internalTLS != nil,
+			Meta: map[string]string{"version": buildVersion()}, TLS: p.internalTLS != nil,
 		}
 		p.add(stageFrontend, "consul", func(ctx context.Context) error { return discovery.KeepRegistered(ctx, agent, registration, p.log) }, nil)
 	}

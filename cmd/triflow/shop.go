@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/triflow/triflow/demo/shop"
+	"github.com/triflow/triflow/gateway/web"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/services/ingestion"
@@ -57,9 +58,15 @@ type demoFlags struct {
 // printBanner prints the URL of the control API and the scheduled fault.
 func (d demoFlags) printBanner(out io.Writer, controlURL string) {
 	fmt.Fprintf(out, "  Shop       %s (control API)\n", controlURL)
-	if d.DemoFault != "none" {
-		fmt.Fprintf(out, "             %s starts in %v; an incident will appear in the web UI\n", d.DemoFault, demoFaultAfter)
+	if d.DemoFault == "none" {
+		return
 	}
+
+	outcome := "an incident will appear in the web UI"
+	if !web.IsEmbedded() {
+		outcome = `"triflow incidents" will list an incident`
+	}
+	fmt.Fprintf(out, "             %s starts in %v; %s\n", d.DemoFault, demoFaultAfter, outcome)
 }
 
 // setDemoDefaults generates a token and a webhook secret, and relaxes the guards that would prevent

@@ -230,7 +230,7 @@ func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*
 	assets, _ := web.Files()
 	g, err := gateway.New(cfg, gateway.Deps{
 		Log: p.logger("gateway"), Interceptors: p.interceptors, Conn: conn, Access: access, Guard: p.guard, Listen: p.listen,
-		Feeds: p.gatewayFeeds(), Settings: effective, UI: assets, Admin: p.admin(p.metrics.Handler()), Version: version, Memory: p.memory.Budget,
+		Feeds: p.gatewayFeeds(), Settings: effective, UI: assets, Admin: p.admin(p.metrics.Handler()), Version: buildVersion(), Memory: p.memory.Budget,
 	})
 	if err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
+	"github.com/triflow/triflow/gateway/web"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/opinion/chat"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
@@ -97,6 +98,9 @@ func (c *Diagnose) Validate(k *kong.Context) error {
 		}
 	}
 
+	if c.Open && !web.IsEmbedded() {
+		return fmt.Errorf("--open is not available. %s", web.MissingMessage)
+	}
 	if err := cmp.Or(checkPromptFormat(c.Prompt, c.OutputFlags), c.checkTextFlags()); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/gaptext"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
+	"github.com/triflow/triflow/gateway/web"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -78,12 +79,17 @@ func (c *Diagnose) gapWarnings(gaps gaptext.Report) []string {
 
 // hint returns a line with the flags that show more than a list of some length, or "".
 func (c *Diagnose) hint(rows int) string {
+	open := ""
+	if web.IsEmbedded() {
+		open = " --open for the web UI,"
+	}
+
 	switch {
 	case rows == 0, c.All, c.Open:
 		return ""
 	case rows == 1:
-		return "Add --all for all facts and the messages, --open for the web UI, or -o json for everything.\n"
+		return "Add --all for all facts and the messages," + open + " or -o json for everything.\n"
 	default:
-		return "Add --show 1 for the facts of row 1, --open for the web UI, or -o json for everything.\n"
+		return "Add --show 1 for the facts of row 1," + open + " or -o json for everything.\n"
 	}
 }
