@@ -12,7 +12,7 @@ PLATFORMS := linux/amd64 linux/arm64 darwin/arm64
 VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo unversioned)
 IMAGE     := triflow
 LDFLAGS   := -s -w -X main.version=$(VERSION)
-PLUGINS   := $(addprefix $(BIN)/protoc-gen-,go go-grpc connect-go grpc-gateway openapiv2)
+PLUGINS   := $(addprefix $(BIN)/protoc-gen-,go go-grpc connect-go grpc-gateway openapiv3) $(BIN)/openapiv3-merge
 GO_TOOLS  := $(PLUGINS) $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
 
 # Tests and linters use Go's defaults, and so share their build cache with a plain "go test". Binaries and tools use STATIC_GO.
@@ -119,6 +119,7 @@ chart: ## Package the Helm chart into dist/, with IMAGE as its default image (PU
 generate: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS) ## Regenerate protobuf code, OpenAPI and docs/reference
 	rm -rf proto/gen $(WEB)/src/gen
 	$(BUF) generate
+	tools/openapi.sh >gateway/openapi/triflow.json
 	go run ./cmd/triflow docs docs/reference
 
 # golangci FLAGS lints the workspace and tools/image.
@@ -177,7 +178,7 @@ test-system: conda-packages chserver build $(BIN)/gotestsum ## Run the short tes
 	$(GO_TEST) system
 
 .PHONY: test-integration
-test-integration: apt-packages conda-packages chserver lab-tools build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, lab, tutorial, crash, consensus and model tests (PACKAGES=./test/soak)
+test-integration: apt-packages conda-packages chserver lab-tools build $(BUF_DEPS) $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, lab, tutorial, crash, consensus and model tests (PACKAGES=./test/soak)
 	$(GO_TEST) integration $(PACKAGES)
 
 .PHONY: test-upgrade
@@ -295,7 +296,9 @@ lint-workflows: $(BIN)/actionlint
 check-generated: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS)
 	@rm -rf $(BIN)/generated
 	$(BUF) generate --output $(BIN)/generated
-	@for d in proto/gen $(WEB)/src/gen gateway/openapi/triflow.swagger.json; do \
+	@mkdir -p $(BIN)/generated/gateway/openapi
+	tools/openapi.sh >$(BIN)/generated/gateway/openapi/triflow.json
+	@for d in proto/gen $(WEB)/src/gen gateway/openapi/triflow.json; do \
 		diff -r -q $(BIN)/generated/$$d $$d || { echo 'generated code is out of date: run make generate'; exit 1; }; \
 	done
 
@@ -359,7 +362,8 @@ $(BIN)/%_exporter: tools/lab/go.mod tools/lab/go.sum
 # in CI and are skipped elsewhere (see internal/testing/testenv).
 
 # Each entry is a package name, or program:package if the two differ.
-APT_PACKAGES := chromium curl prometheus prometheus-alertmanager redis-server spin victoria-metrics ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs
+APT_PACKAGES := chromium curl prometheus prometheus-alertmanager redis-server spin victoria-metrics ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs \
+	protoc:protobuf-compiler grpc_python_plugin:protobuf-compiler-grpc
 .PHONY: apt-packages
 apt-packages:
 	@missing=; for p in $(APT_PACKAGES); do command -v $${p%:*} >/dev/null || missing="$$missing $${p#*:}"; done; \

@@ -28,10 +28,6 @@ plugins:
   - local: .bin/protoc-gen-grpc-gateway
     out: proto/gen
     opt: [paths=source_relative]
-  - local: .bin/protoc-gen-openapiv2
-    out: gateway/openapi
-    strategy: all
-    opt: [allow_merge=true, merge_file_name=triflow, output_format=json, json_names_for_fields=true]
   - local: gateway/web/node_modules/.bin/protoc-gen-es
     out: gateway/web/src/gen
     opt: [target=ts]

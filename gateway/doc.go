@@ -11,7 +11,7 @@
 //	/triflow.<service>.v1...     Connect, gRPC, gRPC-Web
 //	/jaeger, /tempo, /prometheus compatible query APIs
 //	/auth/...                    sign-in and sign-out, if authentication is enabled
-//	/openapi.json                OpenAPI v2 description
+//	/openapi.json                OpenAPI 3.1 description
 //	/healthz, /readyz, /metrics  same as on the admin listener
 //	/                            web UI
 package gateway

@@ -108,15 +108,24 @@ func TestReflectionRequiresReadRole(t *testing.T) {
 	}
 }
 
-func TestOpenAPIHasTitleAndVersion(t *testing.T) {
+func TestOpenAPIHasVersionAndSecurityScheme(t *testing.T) {
 	base, _ := start(t, func(d *gateway.Deps) { d.Version = "v1.2.3" })
 	_, _, body := get(t, base+"/openapi.json")
 	var doc struct {
 		Info  struct{ Title, Description, Version string }
 		Tags  []struct{ Name string }
 		Paths map[string]any
+
+		OpenAPI    string
+		Security   []map[string]any
+		Components struct {
+			SecuritySchemes map[string]struct{ Scheme string }
+		}
 	}
 	require.NoError(t, json.Unmarshal([]byte(body), &doc))
+	require.Equal(t, "3.1.0", doc.OpenAPI)
+	require.Contains(t, doc.Security[0], "bearer")
+	require.Equal(t, "bearer", doc.Components.SecuritySchemes["bearer"].Scheme)
 	require.Equal(t, "Triflow API", doc.Info.Title)
 	require.Equal(t, "v1.2.3", doc.Info.Version)
 	require.Contains(t, doc.Info.Description, "OpenTelemetry")

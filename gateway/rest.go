@@ -48,10 +48,7 @@ func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface, versi
 	}
 	mux.Handle("/api/", rest)
 
-	description, err := openAPIDocument(version)
-	if err != nil {
-		return err
-	}
+	description := openAPIDocument(version)
 	mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(description)

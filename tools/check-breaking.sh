@@ -42,12 +42,24 @@ stable=$("$buf" build "$dir" --output '-#format=json' | node -e '
 "$buf" build --output "$dir/current.binpb"
 "$buf" breaking "$dir/current.binpb" --against "$dir/stable.json" --exclude-imports --config '{"version": "v2", "breaking": {"use": ["FILE"]}}'
 
-# buf does not compare options, which hold the REST paths.
+# buf does not compare options, which hold the REST paths. Only those of experimental RPCs may be removed.
 paths() {
-	grep -rhoE '(get|put|post|patch|delete): "/api/[^"]+"' "$1/proto/triflow" | sort -u
+	"$buf" build "$1" --exclude-source-info --output '-#format=json' | node -e '
+		for (const file of JSON.parse(require("fs").readFileSync(0)).file) {
+			for (const { options = {} } of (file.service ?? []).flatMap((service) => service.method)) {
+				const rule = options["[google.api.http]"];
+				if (!rule || options["[triflow.api.v1.stability]"] === process.argv[1]) continue;
+
+				for (const binding of [rule, ...(rule.additionalBindings ?? [])]) {
+					for (const verb of ["get", "put", "post", "patch", "delete"]) {
+						if (binding[verb]) console.log(verb, binding[verb]);
+					}
+				}
+			}
+		}' "$2" | sort -u
 }
 
-paths "$dir" >"$dir/paths"
-if paths . | comm -13 - "$dir/paths" | sed 's/^/removed path: /' | grep .; then
+paths "$dir" STABILITY_EXPERIMENTAL >"$dir/paths"
+if paths . none | comm -13 - "$dir/paths" | sed 's/^/removed path: /' | grep .; then
 	exit 1
 fi
