@@ -3,6 +3,8 @@ package gateway_test
 import (
 	"encoding/json"
 	"net/http"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -77,4 +79,19 @@ func TestRESTErrorsOutsideHandlersHaveReason(t *testing.T) {
 	require.EqualValues(t, "NOT_FOUND", restReason(t, http.MethodGet, base+"/api/v1/nothing", tokens["read"]))
 	require.EqualValues(t, "UNIMPLEMENTED", restReason(t, http.MethodPut, base+"/api/v1/services", tokens["read"]))
 	require.EqualValues(t, "INVALID_ARGUMENT", restReason(t, http.MethodGet, base+"/api/v1/services?colour=red", tokens["read"]))
+}
+
+func TestEveryReasonIsDocumented(t *testing.T) {
+	source, err := os.ReadFile("../pkg/rpc/reason.go")
+	require.NoError(t, err)
+
+	manual, err := os.ReadFile("../docs/reference/api.md")
+	require.NoError(t, err)
+
+	reasons := regexp.MustCompile(`Reason = "(\w+)"`).FindAllSubmatch(source, -1)
+	require.NotEmpty(t, reasons)
+
+	for _, reason := range reasons {
+		require.Contains(t, string(manual), "`"+string(reason[1])+"`")
+	}
 }

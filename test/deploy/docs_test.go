@@ -128,15 +128,16 @@ func (c *checker) command(doc, line string) {
 		check(slices.ContainsFunc(words, c.served), "unknown endpoint")
 	case "export":
 		variable, _, _ := strings.Cut(words[1], "=")
-		check(strings.HasPrefix(variable, "OTEL_") || strings.Contains(c.reference, "`"+variable+"`"), "no such variable")
-	case "kubectl", "helm", "docker", "go", "npm", "tools/node_modules/.bin/buf":
+		isForeign := strings.HasPrefix(variable, "OTEL_") || variable == "PATH" || variable == "PYTHONPATH"
+		check(isForeign || strings.Contains(c.reference, "`"+variable+"`"), "no such variable")
+	case "kubectl", "helm", "docker", "go", "npm", "buf", "node", "python3":
 		for _, word := range words[1:] {
-			if head, _, _ := strings.Cut(strings.TrimPrefix(word, "./"), "/"); slices.Contains([]string{"deploy", "docs", "services"}, head) {
+			if head, _, _ := strings.Cut(strings.TrimPrefix(word, "./"), "/"); slices.Contains([]string{"deploy", "docs", "examples", "services"}, head) {
 				_, err := os.Stat(filepath.Join(root, strings.TrimSuffix(word, "/...")))
 				check(err == nil, "no such path: "+word)
 			}
 		}
-	case "apt-get", "echo", "grpcurl", "openssl", "sed", "tr":
+	case "apt-get", "echo", "grpcurl", "openapi-typescript", "openssl", "sed", "tr":
 	default:
 		check(false, "unrecognized command")
 	}
@@ -174,7 +175,7 @@ func apiPaths(t *testing.T) []*regexp.Regexp {
 	var description struct {
 		Paths map[string]any `json:"paths"`
 	}
-	require.NoError(t, json.Unmarshal([]byte(read(t, "gateway/openapi/triflow.swagger.json")), &description))
+	require.NoError(t, json.Unmarshal([]byte(read(t, "gateway/openapi/triflow.json")), &description))
 	var paths []*regexp.Regexp
 	for p := range description.Paths {
 		paths = append(paths, regexp.MustCompile("^"+regexp.MustCompile(`\{[^}]+\}`).ReplaceAllString(p, "[^/:]+")+"$"))
