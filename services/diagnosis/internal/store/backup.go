@@ -27,5 +27,12 @@ func (s *Store) Restore(tables []*backupv1.Table) error {
 			r.Incident.Restored = true
 		}
 	})
-	return errors.Join(err, s.loadViews())
+	err = errors.Join(err, s.loadViews())
+
+	for name, view := range s.views {
+		for _, e := range view.Entries {
+			s.onChange(name, e.ID)
+		}
+	}
+	return err
 }

@@ -72,6 +72,10 @@ func (s *Store) Restore(tables []*backupv1.Table, actor, reason string) error {
 			return err
 		}
 
+		for _, p := range s.tenants.Peek(name).plans {
+			s.onChange(p, nil)
+		}
+
 		entry := s.newEntry(name, nil, Event{Name: "restored", Actor: actor, Detail: reason})
 		return s.commit(name, nil, checkpoint{Head: entry, Stop: stop})
 	}
