@@ -175,6 +175,8 @@ type Edit struct {
 	Replaces string `json:"replaces,omitempty"`
 	// UndoneRevert is the time of an edit by RemediationManager whose values this edit has changed back.
 	UndoneRevert time.Time `json:"undone_revert,omitzero"`
+	// Revert is nil for the operation Restarted, and for an edit that precedes the watcher.
+	Revert *Revert `json:"revert,omitempty"`
 }
 
 // RemediationManager is the field manager of the edits that remediation makes.
@@ -256,6 +258,9 @@ type Problem struct {
 	// Established is true if the problem has lasted longer than a normal start or rollout explains. It then
 	// opens an incident by itself. Otherwise it can only explain harmed requests.
 	Established bool `json:"established,omitempty"`
+	// AwaitsRetry is true if the policy that has rejected the pods was changed or removed since, and their controller has not
+	// tried again. Its back-off can last more than 16 minutes.
+	AwaitsRetry bool `json:"awaits_retry,omitempty"`
 	// Resolved is true for the last report.
 	Resolved bool `json:"resolved,omitempty"`
 }

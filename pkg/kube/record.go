@@ -170,7 +170,7 @@ func ParseEdit(data []byte) (e Edit, err error) {
 	if len(e.Fields) > MaxFields {
 		return e, fmt.Errorf("fields must have at most %d elements, got %d", MaxFields, len(e.Fields))
 	}
-	return e, validate(e.Object, e.Targets)
+	return e, errors.Join(validate(e.Object, e.Targets), e.Revert.validate(e.Object))
 }
 
 // ParseProblem is like ParseEdit for a problem.

@@ -1,6 +1,8 @@
 package redact
 
 import (
+	"encoding/json"
+	"reflect"
 	"regexp"
 	"strings"
 
@@ -14,7 +16,7 @@ type LeafFunc func(original string, maskText func(string) string) string
 // Object returns a copy of a part of a Kubernetes object, as decoded JSON, with its credentials masked.
 // field is the key of that part, such as "spec" or "data". Images, names and references are never masked.
 func Object(field string, value any) any {
-	return ObjectFunc(field, value, func(original string, maskText func(string) string) string { return maskText(original) })
+	return ObjectFunc(field, value, maskWhole)
 }
 
 // ObjectFunc is like Object, but replaces each string by the result of leaf.
@@ -38,9 +40,27 @@ func ObjectFunc(field string, value any, leaf LeafFunc) any {
 	return value
 }
 
-// UntypedFunc is like ObjectFunc for a part of an object whose schema is unknown, such as a custom resource. It treats
+// Manifest is like Object for the top-level fields of an object of a kind.
+func Manifest(kind string, fields any) any {
+	return ManifestFunc(kind, fields, maskWhole)
+}
+
+// ManifestFunc is like Manifest, but replaces each string by the result of leaf. It masks more in a kind whose fields Object does
+// not know.
+func ManifestFunc(kind string, fields any, leaf LeafFunc) any {
+	switch kind {
+	case "Pod", "Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Service", "Ingress", "Node", "ConfigMap",
+		"PersistentVolumeClaim", "ResourceQuota", "HorizontalPodAutoscaler", "NetworkPolicy":
+		return ObjectFunc("", fields, leaf)
+	}
+	return untyped("", fields, leaf)
+}
+
+func maskWhole(original string, maskText func(string) string) string { return maskText(original) }
+
+// untyped is like ObjectFunc for a part of an object whose schema is unknown, such as a custom resource. It treats
 // each string as a setting, and masks all strings below a key that names a credential.
-func UntypedFunc(field string, value any, leaf LeafFunc) any {
+func untyped(field string, value any, leaf LeafFunc) any {
 	switch v := value.(type) {
 	case string:
 		return leaf(v, func(s string) string { return Value(field, s) })
@@ -51,18 +71,18 @@ func UntypedFunc(field string, value any, leaf LeafFunc) any {
 		for key, child := range v {
 			switch {
 			case key == "name":
-				masked[key] = UntypedFunc(key, child, leaf)
+				masked[key] = untyped(key, child, leaf)
 			case IsCredentialName(field):
-				masked[key] = UntypedFunc(field, child, leaf)
+				masked[key] = untyped(field, child, leaf)
 			case key == "value" && name != "":
-				masked[key] = UntypedFunc(name, child, leaf)
+				masked[key] = untyped(name, child, leaf)
 			default:
-				masked[key] = UntypedFunc(key, child, leaf)
+				masked[key] = untyped(key, child, leaf)
 			}
 		}
 		return masked
 	case []any:
-		return maskList(field, v, leaf, UntypedFunc)
+		return maskList(field, v, leaf, untyped)
 	}
 	return value
 }
@@ -159,4 +179,26 @@ func Change(f kube.FieldChange) kube.FieldChange {
 	before, after := Field(f.Path, f.Before), Field(f.Path, f.After)
 	isRedacted := f.Redacted || before != f.Before || after != f.After
 	return kube.FieldChange{Path: f.Path, Line: f.Line, Before: before, After: after, Redacted: isRedacted}
+}
+
+// Edit masks the fields of e in place, because an older watcher may have masked less. It removes a revert that could have
+// a credential.
+func Edit(e *kube.Edit) {
+	hasCredential := false
+
+	for i, f := range e.Fields {
+		e.Fields[i] = Change(f)
+		hasCredential = hasCredential || e.Fields[i] != f && !f.Redacted
+	}
+
+	if e.Revert == nil {
+		return
+	}
+
+	var manifest any
+	_ = json.Unmarshal(e.Revert.Manifest, &manifest) // most edits have none
+
+	if hasCredential && e.Operation == kube.Updated || !reflect.DeepEqual(manifest, Manifest(e.Object.Kind, manifest)) {
+		e.Revert = &kube.Revert{APIVersion: e.Revert.APIVersion, UID: e.Revert.UID, ResourceVersion: e.Revert.ResourceVersion}
+	}
 }

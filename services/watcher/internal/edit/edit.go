@@ -55,6 +55,7 @@ func Find(state *cluster.State, before, after *object.Object, now time.Time) (ku
 	}
 
 	setFields(&e, fields)
+	e.Revert = revertOf(e.Operation, before, after)
 
 	if after != nil && (o.Controller != nil || o.Kind == object.KindConfigMap) {
 		setDependencies(state, e.Targets, after)
@@ -93,7 +94,7 @@ func diff(before, after *object.Object) (fields []kube.FieldChange) {
 
 	for _, f := range objectdiff.Diff("", old, updated) {
 		// An empty map that gains or loses members is no change of its own.
-		isTopLevel := !strings.ContainsAny(strings.TrimPrefix(f.Path, "."), ".[")
+		isTopLevel := !strings.ContainsAny(strings.TrimPrefix(strings.TrimPrefix(f.Path, ".metadata"), "."), ".[")
 		if f.Before+f.After == "{}" && (isTopLevel || hasMembers(f.Path, old, updated)) {
 			continue
 		}

@@ -1,6 +1,7 @@
 package edit
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ const (
 	// applyTime is the time within which a tool creates a ConfigMap, edits its reader and prunes its predecessor. The
 	// watcher may see these in any order.
 	applyTime = time.Minute
-	// maxReplacements limits the replacements that wait, and the deleted ConfigMaps that are kept for them.
+	// maxReplacements limits the replacements that wait, and the deleted objects that are kept for them.
 	maxReplacements = 256
 )
 
@@ -28,7 +29,7 @@ type deletion struct {
 	time time.Time
 }
 
-// replacements compares the ConfigMaps that replace each other.
+// replacements compares the ConfigMaps that replace each other, and knows the objects that were deleted recently.
 type replacements struct {
 	waiting []replacement
 	deleted []deletion
@@ -36,7 +37,7 @@ type replacements struct {
 
 // observe takes note of the edit from before to after.
 func (r *replacements) observe(e kube.Edit, before, after *object.Object) {
-	if e.Operation == kube.Deleted && before.Kind == object.KindConfigMap {
+	if e.Operation == kube.Deleted {
 		r.deleted = append(r.deleted, deletion{Object: before, time: e.Time})
 		r.deleted = r.deleted[max(0, len(r.deleted)-maxReplacements):]
 	}
@@ -85,6 +86,11 @@ func (r *replacements) take(state *cluster.State, now time.Time) (edits []kube.E
 		e.Object = after.Object
 		e.Replaces = before.Name
 		e.UndoneRevert = time.Time{}
+		e.Revert = revertOf(kube.Updated, before, after)
+		if e.Revert != nil {
+			e.Revert.ResourceVersion = "" // the history of the new ConfigMap does not have the previous values
+		}
+
 		e.Source.Path = withDefinition(state, after.Source).Path
 		setFields(&e, byLine(diff(before, after), before, after))
 
@@ -105,10 +111,15 @@ func (r *replacements) take(state *cluster.State, now time.Time) (edits []kube.E
 
 // find returns a ConfigMap that exists or was deleted recently, or nil.
 func (r *replacements) find(state *cluster.State, id kube.Object) *object.Object {
+	return cmp.Or(r.lastDeleted(id), state.Get(id))
+}
+
+// lastDeleted returns an object that was deleted recently, or nil.
+func (r *replacements) lastDeleted(id kube.Object) *object.Object {
 	for _, d := range slices.Backward(r.deleted) {
 		if d.Object.Object == id {
 			return d.Object
 		}
 	}
-	return state.Get(id)
+	return nil
 }

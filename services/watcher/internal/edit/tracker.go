@@ -1,6 +1,7 @@
 package edit
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -51,6 +52,15 @@ func (t *Tracker) Observe(state *cluster.State, before, after *object.Object, no
 	e, ok := Find(state, before, after, now)
 	if !ok {
 		return nil
+	}
+
+	// An immutable field can be changed only by deleting the object and creating it again.
+	if replaced := t.replacements.lastDeleted(e.Object); replaced != nil && e.Operation == kube.Created {
+		e.Revert = revertOf(kube.Created, replaced, after)
+
+		if bytes.Equal(replaced.Desired, after.Desired) {
+			e.Revert = nil
+		}
 	}
 
 	e.UndoneRevert = t.undoneRevert(e)
@@ -144,7 +154,7 @@ func (t *Tracker) remember(e kube.Edit) {
 	const overheadBytes = 512
 
 	kind := e.Object.Kind
-	isAdmission := isPolicy(kind) && !isAuthorization(kind) || kind == object.KindQuota
+	isAdmission := kube.IsAdmission(kind) || kind == object.KindStorageClass
 	changesPods := e.ChangesTemplate() || kind == object.KindCronJob && e.Operation != kube.Deleted
 
 	// A process may read a mounted file only once, too.
@@ -161,6 +171,10 @@ func (t *Tracker) remember(e kube.Edit) {
 
 	for _, f := range e.Fields {
 		p.sizeBytes += len(f.Path) + len(f.Before) + len(f.After)
+	}
+
+	if r := e.Revert; r != nil {
+		p.sizeBytes += len(r.Patch) + len(r.Manifest)
 	}
 
 	t.pending = append(t.pending, p)

@@ -138,7 +138,7 @@ func (i *Informer) appendItems(page *json.Decoder, all *metainternalversion.List
 			return err
 		}
 
-		o, err := object.Decode(i.Resource.Kind, data)
+		o, err := i.Resource.decode(data)
 		if err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (i *Informer) watch(ctx context.Context, options metav1.ListOptions) (watch
 		return nil, err
 	}
 
-	d := &decoder{kind: i.Resource.Kind, body: body, stream: json.NewDecoder(body), cancel: cancel}
+	d := &decoder{resource: i.Resource, body: body, stream: json.NewDecoder(body), cancel: cancel}
 	return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), d, apierrors.NewClientErrorReporter(500, "GET", "ClientWatchDecoding")), nil
 }
 
@@ -189,10 +189,10 @@ func (i *item) DeepCopyObject() runtime.Object { return new(*i) }
 
 // decoder implements watch.Decoder.
 type decoder struct {
-	kind   string
-	body   io.Closer
-	stream *json.Decoder
-	cancel context.CancelFunc
+	resource Resource
+	body     io.Closer
+	stream   *json.Decoder
+	cancel   context.CancelFunc
 }
 
 // Decode returns the next notification.
@@ -216,7 +216,10 @@ func (d *decoder) Decode() (watch.EventType, runtime.Object, error) {
 
 	out := &item{ObjectMeta: metav1.ObjectMeta{ResourceVersion: header.Metadata.ResourceVersion}}
 	if err == nil && event.Type != watch.Bookmark {
-		out.value, err = object.Decode(d.kind, event.Object)
+		out.value, err = d.resource.decode(event.Object)
+	}
+	if out.value != nil && event.Type == watch.Deleted {
+		out.value.KeepManifest(event.Object)
 	}
 	return event.Type, out, err
 }

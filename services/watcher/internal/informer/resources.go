@@ -22,6 +22,15 @@ type Resource struct {
 	Global bool
 }
 
+// decode is like object.Decode. The items of a list do not have their API version.
+func (r Resource) decode(data []byte) (*object.Object, error) {
+	o, err := object.Decode(r.Kind, data)
+	if o != nil {
+		_, o.APIVersion, _ = strings.Cut(strings.TrimPrefix(r.Prefix, "/"), "/")
+	}
+	return o, err
+}
+
 // Resources returns the resources that the watcher always reads. They must match its role in deploy/. A cluster may
 // lack some of them.
 func Resources() []Resource {

@@ -20,6 +20,7 @@ import (
 // metadata is the part of ObjectMeta that the watcher reads.
 type metadata struct {
 	Name, Namespace, UID string
+	ResourceVersion      string
 	CreationTimestamp    time.Time
 	DeletionTimestamp    *time.Time
 	Labels, Annotations  map[string]string
@@ -78,7 +79,7 @@ func Decode(kind string, data []byte) (*Object, error) {
 	if err := o.decodeKind(&d); err != nil {
 		return nil, fmt.Errorf("decode %s: %w", o.Object, err)
 	}
-	if err := o.decodeDesired(&d); err != nil {
+	if err := o.decodeDesired(data); err != nil {
 		return nil, fmt.Errorf("decode %s: %w", o.Object, err)
 	}
 	return o, nil
@@ -97,7 +98,7 @@ func isTyped(kind string) bool {
 func newObject(kind string, m metadata) *Object {
 	o := &Object{
 		Object: kube.Object{Kind: kind, Namespace: m.Namespace, Name: m.Name},
-		UID:    m.UID, Created: m.CreationTimestamp, Deleting: m.DeletionTimestamp != nil,
+		UID:    m.UID, ResourceVersion: m.ResourceVersion, Created: m.CreationTimestamp, Deleting: m.DeletionTimestamp != nil,
 	}
 
 	for _, owner := range m.OwnerReferences {

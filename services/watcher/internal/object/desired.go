@@ -21,15 +21,8 @@ func Reveal(leaf string) (text string, redacted bool) {
 	return text, redacted
 }
 
-// IsTransient reports whether a controller sets a taint to reflect the state of a node.
-func (t Taint) IsTransient() bool {
-	for _, prefix := range []string{"node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/", "node.cilium.io/"} {
-		if strings.HasPrefix(t.Key, prefix) {
-			return true
-		}
-	}
-	return strings.HasSuffix(t.Key, "ClusterAutoscaler")
-}
+// IsRedacted reports whether a leaf of Object.Desired is masked or shortened.
+func IsRedacted(leaf string) bool { return strings.Contains(leaf, digestSeparator) }
 
 func (o *Object) isEditable() bool {
 	switch o.Kind {
@@ -41,31 +34,17 @@ func (o *Object) isEditable() bool {
 	return true
 }
 
-func (o *Object) decodeDesired(d *document) (err error) {
+func (o *Object) decodeDesired(data []byte) error {
 	if !o.isEditable() {
 		return nil
 	}
 
-	var spec map[string]any
-	if err := d.decode(&spec, nil); err != nil {
+	manifest, err := decodeManifest(o.Kind, data)
+	if err != nil {
 		return err
 	}
 
-	desired := map[string]any{}
-	switch o.Kind {
-	case KindConfigMap:
-		desired = configMapState(d)
-	case KindNode:
-		desired["metadata"] = map[string]any{"labels": o.Labels}
-		desired["spec"] = map[string]any{"unschedulable": spec["unschedulable"], "taints": lastingTaints(o.Node.Taints)}
-	case KindClaim:
-		delete(spec, "volumeName") // set by the controller that binds the claim
-		fallthrough
-	default:
-		desired["spec"] = maskField("spec", spec)
-	}
-
-	o.Desired, err = json.Marshal(desired)
+	o.Desired, err = json.Marshal(redact.ManifestFunc(o.Kind, kube.Desired(o.Kind, manifest), maskLeaf))
 	return err
 }
 
@@ -80,24 +59,6 @@ func (o *Object) State() (state map[string]any) {
 		_ = json.Unmarshal(o.Desired, &state) // this package has encoded it
 	}
 	return state
-}
-
-func lastingTaints(all []Taint) (taints []map[string]string) {
-	for _, t := range all {
-		if !t.IsTransient() {
-			taints = append(taints, map[string]string{"key": t.Key, "value": t.Value, "effect": t.Effect})
-		}
-	}
-	return taints
-}
-
-func configMapState(d *document) map[string]any {
-	return map[string]any{"data": maskField("data", d.Data), "binaryData": maskField("binaryData", d.BinaryData)}
-}
-
-// maskField returns a copy of a decoded JSON value in the form of Object.Desired. field is its key in its parent.
-func maskField(field string, value any) any {
-	return redact.ObjectFunc(field, value, maskLeaf)
 }
 
 func maskLeaf(original string, maskText func(string) string) string {

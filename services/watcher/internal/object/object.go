@@ -65,9 +65,11 @@ const KindSecret = "Secret"
 // Object is a reduced object. Only the fields for its kind are set.
 type Object struct {
 	kube.Object
-	UID      string
-	Created  time.Time
-	Deleting bool
+	UID string
+	// APIVersion is set by the informer. ResourceVersion of a deleted object is that of its deletion, if the watcher has seen it.
+	APIVersion, ResourceVersion string
+	Created                     time.Time
+	Deleting                    bool
 	// Owner is the controller of the object, or zero. For an EndpointSlice, it is the Service.
 	Owner kube.Object
 	// OwnerVersion is the API group and version of Owner, such as "apps/v1".
@@ -82,6 +84,9 @@ type Object struct {
 	// Desired is the masked desired state as JSON, or nil if changes of the object are not edits. See Reveal.
 	Desired  []byte
 	Managers []Manager
+	// Manifest and Omitted are as in kube.Revert. Only KeepManifest sets them.
+	Manifest []byte
+	Omitted  []string
 
 	Pod        *PodStatus
 	Controller *Controller

@@ -8,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/triflow/triflow/pkg/kube"
-	"github.com/triflow/triflow/pkg/security/redact"
 )
 
 // Webhook is an admission webhook. A nil selector selects everything.
@@ -64,49 +63,10 @@ func decodeUntyped(kind string, data []byte) (*Object, error) {
 	}
 
 	if err == nil {
-		o.Desired, err = untypedState(kind, header.Metadata, data)
+		err = o.decodeDesired(data)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decode %s: %w", o.Object, err)
 	}
 	return o, nil
-}
-
-// untypedState returns the value of Object.Desired.
-func untypedState(kind string, m metadata, data []byte) ([]byte, error) {
-	var state map[string]any
-	if err := json.Unmarshal(data, &state); err != nil {
-		return nil, err
-	}
-
-	for _, field := range []string{"apiVersion", "kind", "metadata", "status"} {
-		delete(state, field)
-	}
-
-	// Admission reads the labels and annotations of these kinds. Controllers write their other fields.
-	switch kind {
-	case KindNamespace:
-		state = map[string]any{"metadata": metadataState(m)}
-	case KindServiceAccount:
-		delete(state, "secrets")
-		fallthrough
-	case KindStorageClass:
-		state["metadata"] = metadataState(m)
-	}
-
-	return json.Marshal(redact.UntypedFunc("", state, maskLeaf))
-}
-
-func metadataState(m metadata) map[string]any {
-	labels, annotations := map[string]any{}, map[string]any{}
-	for key, value := range m.Labels {
-		labels[key] = value
-	}
-
-	for key, value := range m.Annotations {
-		annotations[key] = value
-	}
-
-	delete(annotations, "kubectl.kubernetes.io/last-applied-configuration")
-	return map[string]any{"labels": labels, "annotations": annotations}
 }

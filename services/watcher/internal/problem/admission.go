@@ -60,6 +60,8 @@ func (e *evaluation) checkAdmission(w *cluster.Workload) {
 			f.Field = template + field
 		}
 
+		f.Related, f.AwaitsRetry = e.followAttempt(c, message, f.Related)
+
 		// The webhook may be restarting, or the quota controller may be behind.
 		if strings.Contains(message, "failed calling webhook") || strings.Contains(message, "status unknown for quota") {
 			f.delay = registryDelay
@@ -136,7 +138,7 @@ func (e *evaluation) creationFailure(w *cluster.Workload, c *object.Object) (mes
 	return strings.TrimPrefix(event.Message, "Error creating: "), event.First
 }
 
-// checkQuota adds f as a problem of a quota, unless the request, such as "pods=1,cpu=2", fits by now.
+// checkQuota adds f as a problem of a quota. It awaits a retry if the request, such as "pods=1,cpu=2", fits by now.
 func (e *evaluation) checkQuota(w *cluster.Workload, f finding, name, requested string) {
 	f.Reason = kube.ExceededQuota
 	f.Object = e.id(object.KindQuota, name)
@@ -149,15 +151,24 @@ func (e *evaluation) checkQuota(w *cluster.Workload, f finding, name, requested 
 		f.delay = capacityDelay // Jobs queue for a quota
 	}
 
+	var waiting []finding
+
 	for request := range strings.SplitSeq(requested, ",") {
 		key, amount, _ := strings.Cut(request, "=")
-		if e.isCurrent(object.KindQuota) && fits(e.state.Get(f.Object), key, amount) {
-			continue
+		f.Field = "spec.hard." + key
+
+		if !e.isCurrent(object.KindQuota) || !fits(e.state.Get(f.Object), key, amount) {
+			e.add(f, w)
+			return
 		}
 
-		f.Field = "spec.hard." + key
+		waiting = append(waiting, f)
+	}
+
+	// Only the finding with the field of an established problem has an effect.
+	for _, f := range waiting {
+		f.AwaitsRetry = true
 		e.add(f, w)
-		return
 	}
 }
 

@@ -222,7 +222,7 @@ func repels(taint object.Taint, tolerations []object.Toleration) bool {
 			return false
 		}
 	}
-	return taint.Effect != "PreferNoSchedule" && !taint.IsTransient()
+	return taint.Effect != "PreferNoSchedule" && !kube.IsTransientTaint(taint.Key)
 }
 
 // insufficientField returns the largest request for a resource that the message names. It prefers a

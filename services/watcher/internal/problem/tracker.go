@@ -68,6 +68,8 @@ type Tracker struct {
 type memory struct {
 	routes       map[routeKey]route
 	slowestStart map[kube.Object]time.Duration
+	// attempts has the latest rejected attempt to create a pod, by controller.
+	attempts map[kube.Object]attempt
 }
 
 // NewTracker returns a Tracker without problems.
@@ -77,7 +79,7 @@ func NewTracker() *Tracker { return &Tracker{open: map[identity]*tracked{}} }
 // due to be repeated. A problem whose objects are not current is neither repeated nor resolved.
 func (t *Tracker) Update(state *cluster.State, now time.Time) (reports []kube.Problem) {
 	found := map[identity]*finding{}
-	next := memory{routes: map[routeKey]route{}, slowestStart: map[kube.Object]time.Duration{}}
+	next := memory{routes: map[routeKey]route{}, slowestStart: map[kube.Object]time.Duration{}, attempts: map[kube.Object]attempt{}}
 	for _, n := range state.Namespaces() {
 		e := evaluation{state: state, ns: n, now: now, before: t.memory, after: next, found: found}
 		e.run()
@@ -85,6 +87,13 @@ func (t *Tracker) Update(state *cluster.State, now time.Time) (reports []kube.Pr
 
 	t.memory = next
 	for id, f := range found {
+		// A quota that has had room again in time has caused no problem.
+		isEstablished := t.open[id] != nil && t.open[id].Established
+		if f.Reason == kube.ExceededQuota && f.AwaitsRetry && !isEstablished {
+			delete(found, id)
+			continue
+		}
+
 		if t.open[id] == nil {
 			t.open[id] = &tracked{finding: *f, waiting: now, changed: now}
 		}
@@ -126,7 +135,8 @@ func (p *tracked) observe(f *finding, now time.Time) bool {
 	p.Since = earlier(previous.Since, f.Since)
 	p.Established = previous.Established || now.Sub(p.waiting) >= f.delay
 
-	hasChanged := p.Established != previous.Established || len(p.Targets) != len(previous.Targets) || !slices.Equal(p.Related, previous.Related)
+	hasNewState := p.Established != previous.Established || p.AwaitsRetry != previous.AwaitsRetry
+	hasChanged := hasNewState || len(p.Targets) != len(previous.Targets) || !slices.Equal(p.Related, previous.Related)
 	if hasChanged {
 		p.changed = now
 	}
@@ -219,6 +229,7 @@ func (e *evaluation) add(f finding, w *cluster.Workload) {
 		merged.Message = f.Message
 	}
 
+	merged.AwaitsRetry = merged.AwaitsRetry && f.AwaitsRetry
 	merged.Since = earlier(merged.Since, f.Since)
 	merged.Pods = union(merged.Pods, f.Pods)
 	merged.Related = union(merged.Related, f.Related)
