@@ -2,6 +2,7 @@ package detect
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/detect/series"
@@ -52,8 +53,6 @@ type Detector struct {
 
 	Metrics metrics
 	States  state.Tracker
-	// LatestKubernetes is the latest window with a Kubernetes event or a report of the watcher.
-	LatestKubernetes int64
 
 	// recent is in the order of time.
 	recent []*window
@@ -99,7 +98,7 @@ func (d *Detector) Step(in *Window, watched []Subject) []Observation {
 	w.outage = summary.Range{Start: d.Interrupted - eventtime.ExportDelay.Milliseconds(), End: d.Steady - stepMillis}
 	d.recent = append(d.recent[max(0, len(d.recent)-recentWindows):], w)
 
-	d.omitKubernetesLogs(w)
+	w.Samples = slices.DeleteFunc(w.Samples, func(s *summary.Sample) bool { return s.Flags&summary.Kubernetes != 0 })
 	w.count()
 
 	d.naming.name(w)

@@ -7,8 +7,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/detect/series"
 	"github.com/triflow/triflow/pkg/detect/state"
-	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/summary"
 )
 
 const (
@@ -56,20 +54,6 @@ func (n *naming) isOutdated(w *window, isNeeded bool) bool {
 }
 
 func elapsed(from, to int64) time.Duration { return time.Duration(to-from) * time.Millisecond }
-
-// omitKubernetesLogs removes the log rows of Kubernetes events and of the reports of the watcher. They name no service, and
-// are about their objects instead of their sender.
-func (d *Detector) omitKubernetesLogs(w *window) {
-	if !w.Kubernetes.IsEmpty() {
-		d.LatestKubernetes = w.End
-	}
-
-	if elapsed(d.LatestKubernetes, w.End) < Day {
-		w.Samples = slices.DeleteFunc(w.Samples, func(s *summary.Sample) bool {
-			return s.Role == summary.Log && nameOf(s.Service) == entity.UnknownService
-		})
-	}
-}
 
 func (d *Detector) stepStates(w *window) []state.State {
 	return d.States.Step(&state.Input{

@@ -78,6 +78,8 @@ const (
 	Background
 	// Probe marks the spans that a service has for a health check.
 	Probe
+	// Kubernetes marks the log records of entity.Kubernetes. They are about their objects, and their sender is no entity.
+	Kubernetes
 )
 
 // Peer is the target of a call, as the caller describes it.

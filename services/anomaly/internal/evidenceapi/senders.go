@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/summary"
@@ -30,6 +31,10 @@ func (srv *server) ListSenders(ctx context.Context, in *evidencev1.ListSendersRe
 	for _, s := range senders {
 		last := len(s.Windows) - 1
 		s.Windows[last] = min(s.Windows[last], r.End)
+
+		if s.Labels.Get(entity.SignalLabel) == string(entity.Kubernetes) {
+			continue
+		}
 
 		out.Senders = append(out.Senders, &evidencev1.ListSendersResponse_Sender{Labels: s.Labels.Map(), Windows: s.Windows})
 	}

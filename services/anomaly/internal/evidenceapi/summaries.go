@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -49,6 +50,7 @@ func (srv *server) ReadSummary(ctx context.Context, in *evidencev1.ReadSummaryRe
 	}
 
 	rows, incomplete := merger.Rows()
+	rows = slices.DeleteFunc(rows, func(r *summary.Row) bool { return r.Flags&summary.Kubernetes != 0 })
 
 	return &evidencev1.ReadSummaryResponse{Rows: summary.EncodeRows(rows), Incomplete: incomplete}, nil
 }

@@ -47,19 +47,21 @@ type eventCursor struct {
 // note records logs after a time that may have Kubernetes records.
 func (c *eventCursor) note(after int64) { c.Unread = min(cmp.Or(c.Unread, after), after) }
 
-// mayHaveEvents reports whether any sender of logs in some windows has no spans, and whether any names no service, as the
-// receivers of events and the watcher do.
+// mayHaveEvents reports whether any sender of logs in some windows has no spans, and whether any is known to send Kubernetes
+// records.
 func mayHaveEvents(windows map[int64]*detect.Window, traced []string) (isPossible, isLikely bool) {
 	for _, w := range windows {
 		for _, s := range w.Senders {
-			if _, isTraced := slices.BinarySearch(traced, s.Service.Name); s.Signal == entity.Logs && !isTraced {
-				isPossible = true
-				isLikely = isLikely || s.IsUnnamed() && s.Pod == "" && s.Container == ""
+			if s.Signal == entity.Kubernetes {
+				return true, true
 			}
+
+			_, isTraced := slices.BinarySearch(traced, s.Service.Name)
+			isPossible = isPossible || s.Signal == entity.Logs && !isTraced
 		}
 	}
 
-	return isPossible, isLikely
+	return isPossible, false
 }
 
 // read adds the unread records up to a time to c.Pending, if a read is due.

@@ -49,7 +49,7 @@ func (rd *Reader) Activity(ctx context.Context, filter string, r Range) (Activit
 			continue
 		}
 
-		// Logs without any service name, such as Kubernetes events, do not come from an SDK.
+		// Logs without any service name do not come from an SDK.
 		if entity.ServiceName(id) == entity.UnknownService && !e.signals[string(entity.Traces)] {
 			continue
 		}

@@ -35,24 +35,29 @@ type seriesKey struct {
 	severity string
 }
 
+type senderKey struct {
+	resource *entity.Resolved
+	signal   entity.Signal
+}
+
 // counter sums the records of each commit by series and event-time window.
 type counter struct {
 	tenant    string
 	series    map[seriesKey]*increments.Series
-	resources map[*entity.Resolved]*increments.Series
+	resources map[senderKey]*increments.Series
 	sums      increments.Accumulator
 	commits   int
 }
 
 func newCounter(tenant string) *counter {
-	return &counter{tenant: tenant, series: map[seriesKey]*increments.Series{}, resources: map[*entity.Resolved]*increments.Series{}}
+	return &counter{tenant: tenant, series: map[seriesKey]*increments.Series{}, resources: map[senderKey]*increments.Series{}}
 }
 
-func (c *counter) resourceSeries(r *entity.Resolved) *increments.Series {
-	s := c.resources[r]
+func (c *counter) resourceSeries(key senderKey) *increments.Series {
+	s := c.resources[key]
 	if s == nil {
-		s = increments.NewSeries(c.tenant, entity.ItemsSeries, r.Labels(entity.Logs)...)
-		c.resources[r] = s
+		s = increments.NewSeries(c.tenant, entity.ItemsSeries, key.resource.Labels(key.signal)...)
+		c.resources[key] = s
 	}
 	return s
 }
@@ -66,7 +71,7 @@ func (c *counter) add(l *line, template drain.ID) {
 		c.series[key] = s
 	}
 	c.sums.Add(s, windowEnd(l.Time), 1)
-	c.sums.Add(c.resourceSeries(l.resource), windowEnd(l.Time), 1)
+	c.sums.Add(c.resourceSeries(senderKey{resource: l.resource, signal: l.signal}), windowEnd(l.Time), 1)
 }
 
 // flush returns outbox entries, numbered from last+1, that move earlier counts and then add the sums.

@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -40,6 +41,7 @@ type line struct {
 	drain.Line
 	fingerprint fingerprint
 	resource    *entity.Resolved
+	signal      entity.Signal // entity.Logs or entity.Kubernetes
 	trace       id.Trace
 	reason      []byte // see reasonOf
 	untimed     bool   // the record has no timestamps, so Time is the receive time
@@ -150,6 +152,7 @@ func groupFrames(lines []line) {
 func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, received time.Time) line {
 	t := logstore.Times{Event: r.Time, Observed: r.Observed}.Resolve(received)
 	l := line{Line: drain.Line{Text: miningText(v, r), Time: t.At, Severity: logstore.SeverityRank(v, r)}, resource: resource}
+	l.signal = signalOf(v, r, resource)
 	l.trace = r.Trace
 	l.reason = reasonOf(v, r)
 
@@ -164,6 +167,21 @@ func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, receive
 		l.unusable = reasonFutureTimestamp
 	}
 	return l
+}
+
+// signalOf recognizes the records of the watcher, and of the k8sevents and k8sobjects receivers of the Collector.
+func signalOf(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved) entity.Signal {
+	if !resource.IsUnnamed() {
+		return entity.Logs
+	}
+
+	for key := range v.RecordAttrs(r) {
+		switch string(key) {
+		case kube.TypeKey, "k8s.event.reason", "k8s.resource.name":
+			return entity.Kubernetes
+		}
+	}
+	return entity.Logs
 }
 
 // miningText returns the text from which the record's template is mined.

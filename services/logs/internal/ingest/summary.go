@@ -39,6 +39,7 @@ type summaryKey struct {
 	resource *entity.Resolved
 	template drain.ID
 	outcome  summary.Outcome
+	flags    summary.Flags
 	status   string
 	message  summary.Message
 }
@@ -56,6 +57,10 @@ func (s *summarizer) add(l *line, template drain.ID) {
 	key := summaryKey{resource: l.resource, template: template, outcome: outcomeOf(l), status: errorStatusIn(text)}
 	scope := xxhash.Sum64(template[:]) ^ xxhash.Sum64String(key.status) ^ uint64(key.outcome)
 	at := l.Time
+
+	if l.signal == entity.Kubernetes {
+		key.flags = summary.Kubernetes
+	}
 
 	// Most records are routine. They are not parsed, and keep one original text per minute.
 	if key.outcome == summary.OK && key.status == "" {
@@ -80,7 +85,7 @@ func (s *summarizer) add(l *line, template drain.ID) {
 			Name: template.String(), Status: key.status, Message: key.message,
 		}
 
-		series = summary.NewSeries(s.tenant, &summary.Key{Step: step, Role: summary.Log, Outcome: key.outcome})
+		series = summary.NewSeries(s.tenant, &summary.Key{Step: step, Role: summary.Log, Outcome: key.outcome, Flags: key.flags})
 		s.series[key] = series
 	}
 
