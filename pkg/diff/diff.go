@@ -61,13 +61,15 @@ type Metric struct {
 // Change is a reported deploy, an edit of a Kubernetes object, or a problem that Kubernetes reports.
 type Change struct {
 	Time int64
-	// Names has the names or IDs of the entities that the change may concern, in Namespace if that is set.
-	Names     []string
-	Namespace string
-	Text      string
+	// Subjects has the entities that the change may concern.
+	Subjects []Subject
+	Text     string
 	// IsProblem is true for a report of a problem, which has changed nothing.
 	IsProblem bool
 }
+
+// Subject is the name or the ID of an entity. Its Kubernetes namespace may be empty.
+type Subject struct{ Name, Namespace string }
 
 // Kind is the type of a fact. The values and their figures are documented in the protobuf enum FactKind.
 type Kind int

@@ -390,8 +390,8 @@ func changeRow(change Change, entities []*identity.Entity) Row {
 }
 
 func (c *comparison) entitiesOf(change Change) (found []*identity.Entity) {
-	for _, name := range change.Names {
-		for _, e := range c.table.FindWorkload(name, change.Namespace) {
+	for _, s := range change.Subjects {
+		for _, e := range c.table.FindWorkload(s.Name, s.Namespace) {
 			if c.includes(e) && !slices.Contains(found, e) {
 				found = append(found, e)
 			}

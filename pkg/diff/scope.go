@@ -319,5 +319,10 @@ func errorTracesOutside(rows []*row, isSelected func(*row) bool) map[id.Trace]bo
 }
 
 func (s step) hasRoute(route string) bool {
-	return s.name == route || strings.HasSuffix(s.name, " "+route) || s.detail == route || s.title() == route
+	return IsRoute(s.name, route) || s.detail == route || s.title() == route
+}
+
+// IsRoute reports whether an operation is a route, with or without its method.
+func IsRoute(operation, route string) bool {
+	return operation == route || strings.HasSuffix(operation, " "+route)
 }

@@ -27,3 +27,6 @@ func WindowEnd(unixNano uint64) int64 {
 	}
 	return int64(windows) * Step.Milliseconds()
 }
+
+// TransitTime is how far the spans of a sender may be behind the latest telemetry. An analysis omits that time.
+const TransitTime = 10 * time.Second

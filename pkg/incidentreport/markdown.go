@@ -22,7 +22,7 @@ import (
 var source string
 
 var reportTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
-	"text": escape, "code": codeSpan, "word": EnumWord, "time": FormatTime, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
+	"text": escape, "code": codeSpan, "verbatim": verbatimSpan, "word": EnumWord, "time": FormatTime, "join": strings.Join, "trimSuffix": strings.TrimSuffix,
 	"disposition": DispositionPhrase, "messages": Messages, "periods": DescribePeriods, "conclusion": opinion.Conclusion,
 	"candidateLabel": CandidateLabel, "candidateTitle": CandidateTitle, "candidates": Candidates, "otherCandidates": OtherCandidates,
 	"path": DescribePath, "stepLabel": StepLabel, "row": RowOf, "describeRow": DescribeRow, "values": describeValues,
@@ -139,4 +139,17 @@ func escape(s string) string {
 // codeSpan returns s as one line of code, in which not even an address becomes a link.
 func codeSpan(s string) string {
 	return "`" + strings.ReplaceAll(invisible.ReplaceAllString(s, " "), "`", "'") + "`"
+}
+
+// verbatimSpan returns a code span that keeps all characters of a line, which must be printable.
+func verbatimSpan(s string) string {
+	fence := "`"
+	for strings.Contains(s, fence) {
+		fence += "`"
+	}
+
+	if fence == "`" {
+		return fence + s + fence
+	}
+	return fence + " " + s + " " + fence
 }

@@ -2,6 +2,7 @@ package incidentview
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -29,8 +30,13 @@ func (b *builder) setStep() {
 func (b *builder) setMitigation(c *diagnosisv1.Cause) {
 	for _, step := range c.GetSteps() {
 		if step.GetText() != c.GetMissingWitness() {
-			b.addStep(c.GetServiceId(), knowledge.View(step.GetView()), step.GetText())
+			// The text of a step can end with its command.
+			b.addStep(c.GetServiceId(), knowledge.View(step.GetView()), strings.TrimSuffix(step.GetText(), ": "+step.GetCommand()))
 			b.addVersions(c)
+
+			if b.view.GetStep() != nil {
+				b.view.Step.Command = step.GetCommand()
+			}
 
 			return
 		}

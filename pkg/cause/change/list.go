@@ -33,6 +33,10 @@ func (a *analysis) list(reach map[string]bool, assessed, suspects []assessment) 
 		c := a.changeOf(s)
 		c.Implicated = i < len(suspects)
 
+		if !c.Implicated || !isRevertible(suspects) {
+			removeReverts(&c)
+		}
+
 		switch {
 		case c.Implicated:
 		case !s.edit.UndoneRevert.IsZero():
@@ -45,6 +49,15 @@ func (a *analysis) list(reach map[string]bool, assessed, suspects []assessment) 
 		changes = append(changes, c)
 	}
 	return nearest(changes, a.diagnosis.Window.Fault.Start)
+}
+
+// removeReverts keeps plans from reverting a change, whose edits must be copies.
+func removeReverts(c *result.Change) {
+	c.Edit.Revert = nil
+
+	for i := range c.OtherEdits {
+		c.OtherEdits[i].Revert = nil
+	}
 }
 
 // bySupport returns assessments with the strongest first, and among equals those of the cause.

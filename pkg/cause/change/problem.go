@@ -161,7 +161,7 @@ func (a *analysis) fieldOfProblem(e *evidence.Edit) (kube.FieldChange, bool) {
 	}
 
 	// Another new object explains only the problems that it has had from the start.
-	isPolicy := p.Reason == kube.RejectedPod && slices.Contains(p.Related, e.Object)
+	isPolicy := p.Reason == kube.RejectedPod && slices.Contains(p.Related, e.Object) || p.Reason == kube.ExceededQuota && p.Object == e.Object
 	if e.Operation == kube.Created && !isPolicy && e.Object.Kind != "LimitRange" {
 		return fieldsOf(e.Edit)[0], e.Object == p.Object && p.Range.Start.Sub(e.At()) <= evidence.Propagation
 	}

@@ -136,7 +136,7 @@ func (a *analysis) fix(suspects []assessment) string {
 
 	step := fmt.Sprintf("Revert the change of %s.", e.Object)
 	if e.Operation != kube.Updated {
-		step = fmt.Sprintf("Check whether %s was %s on purpose, and undo that if not.", e.Object, e.Operation)
+		step = fmt.Sprintf("%s %s, unless it was %s on purpose.", undoVerb(e.Edit), e.Object, e.Operation)
 	}
 
 	// A deployment tool leaves the fields alone that it has never set.
@@ -155,17 +155,32 @@ func (a *analysis) fix(suspects []assessment) string {
 	return step
 }
 
-// helmFix returns the rollback of a release. Without a revision, Helm returns to the one before the latest.
-func (a *analysis) helmFix(e *evidence.Edit) string {
-	mayHaveSuccessor := a.snapshot.Range.Start.Sub(e.At()) > evidence.History
+// undoVerb returns the action that undoes the creation or the deletion of an object.
+func undoVerb(e kube.Edit) string {
+	if e.Operation == kube.Created && !e.ReplacesObject() {
+		return "Remove"
+	}
+	if e.Operation == kube.Created {
+		return "Restore the previous"
+	}
+	return "Restore"
+}
 
+// mayHaveLaterRelease reports whether the release of e may not be the latest one of its source.
+func (a *analysis) mayHaveLaterRelease(e *evidence.Edit) bool {
 	for i := range a.snapshot.Edits {
 		later := &a.snapshot.Edits[i]
-		isSameSource := later.Released && later.Source.Object == e.Source.Object
-		mayHaveSuccessor = mayHaveSuccessor || isSameSource && later.Time.After(e.Time) && !isSameChange(later, e)
-	}
 
-	if mayHaveSuccessor {
+		if later.Released && later.Source.Object == e.Source.Object && later.Time.After(e.Time) && !isSameChange(later, e) {
+			return true
+		}
+	}
+	return a.snapshot.Range.Start.Sub(e.At()) > evidence.History
+}
+
+// helmFix returns the rollback of a release. Without a revision, Helm returns to the one before the latest.
+func (a *analysis) helmFix(e *evidence.Edit) string {
+	if a.mayHaveLaterRelease(e) {
 		const format = "Find the last revision before %s with helm history, and roll back to it: %s REVISION"
 		return fmt.Sprintf(format, e.Time.UTC().Format(time.RFC3339), e.Source.RollbackCommand())
 	}

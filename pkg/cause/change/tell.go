@@ -43,6 +43,13 @@ func (a *analysis) tell(suspects, assessed []assessment) result.Cause {
 		isDirect = p.Established || stopsTraffic(p.Reason)
 	}
 
+	switch {
+	case len(suspects) > 0 && a.isNewObject(suspects[0]):
+		c.NextSteps = slices.Insert(c.NextSteps, 0, a.withCommand(signalsStep(a.fix(suspects)), suspects))
+	case len(suspects) == 0:
+		c.NextSteps = append(a.problemSteps(), c.NextSteps...)
+	}
+
 	if len(suspects) > 0 && !a.isNewObject(suspects[0]) {
 		first := suspects[0]
 		named = first.edit
@@ -274,7 +281,7 @@ func (a *analysis) tellEdit(c *result.Cause, suspects []assessment) {
 	}
 
 	c.Explanation = statement + " " + consequence
-	c.NextSteps = slices.Insert(c.NextSteps, 0, signalsStep(fix))
+	c.NextSteps = slices.Insert(c.NextSteps, 0, a.withCommand(signalsStep(fix), suspects))
 
 	o := fact.Fact{Symptom: editSymptom, Entity: c.Entity, Strength: 1, Onset: e.At(), Text: statement}
 	addAnswer(c, result.Step{Question: "What changed?", Answer: answer, Entity: c.Entity, Evidence: o})
@@ -342,7 +349,9 @@ func title(suspects []assessment) string {
 }
 
 // alternatives returns a phrase such as "a, b or c". plural names the elements that it omits.
-func alternatives(names []string, plural string) string {
+func alternatives(names []string, plural string) string { return alternativesWith(names, "or", plural) }
+
+func alternativesWith(names []string, conjunction, plural string) string {
 	const maxNames = 3
 
 	if len(names) > maxNames+1 {
@@ -353,7 +362,7 @@ func alternatives(names []string, plural string) string {
 	if last == 0 {
 		return names[0]
 	}
-	return strings.Join(names[:last], ", ") + " or " + names[last]
+	return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
 }
 
 // describeEdit states the suspect fields with their manager and their time.

@@ -44,7 +44,7 @@ faults:
 	require.NoError(t, err)
 	require.Len(t, b.Faults, len(Default().Faults)+1)
 	require.Equal(t, requiredProbability, b.Fault("certificate").Expected["expired"])
-	require.Equal(t, []Step{{ServiceView, "Renew it."}, {LogsView, "Read the log."}}, b.Fault("certificate").NextSteps)
+	require.Equal(t, []Step{{View: ServiceView, Text: "Renew it."}, {View: LogsView, Text: "Read the log."}}, b.Fault("certificate").NextSteps)
 	require.Equal(t, "Busy", b.Fault(CPU).Title)
 	require.NotEqual(t, "Busy", Default().Fault(CPU).Title)
 }

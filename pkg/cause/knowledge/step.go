@@ -31,6 +31,8 @@ var views = []View{ServiceView, TracesView, ComparisonView, FlameGraphView, Logs
 type Step struct {
 	View View
 	Text string
+	// Command is a line for a shell that carries out the step. A knowledge base cannot set it.
+	Command string `json:",omitempty"`
 }
 
 // UnmarshalYAML accepts "VIEW: TEXT", or a text alone for ServiceView.

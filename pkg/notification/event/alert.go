@@ -119,7 +119,8 @@ func (m Message) AlertPage() *Page {
 	}
 
 	p.add("Affected", view.Cohort)
-	p.add("Next step", view.Step)
+	p.add(nextStep, view.Step)
+	p.Command = view.Command
 
 	texts, _ := p.texts()
 	for _, text := range texts {

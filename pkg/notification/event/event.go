@@ -76,7 +76,7 @@ func (e Event) Masked() Event {
 		&in.ImportanceReason,
 		&cause.Explanation, &cause.ErrorText, &cause.OtherErrors, &cause.Cohort, &cause.Change, &cause.NextStep,
 		&cause.Hotspot, &cause.Control, &cause.Frame, &cause.Candidates,
-		&e.Plan.Title, &e.Plan.Reason, &in.Fix.Title, &in.Fix.Reason,
+		&e.Plan.Title, &e.Plan.Reason, &in.Fix.Title, &in.Fix.Reason, &in.Refusal,
 		&e.Opinion.Conclusion, &e.Opinion.WhatHappened, &e.Opinion.NextStep,
 	}
 
@@ -157,7 +157,9 @@ type Incident struct {
 	// Facts has the first three facts.
 	Facts []string `json:"facts,omitempty"`
 	// Fix is the latest fix that awaits approval, is running or has succeeded.
-	Fix         Plan   `json:"fix,omitzero"`
+	Fix Plan `json:"fix,omitzero"`
+	// Refusal says why the dry run has refused the latest plan. It is empty if there is a fix.
+	Refusal     string `json:"refusal,omitempty"`
 	Environment string `json:"environment,omitempty"`
 	Location
 	// AffectedNamespaces has the sorted namespaces in the IDs of all services that were affected since
@@ -222,6 +224,8 @@ type Cause struct {
 	// Candidates has the fields that the evidence does not distinguish, separated by semicolons.
 	Candidates string `json:"candidates,omitempty"`
 	NextStep   string `json:"nextStep,omitempty"`
+	// Command is a line for a shell that carries out NextStep. Its values come from telemetry.
+	Command string `json:"command,omitempty"`
 }
 
 // Plan summarizes a plan. It omits step parameters, which may contain internal addresses.
@@ -288,6 +292,7 @@ func Summarize(in *diagnosisv1.Incident) Incident {
 	}
 	if c := playbook.CauseOf(in); c != nil {
 		out.Cause = summarizeCause(in, c)
+		out.Cause.Command = out.View.Command
 	}
 	if in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
 		out.EndTime, out.Resolution = in.GetEndTime().AsTime(), "automatic"

@@ -16,6 +16,8 @@ const (
 	// minQuoteWords is the length to which errors and facts are cut before any other text is. It is a guess.
 	minQuoteWords = 12
 
+	nextStep = "Next step"
+
 	// cutMark ends a text from which words were removed.
 	cutMark = "…"
 )
@@ -30,6 +32,8 @@ type Page struct {
 	// Now and Before are the figures of the impact, and Since is a phrase with its onset. Each may be empty.
 	Now, Before, Since string
 	Lines              []Line
+	// Command carries out the next step. It is not a part of String, because a destination must show it unchanged or not at all.
+	Command string
 }
 
 // Line is a labeled statement. Its label or its text may be empty.
@@ -75,8 +79,9 @@ func (m Message) ClosedPage() *Page {
 	p.Severity = "resolved"
 	p.Lines = slices.DeleteFunc(p.Lines, func(l Line) bool {
 		label, _ := m.action()
-		return l.Label == label
+		return l.Label == label || l.Label == "No plan"
 	})
+	p.Command = ""
 
 	if total := m.Incident.total(); total != "" {
 		p.Lines = append(p.Lines, Line{Label: m.Incident.outcome(), Text: singleLine(total)})
@@ -98,6 +103,11 @@ func (m Message) wholePage() *Page {
 	p.Lines = append(p.Lines, m.causeLines()...)
 	p.add("Affected", in.View.Cohort)
 	p.add(m.action())
+
+	if label, _ := m.action(); label == nextStep {
+		p.add("No plan", in.Refusal)
+		p.Command = in.View.Command
+	}
 
 	texts, _ := p.texts()
 	for _, text := range texts {
@@ -153,9 +163,9 @@ func (m Message) action() (label, text string) {
 	case in.UndoneRevert != "":
 		return "Revert undone", in.UndoneRevert
 	case in.View.StepDetail != "":
-		return "Next step", in.View.Step + ". " + in.View.StepDetail
+		return nextStep, in.View.Step + ". " + in.View.StepDetail
 	default:
-		return "Next step", in.View.Step
+		return nextStep, in.View.Step
 	}
 }
 

@@ -251,8 +251,8 @@ func (m Message) place() string {
 	if m.Cluster != "" {
 		parts = append(parts, "cluster "+m.Cluster)
 	}
-	if m.Incident.Namespace != "" {
-		parts = append(parts, "namespace "+m.Incident.Namespace)
+	if namespace := cmp.Or(m.Incident.View.Namespace, m.Incident.Namespace); namespace != "" {
+		parts = append(parts, "namespace "+namespace)
 	}
 	if m.Tenant != "" {
 		parts = append(parts, "tenant "+m.Tenant)

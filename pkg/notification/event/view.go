@@ -10,6 +10,9 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
+// maxCommandBytes limits the command of a message. The page of the incident also has longer ones.
+const maxCommandBytes = 600
+
 // View is the part of diagnosisv1.IncidentView that messages show. Its JSON form is stored, but is not sent to webhooks.
 // It is zero in the events that an earlier version has queued.
 type View struct {
@@ -27,6 +30,10 @@ type View struct {
 	Cohort     string      `json:",omitempty"`
 	// Step is the title of the next step, and StepDetail its further sentences.
 	Step, StepDetail string `json:",omitempty"`
+	// Command carries out the step. It is empty if it would exceed maxCommandBytes, and is never cut or masked.
+	Command string `json:",omitempty"`
+	// Namespace is the Kubernetes namespace of the affected requests. It may be empty.
+	Namespace string `json:",omitempty"`
 	// Ending is the change with which the incident has ended. It may be empty.
 	Ending string `json:",omitempty"`
 }
@@ -48,6 +55,11 @@ func summarizeView(in *diagnosisv1.Incident) View {
 	}
 
 	out.Now, out.Before = countOf(impact)
+	out.Namespace = Clip(in.GetImpact().GetNamespace())
+
+	if command := view.GetStep().GetCommand(); len(command) <= maxCommandBytes {
+		out.Command = command
+	}
 
 	for i, c := range view.GetCandidates() {
 		candidate := Candidate{Label: incidentreport.CandidateLabel(view, i), Title: Clip(incidentreport.CandidateTitle(c)), Frame: Clip(c.GetFrame())}

@@ -77,6 +77,7 @@ func (f ViewFlags) answers(i *diagnosisv1.Incident, view *diagnosisv1.IncidentVi
 
 	if step := view.GetStep(); step != nil {
 		t.Field(incidentreport.StepLabel(i), step.GetTitle()+".", step.GetDetail())
+		t.Field("Command", step.GetCommand())
 	}
 
 	return t

@@ -76,6 +76,8 @@ func (k masker) message(m protoreflect.Message) {
 		k = k.withEdits(v.GetChanges()...)
 	case *diagnosisv1.Change:
 		k = k.withEdits(v)
+	case *diagnosisv1.Revert: // checked by redact.Edit; a mask within it would be written to the cluster
+		return
 	case *diagnosisv1.ChartPoint: // numerous, and without text
 		return
 	}
@@ -124,7 +126,7 @@ func isIdentifier(field string) bool {
 		"version", "previous_version", "client", "server", "propagation_path", "field", "edit", "lease", "playbook", "playbook_digest",
 		"actor", "approver", "decided_by", "team", "manager", "duplicate_of", "next_page_token":
 		return true
-	case "markdown": // rendered from a masked incident
+	case "markdown", "command": // rendered from a masked incident, and from a checked revert
 		return true
 	}
 	return strings.HasSuffix(field, "_id") || strings.HasSuffix(field, "_ids") || strings.HasSuffix(field, "_hash")

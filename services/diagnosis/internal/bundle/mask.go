@@ -126,7 +126,9 @@ func (m masker) change(c evidence.Change) evidence.Change {
 }
 
 func maskEdit(e evidence.Edit) evidence.Edit {
-	e.Fields = maskEach(e.Fields, redact.Change)
+	e.Fields = slices.Clone(e.Fields)
+	redact.Edit(&e.Edit)
+
 	return e
 }
 

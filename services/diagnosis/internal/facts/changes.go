@@ -35,7 +35,7 @@ func (in *reading) readChanges(ctx context.Context) error {
 			text += ": " + c.GetDescription()
 		}
 
-		all = append(all, diff.Change{Time: c.GetTime().AsTime().UnixMilli(), Names: []string{c.GetServiceId()}, Text: text})
+		all = append(all, diff.Change{Time: c.GetTime().AsTime().UnixMilli(), Subjects: []diff.Subject{{Name: c.GetServiceId()}}, Text: text})
 	}
 
 	slices.SortStableFunc(all, func(a, b diff.Change) int { return cmp.Compare(a.Time, b.Time) })
@@ -43,7 +43,7 @@ func (in *reading) readChanges(ctx context.Context) error {
 	seen := map[string]bool{}
 
 	for _, c := range all[max(0, len(all)-maxChanges):] {
-		if key := c.Namespace + "/" + c.Text; !seen[key] {
+		if key := fmt.Sprint(c.Subjects, c.Text); !seen[key] {
 			seen[key] = true
 			c.Text = redact.Message(c.Text)
 			in.Changes = append(in.Changes, c)
@@ -61,26 +61,24 @@ func (in *reading) readChanges(ctx context.Context) error {
 func kubernetesChanges(in *evidencev1.ListKubernetesEventsResponse) (all []diff.Change) {
 	for _, report := range in.GetEdits() {
 		if e, err := kube.ParseEdit(report.GetData()); err == nil {
-			// An older watcher may have masked less.
-			for i, field := range e.Fields {
-				e.Fields[i] = redact.Change(field)
-			}
-
-			all = append(all, diff.Change{Time: e.Time.UnixMilli(), Names: namesOf(e.Targets), Namespace: e.Object.Namespace, Text: e.String()})
+			redact.Edit(&e)
+			all = append(all, diff.Change{Time: e.Time.UnixMilli(), Subjects: subjectsOf(e.Targets), Text: e.String()})
 		}
 	}
 
 	for _, report := range in.GetProblems() {
 		if p, err := kube.ParseProblem(report.GetData()); err == nil && !p.Resolved {
 			text := fmt.Sprintf("Kubernetes has a problem with %s: %s", p.Object, p.Message)
-			all = append(all, diff.Change{Time: p.Time.UnixMilli(), Names: namesOf(p.Targets), Namespace: p.Object.Namespace, Text: text, IsProblem: true})
+			all = append(all, diff.Change{Time: p.Time.UnixMilli(), Subjects: subjectsOf(p.Targets), Text: text, IsProblem: true})
 		}
 	}
 
 	for _, e := range in.GetEvents() {
 		if e.GetWarning() {
+			subjects := []diff.Subject{{Name: e.GetName(), Namespace: e.GetNamespace()}, {Name: entity.WorkloadName(e.GetName()), Namespace: e.GetNamespace()}}
+
 			all = append(all, diff.Change{
-				Time: e.GetTime(), Names: []string{e.GetName(), entity.WorkloadName(e.GetName())}, Namespace: e.GetNamespace(), IsProblem: true,
+				Time: e.GetTime(), Subjects: subjects, IsProblem: true,
 				Text: fmt.Sprintf("Kubernetes reports %s for %s %s: %s", e.GetReason(), e.GetKind(), e.GetName(), e.GetMessage()),
 			})
 		}
@@ -89,10 +87,13 @@ func kubernetesChanges(in *evidencev1.ListKubernetesEventsResponse) (all []diff.
 	return all
 }
 
-func namesOf(targets []kube.Target) (names []string) {
+// subjectsOf keeps the namespace of each target, because an object such as a webhook affects only some of the workloads with one name.
+func subjectsOf(targets []kube.Target) (subjects []diff.Subject) {
 	for _, t := range targets {
-		names = append(append(names, t.Name), t.Services...)
+		for _, name := range append([]string{t.Name}, t.Services...) {
+			subjects = append(subjects, diff.Subject{Name: name, Namespace: t.Namespace})
+		}
 	}
 
-	return names
+	return subjects
 }

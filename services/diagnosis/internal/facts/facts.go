@@ -34,8 +34,6 @@ const (
 	// MaxPeriod is the longest period.
 	MaxPeriod     = 6 * time.Hour
 	defaultPeriod = 5 * time.Minute
-	// settleTime is how far the spans of a sender may be behind the latest telemetry.
-	settleTime = 10 * time.Second
 	// incidentMargin is left out of a baseline before and after each incident.
 	incidentMargin = 15 * time.Second
 	// maxConcurrent limits the comparisons that hold rows in memory. Further ones wait.
@@ -302,7 +300,7 @@ func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 
 	in.first = all.Start
 	in.Period = align(summary.Range{Start: max(start.UnixMilli(), all.Start), End: min(end.UnixMilli(), all.End)})
-	in.Settled = all.End - settleTime.Milliseconds()
+	in.Settled = all.End - eventtime.TransitTime.Milliseconds()
 
 	if req.isSettled {
 		in.Settled = all.End
@@ -313,7 +311,7 @@ func (in *reading) setPeriod(req Request, stored summary.Ranges) error {
 	}
 
 	overdue := min(end.UnixMilli(), in.Now().UnixMilli()) - all.End
-	in.endsEarly = req.until.IsZero() && overdue > 2*settleTime.Milliseconds()
+	in.endsEarly = req.until.IsZero() && overdue > 2*eventtime.TransitTime.Milliseconds()
 
 	return nil
 }

@@ -31,6 +31,10 @@ func Graded(record *diagnosisv1.IncidentRecord) *diagnosisv1.Incident {
 		proto.Merge(i, grade)
 	}
 
+	if impact := i.GetImpact(); impact != nil {
+		impact.Namespace = record.GetResources()[impact.GetServiceId()].GetNamespace()
+	}
+
 	if op := incidentreport.OutrankingOperation(i); op != nil && i.GetImpact() != nil {
 		i.Impact.Summary = op.GetSummary() + " " + i.GetImpact().GetSummary()
 	}

@@ -47,6 +47,12 @@ func Summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
 	for _, c := range i.GetCauses() {
 		c.Evidence, c.WhyChain = nil, nil
 	}
+
+	for _, c := range i.GetChanges() {
+		for _, e := range incidentreport.Edits(c) {
+			e.Revert = nil
+		}
+	}
 	return i
 }
 
@@ -66,6 +72,10 @@ func Redact(i *diagnosisv1.Incident) {
 	for _, f := range i.GetFeedback().GetFacts() {
 		f.Text = "The text of this fact was deleted with the telemetry."
 		f.Row = nil
+	}
+
+	for _, step := range i.GetFeedback().GetSteps() {
+		step.Command = ""
 	}
 
 	for _, m := range i.GetMessages() {
@@ -110,6 +120,7 @@ func Redact(i *diagnosisv1.Incident) {
 		if c.GetReason() != "" || c.GetObject() != nil || c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_EVENT {
 			c.Description = ""
 			c.Fields = nil
+			c.Revert = nil
 			c.OtherEdits = nil
 		}
 		if c.GetObject() != nil {

@@ -68,7 +68,7 @@ func change(c result.Change) *diagnosisv1.Change {
 
 	// Unlike those in telemetry, the URL parameters in configuration are settings, which a revert restores.
 	out.Description = truncate.Valid(redact.Message(c.Description), maxTextBytes)
-	setEdit(out, c.Edit.Edit)
+	setEdit(out, *c.Edit)
 
 	for _, e := range c.OtherEdits {
 		out.OtherEdits = append(out.OtherEdits, Edit(e))
@@ -82,13 +82,13 @@ func Edit(e evidence.Edit) *diagnosisv1.Change {
 		Time: timestamppb.New(e.Time), Kind: diagnosisv1.ChangeKind_CHANGE_KIND_CONFIG, Service: entity.ServiceName(e.Entity), ServiceId: e.Entity,
 		Description: truncate.Valid(redact.Message(e.String()), maxTextBytes),
 	}
-	setEdit(out, e.Edit)
+	setEdit(out, e)
 
 	return out
 }
 
 // setEdit sets the fields of a change that describe an edit.
-func setEdit(out *diagnosisv1.Change, e kube.Edit) {
+func setEdit(out *diagnosisv1.Change, e evidence.Edit) {
 	out.Object = object(e.Object)
 	out.Manager = e.Manager
 	out.Operation = string(e.Operation)
@@ -102,7 +102,13 @@ func setEdit(out *diagnosisv1.Change, e kube.Edit) {
 			Revision: text(s.Revision), PreviousRevision: text(s.PreviousRevision), Repository: text(s.Repository), Path: text(s.Path),
 		}
 	}
-	if IsUndo(e) {
+	if r := e.Revert; r != nil {
+		out.Revert = &diagnosisv1.Revert{
+			ApiVersion: r.APIVersion, Uid: r.UID, ResourceVersion: r.ResourceVersion,
+			Patch: string(r.Patch), Manifest: string(r.Manifest), Omitted: r.Omitted, Workload: object(e.Workload.Target.Object),
+		}
+	}
+	if IsUndo(e.Edit) {
 		out.UndoneRevertTime = timestamppb.New(e.UndoneRevert)
 	}
 
@@ -176,7 +182,7 @@ func (v converter) cause(c result.Cause) *diagnosisv1.Cause {
 
 	for _, step := range c.NextSteps {
 		out.NextSteps = append(out.NextSteps, step.Text)
-		out.Steps = append(out.Steps, &diagnosisv1.NextStep{Text: step.Text, View: string(step.View)})
+		out.Steps = append(out.Steps, &diagnosisv1.NextStep{Text: step.Text, View: string(step.View), Command: step.Command})
 	}
 
 	for _, o := range c.Evidence {

@@ -192,9 +192,7 @@ func (l locator) edits(in *Input) (all []evidence.Edit) {
 		}
 
 		// An earlier watcher may have missed a credential, which a description would quote without its name.
-		for i, f := range e.Fields {
-			e.Fields[i] = redact.Change(f)
-		}
+		redact.Edit(&e)
 
 		for _, next := range l.byEntity(e, r.GetCluster()) {
 			k := key{next.At(), next.Object, next.Entity}

@@ -8,14 +8,19 @@ import { Step } from "./step";
 export function Next({
   incident,
   plan,
+  noPlanReason,
   onAcknowledge,
 }: {
   incident: Incident;
   plan: Remediation | undefined;
+  noPlanReason: string;
   onAcknowledge: (() => void) | undefined;
 }) {
-  const step = <Step incident={incident} onAcknowledge={onAcknowledge} />;
-  if (!plan) return step;
+  const step = <Step incident={incident} noPlanReason={noPlanReason} onAcknowledge={onAcknowledge} />;
+
+  // The step already says why the plan was refused.
+  const isExplained = plan?.state === RemediationState.REFUSED && incident.view?.step?.command && noPlanReason;
+  if (!plan || isExplained) return step;
 
   const wasUndone = incident.changes.some((c) => c.undoneRevertTime);
   const hasFixed = plan.state === RemediationState.RECOVERED && !wasUndone;

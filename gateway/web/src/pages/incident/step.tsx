@@ -4,6 +4,7 @@ import type { ViewStep } from "../../gen/triflow/diagnosis/v1/view_pb";
 import { incidentPeriod } from "../../model/difference";
 import { availableView, stepFact, type Telemetry } from "../../model/investigation";
 import { serviceHref } from "../../model/service";
+import { Command } from "./command";
 import { hrefDuring, viewHref } from "./links";
 import { useTelemetry } from "./telemetry";
 
@@ -22,7 +23,15 @@ const viewLabels: Record<string, string> = {
 const longTitleCharacters = 60;
 
 /** The next step, if there is one, with a link to the data that it needs. */
-export function Step({ incident, onAcknowledge }: { incident: Incident; onAcknowledge?: () => void }) {
+export function Step({
+  incident,
+  noPlanReason,
+  onAcknowledge,
+}: {
+  incident: Incident;
+  noPlanReason?: string;
+  onAcknowledge?: () => void;
+}) {
   const telemetry = useTelemetry(incident);
   const step = incident.view?.step;
   if (!step) return null;
@@ -37,6 +46,8 @@ export function Step({ incident, onAcknowledge }: { incident: Incident; onAcknow
       </div>
       <p class={step.title.length > longTitleCharacters ? "statement is-long" : "statement"}>{step.title}</p>
       {step.detail && <p class="answer-detail">{step.detail}</p>}
+      {step.command && <Command line={step.command} />}
+      {step.command && noPlanReason && <p class="answer-detail">No plan: {noPlanReason}.</p>}
       <div class="answer-buttons">
         <a class="button is-primary" href={href}>
           {viewLabels[view] ?? viewLabels.service}

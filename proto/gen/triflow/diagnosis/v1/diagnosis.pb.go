@@ -3452,7 +3452,9 @@ type Impact struct {
 	// Empty if there are none, and without traces.
 	OtherOperations string `protobuf:"bytes,11,opt,name=other_operations,json=otherOperations,proto3" json:"other_operations,omitempty"`
 	// The errors that arise in the first cause, most frequent first. At most 10.
-	Errors        []*ErrorGroup `protobuf:"bytes,12,rep,name=errors,proto3" json:"errors,omitempty"`
+	Errors []*ErrorGroup `protobuf:"bytes,12,rep,name=errors,proto3" json:"errors,omitempty"`
+	// The Kubernetes namespace of service_id, if it is known. Incident.namespace is that of the cause.
+	Namespace     string `protobuf:"bytes,13,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3569,6 +3571,13 @@ func (x *Impact) GetErrors() []*ErrorGroup {
 		return x.Errors
 	}
 	return nil
+}
+
+func (x *Impact) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
 }
 
 // ErrorGroup is a set of error messages that differ only in some words.
@@ -3843,7 +3852,9 @@ type NextStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Text  string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	// The data that it needs: "service", "traces", "comparison", "flame_graph", "logs", "signals" or "map".
-	View          string `protobuf:"bytes,2,opt,name=view,proto3" json:"view,omitempty"`
+	View string `protobuf:"bytes,2,opt,name=view,proto3" json:"view,omitempty"`
+	// One line for a POSIX shell that carries out the step. It may be empty. Its values come from telemetry.
+	Command       string `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3888,6 +3899,13 @@ func (x *NextStep) GetText() string {
 func (x *NextStep) GetView() string {
 	if x != nil {
 		return x.View
+	}
+	return ""
+}
+
+func (x *NextStep) GetCommand() string {
+	if x != nil {
+		return x.Command
 	}
 	return ""
 }
@@ -6633,8 +6651,10 @@ type Change struct {
 	Replaces string `protobuf:"bytes,23,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// Set if the edit has changed back what a remediation wrote at that time.
 	UndoneRevertTime *timestamppb.Timestamp `protobuf:"bytes,24,opt,name=undone_revert_time,json=undoneRevertTime,proto3" json:"undone_revert_time,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Set for an implicated edit and its other edits, if a revert can end the fault. Lists omit it.
+	Revert        *Revert `protobuf:"bytes,25,opt,name=revert,proto3" json:"revert,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Change) Reset() {
@@ -6835,6 +6855,113 @@ func (x *Change) GetUndoneRevertTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Change) GetRevert() *Revert {
+	if x != nil {
+		return x.Revert
+	}
+	return nil
+}
+
+// Revert describes the write that undoes the edit of a Kubernetes object, as the watcher has reported it.
+type Revert struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The API version of the object, such as "apps/v1".
+	ApiVersion string `protobuf:"bytes,1,opt,name=api_version,json=apiVersion,proto3" json:"api_version,omitempty"`
+	// The UID of the object after the edit. It is empty for a deletion.
+	Uid string `protobuf:"bytes,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	// The resource version of the write that has ended the previous state. It is empty if there was no previous state.
+	ResourceVersion string `protobuf:"bytes,3,opt,name=resource_version,json=resourceVersion,proto3" json:"resource_version,omitempty"`
+	// For an update, a JSON Patch that fails if its fields were edited again. It may be empty.
+	Patch string `protobuf:"bytes,4,opt,name=patch,proto3" json:"patch,omitempty"`
+	// The JSON of a deleted object, or of the object that a created one has replaced. It may be empty.
+	Manifest string `protobuf:"bytes,5,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	// The paths that patch or manifest lacks, because their values are masked or too long.
+	Omitted []string `protobuf:"bytes,6,rep,name=omitted,proto3" json:"omitted,omitempty"`
+	// The workload or the node that the edit affects.
+	Workload      *KubernetesObject `protobuf:"bytes,7,opt,name=workload,proto3" json:"workload,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revert) Reset() {
+	*x = Revert{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revert) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revert) ProtoMessage() {}
+
+func (x *Revert) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revert.ProtoReflect.Descriptor instead.
+func (*Revert) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *Revert) GetApiVersion() string {
+	if x != nil {
+		return x.ApiVersion
+	}
+	return ""
+}
+
+func (x *Revert) GetUid() string {
+	if x != nil {
+		return x.Uid
+	}
+	return ""
+}
+
+func (x *Revert) GetResourceVersion() string {
+	if x != nil {
+		return x.ResourceVersion
+	}
+	return ""
+}
+
+func (x *Revert) GetPatch() string {
+	if x != nil {
+		return x.Patch
+	}
+	return ""
+}
+
+func (x *Revert) GetManifest() string {
+	if x != nil {
+		return x.Manifest
+	}
+	return ""
+}
+
+func (x *Revert) GetOmitted() []string {
+	if x != nil {
+		return x.Omitted
+	}
+	return nil
+}
+
+func (x *Revert) GetWorkload() *KubernetesObject {
+	if x != nil {
+		return x.Workload
+	}
+	return nil
+}
+
 // Source is a deployment tool with the definition from which it applies Kubernetes objects. Unknown fields are empty.
 type Source struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6856,7 +6983,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6868,7 +6995,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[71]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6881,7 +7008,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{71}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Source) GetTool() string {
@@ -6953,7 +7080,7 @@ type KubernetesObject struct {
 
 func (x *KubernetesObject) Reset() {
 	*x = KubernetesObject{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6965,7 +7092,7 @@ func (x *KubernetesObject) String() string {
 func (*KubernetesObject) ProtoMessage() {}
 
 func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[72]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6978,7 +7105,7 @@ func (x *KubernetesObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KubernetesObject.ProtoReflect.Descriptor instead.
 func (*KubernetesObject) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{72}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *KubernetesObject) GetKind() string {
@@ -7023,7 +7150,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7035,7 +7162,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[73]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7048,7 +7175,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{73}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -7113,7 +7240,7 @@ type ReportChangeRequest struct {
 
 func (x *ReportChangeRequest) Reset() {
 	*x = ReportChangeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7252,7 @@ func (x *ReportChangeRequest) String() string {
 func (*ReportChangeRequest) ProtoMessage() {}
 
 func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[74]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7265,7 @@ func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeRequest.ProtoReflect.Descriptor instead.
 func (*ReportChangeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{74}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReportChangeRequest) GetService() string {
@@ -7193,7 +7320,7 @@ type ReportChangeResponse struct {
 
 func (x *ReportChangeResponse) Reset() {
 	*x = ReportChangeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7205,7 +7332,7 @@ func (x *ReportChangeResponse) String() string {
 func (*ReportChangeResponse) ProtoMessage() {}
 
 func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[75]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7218,7 +7345,7 @@ func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeResponse.ProtoReflect.Descriptor instead.
 func (*ReportChangeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{75}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReportChangeResponse) GetChange() *Change {
@@ -7246,7 +7373,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7258,7 +7385,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[76]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7271,7 +7398,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{76}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListChangesRequest) GetService() string {
@@ -7322,7 +7449,7 @@ type ListChangesResponse struct {
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7334,7 +7461,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[77]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7347,7 +7474,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{77}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListChangesResponse) GetChanges() []*Change {
@@ -7384,7 +7511,7 @@ type ServiceState struct {
 
 func (x *ServiceState) Reset() {
 	*x = ServiceState{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7396,7 +7523,7 @@ func (x *ServiceState) String() string {
 func (*ServiceState) ProtoMessage() {}
 
 func (x *ServiceState) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[78]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7409,7 +7536,7 @@ func (x *ServiceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceState.ProtoReflect.Descriptor instead.
 func (*ServiceState) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{78}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ServiceState) GetService() string {
@@ -7467,7 +7594,7 @@ type StatePosterior struct {
 
 func (x *StatePosterior) Reset() {
 	*x = StatePosterior{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7479,7 +7606,7 @@ func (x *StatePosterior) String() string {
 func (*StatePosterior) ProtoMessage() {}
 
 func (x *StatePosterior) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[79]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7492,7 +7619,7 @@ func (x *StatePosterior) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePosterior.ProtoReflect.Descriptor instead.
 func (*StatePosterior) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{79}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StatePosterior) GetHealthy() float64 {
@@ -7536,7 +7663,7 @@ type ListServiceStatesRequest struct {
 
 func (x *ListServiceStatesRequest) Reset() {
 	*x = ListServiceStatesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7548,7 +7675,7 @@ func (x *ListServiceStatesRequest) String() string {
 func (*ListServiceStatesRequest) ProtoMessage() {}
 
 func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[80]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7561,7 +7688,7 @@ func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{80}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListServiceStatesRequest) GetPageSize() int32 {
@@ -7591,7 +7718,7 @@ type ListServiceStatesResponse struct {
 
 func (x *ListServiceStatesResponse) Reset() {
 	*x = ListServiceStatesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7603,7 +7730,7 @@ func (x *ListServiceStatesResponse) String() string {
 func (*ListServiceStatesResponse) ProtoMessage() {}
 
 func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[81]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7616,7 +7743,7 @@ func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{81}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
@@ -7642,7 +7769,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7654,7 +7781,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[82]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7667,7 +7794,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{82}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{83}
 }
 
 // ListTenantsResponse lists tenants in sorted order.
@@ -7688,7 +7815,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7700,7 +7827,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[83]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7713,7 +7840,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{83}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListTenantsResponse) GetTenants() []string {
@@ -7770,7 +7897,7 @@ type ListMetricMeaningsRequest struct {
 
 func (x *ListMetricMeaningsRequest) Reset() {
 	*x = ListMetricMeaningsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[84]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7782,7 +7909,7 @@ func (x *ListMetricMeaningsRequest) String() string {
 func (*ListMetricMeaningsRequest) ProtoMessage() {}
 
 func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[84]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7795,7 +7922,7 @@ func (x *ListMetricMeaningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsRequest.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{84}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListMetricMeaningsRequest) GetName() string {
@@ -7845,7 +7972,7 @@ type ListMetricMeaningsResponse struct {
 
 func (x *ListMetricMeaningsResponse) Reset() {
 	*x = ListMetricMeaningsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[85]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7857,7 +7984,7 @@ func (x *ListMetricMeaningsResponse) String() string {
 func (*ListMetricMeaningsResponse) ProtoMessage() {}
 
 func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[85]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7870,7 +7997,7 @@ func (x *ListMetricMeaningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMetricMeaningsResponse.ProtoReflect.Descriptor instead.
 func (*ListMetricMeaningsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{85}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListMetricMeaningsResponse) GetMetrics() []*MetricMeaning {
@@ -7914,7 +8041,7 @@ type MetricMeaning struct {
 
 func (x *MetricMeaning) Reset() {
 	*x = MetricMeaning{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[86]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7926,7 +8053,7 @@ func (x *MetricMeaning) String() string {
 func (*MetricMeaning) ProtoMessage() {}
 
 func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[86]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7939,7 +8066,7 @@ func (x *MetricMeaning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricMeaning.ProtoReflect.Descriptor instead.
 func (*MetricMeaning) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{86}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MetricMeaning) GetName() string {
@@ -8233,7 +8360,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"UserAction\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
-	"\acomment\x18\x03 \x01(\tR\acomment\"\xcf\x03\n" +
+	"\acomment\x18\x03 \x01(\tR\acomment\"\xed\x03\n" +
 	"\x06Impact\x12\x18\n" +
 	"\asummary\x18\x01 \x01(\tR\asummary\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x01R\brequests\x12'\n" +
@@ -8248,7 +8375,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x05delay\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12)\n" +
 	"\x10other_operations\x18\v \x01(\tR\x0fotherOperations\x128\n" +
-	"\x06errors\x18\f \x03(\v2 .triflow.diagnosis.v1.ErrorGroupR\x06errors\"V\n" +
+	"\x06errors\x18\f \x03(\v2 .triflow.diagnosis.v1.ErrorGroupR\x06errors\x12\x1c\n" +
+	"\tnamespace\x18\r \x01(\tR\tnamespace\"V\n" +
 	"\n" +
 	"ErrorGroup\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x14\n" +
@@ -8276,10 +8404,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x05facts\x18\v \x03(\v2\x1a.triflow.diagnosis.v1.FactR\x05facts\x12B\n" +
 	"\n" +
 	"dependency\x18\f \x01(\v2\".triflow.diagnosis.v1.IdentityLinkR\n" +
-	"dependency\"2\n" +
+	"dependency\"L\n" +
 	"\bNextStep\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
-	"\x04view\x18\x02 \x01(\tR\x04view\"\x99\n" +
+	"\x04view\x18\x02 \x01(\tR\x04view\x12\x18\n" +
+	"\acommand\x18\x03 \x01(\tR\acommand\"\x99\n" +
 	"\n" +
 	"\x05Cause\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x123\n" +
@@ -8516,7 +8645,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"fault_type\x18\x04 \x01(\tR\tfaultType\x12\x1c\n" +
 	"\trecovered\x18\x05 \x01(\bR\trecovered\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\"\x17\n" +
-	"\x15ReportOutcomeResponse\"\xbd\a\n" +
+	"\x15ReportOutcomeResponse\"\xf3\a\n" +
 	"\x06Change\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x124\n" +
 	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12\x18\n" +
@@ -8551,7 +8680,17 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"controller\x18\x16 \x01(\v2&.triflow.diagnosis.v1.KubernetesObjectR\n" +
 	"controller\x12\x1a\n" +
 	"\breplaces\x18\x17 \x01(\tR\breplaces\x12H\n" +
-	"\x12undone_revert_time\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampR\x10undoneRevertTime\"\xdf\x01\n" +
+	"\x12undone_revert_time\x18\x18 \x01(\v2\x1a.google.protobuf.TimestampR\x10undoneRevertTime\x124\n" +
+	"\x06revert\x18\x19 \x01(\v2\x1c.triflow.diagnosis.v1.RevertR\x06revert\"\xf6\x01\n" +
+	"\x06Revert\x12\x1f\n" +
+	"\vapi_version\x18\x01 \x01(\tR\n" +
+	"apiVersion\x12\x10\n" +
+	"\x03uid\x18\x02 \x01(\tR\x03uid\x12)\n" +
+	"\x10resource_version\x18\x03 \x01(\tR\x0fresourceVersion\x12\x14\n" +
+	"\x05patch\x18\x04 \x01(\tR\x05patch\x12\x1a\n" +
+	"\bmanifest\x18\x05 \x01(\tR\bmanifest\x12\x18\n" +
+	"\aomitted\x18\x06 \x03(\tR\aomitted\x12B\n" +
+	"\bworkload\x18\a \x01(\v2&.triflow.diagnosis.v1.KubernetesObjectR\bworkload\"\xdf\x01\n" +
 	"\x06Source\x12\x12\n" +
 	"\x04tool\x18\x01 \x01(\tR\x04tool\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -8804,7 +8943,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                   // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                       // 1: triflow.diagnosis.v1.CauseKind
@@ -8889,54 +9028,55 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(*ReportOutcomeRequest)(nil),         // 80: triflow.diagnosis.v1.ReportOutcomeRequest
 	(*ReportOutcomeResponse)(nil),        // 81: triflow.diagnosis.v1.ReportOutcomeResponse
 	(*Change)(nil),                       // 82: triflow.diagnosis.v1.Change
-	(*Source)(nil),                       // 83: triflow.diagnosis.v1.Source
-	(*KubernetesObject)(nil),             // 84: triflow.diagnosis.v1.KubernetesObject
-	(*FieldChange)(nil),                  // 85: triflow.diagnosis.v1.FieldChange
-	(*ReportChangeRequest)(nil),          // 86: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),         // 87: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),           // 88: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),          // 89: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                 // 90: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),               // 91: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),     // 92: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),    // 93: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),           // 94: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),          // 95: triflow.diagnosis.v1.ListTenantsResponse
-	(*ListMetricMeaningsRequest)(nil),    // 96: triflow.diagnosis.v1.ListMetricMeaningsRequest
-	(*ListMetricMeaningsResponse)(nil),   // 97: triflow.diagnosis.v1.ListMetricMeaningsResponse
-	(*MetricMeaning)(nil),                // 98: triflow.diagnosis.v1.MetricMeaning
-	nil,                                  // 99: triflow.diagnosis.v1.ChartPoint.OwnersEntry
-	nil,                                  // 100: triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
-	(*timestamppb.Timestamp)(nil),        // 101: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                   // 102: triflow.anomaly.v1.Anomaly
-	(*Difference)(nil),                   // 103: triflow.diagnosis.v1.Difference
-	(*SecondOpinion)(nil),                // 104: triflow.diagnosis.v1.SecondOpinion
-	(*IncidentView)(nil),                 // 105: triflow.diagnosis.v1.IncidentView
-	(*ModelAnswer)(nil),                  // 106: triflow.diagnosis.v1.ModelAnswer
-	(*durationpb.Duration)(nil),          // 107: google.protobuf.Duration
-	(*Fact)(nil),                         // 108: triflow.diagnosis.v1.Fact
-	(*IdentityLink)(nil),                 // 109: triflow.diagnosis.v1.IdentityLink
-	(*DiffRequest)(nil),                  // 110: triflow.diagnosis.v1.DiffRequest
-	(*GetPromptRequest)(nil),             // 111: triflow.diagnosis.v1.GetPromptRequest
-	(*RequestSecondOpinionRequest)(nil),  // 112: triflow.diagnosis.v1.RequestSecondOpinionRequest
-	(*ListIdentitiesRequest)(nil),        // 113: triflow.diagnosis.v1.ListIdentitiesRequest
-	(*CreateIdentityLinkRequest)(nil),    // 114: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*DeleteIdentityLinkRequest)(nil),    // 115: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DiffResponse)(nil),                 // 116: triflow.diagnosis.v1.DiffResponse
-	(*GetPromptResponse)(nil),            // 117: triflow.diagnosis.v1.GetPromptResponse
-	(*RequestSecondOpinionResponse)(nil), // 118: triflow.diagnosis.v1.RequestSecondOpinionResponse
-	(*ListIdentitiesResponse)(nil),       // 119: triflow.diagnosis.v1.ListIdentitiesResponse
-	(*CreateIdentityLinkResponse)(nil),   // 120: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkResponse)(nil),   // 121: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(*Revert)(nil),                       // 83: triflow.diagnosis.v1.Revert
+	(*Source)(nil),                       // 84: triflow.diagnosis.v1.Source
+	(*KubernetesObject)(nil),             // 85: triflow.diagnosis.v1.KubernetesObject
+	(*FieldChange)(nil),                  // 86: triflow.diagnosis.v1.FieldChange
+	(*ReportChangeRequest)(nil),          // 87: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),         // 88: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),           // 89: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),          // 90: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                 // 91: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),               // 92: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),     // 93: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),    // 94: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),           // 95: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),          // 96: triflow.diagnosis.v1.ListTenantsResponse
+	(*ListMetricMeaningsRequest)(nil),    // 97: triflow.diagnosis.v1.ListMetricMeaningsRequest
+	(*ListMetricMeaningsResponse)(nil),   // 98: triflow.diagnosis.v1.ListMetricMeaningsResponse
+	(*MetricMeaning)(nil),                // 99: triflow.diagnosis.v1.MetricMeaning
+	nil,                                  // 100: triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	nil,                                  // 101: triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
+	(*timestamppb.Timestamp)(nil),        // 102: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                   // 103: triflow.anomaly.v1.Anomaly
+	(*Difference)(nil),                   // 104: triflow.diagnosis.v1.Difference
+	(*SecondOpinion)(nil),                // 105: triflow.diagnosis.v1.SecondOpinion
+	(*IncidentView)(nil),                 // 106: triflow.diagnosis.v1.IncidentView
+	(*ModelAnswer)(nil),                  // 107: triflow.diagnosis.v1.ModelAnswer
+	(*durationpb.Duration)(nil),          // 108: google.protobuf.Duration
+	(*Fact)(nil),                         // 109: triflow.diagnosis.v1.Fact
+	(*IdentityLink)(nil),                 // 110: triflow.diagnosis.v1.IdentityLink
+	(*DiffRequest)(nil),                  // 111: triflow.diagnosis.v1.DiffRequest
+	(*GetPromptRequest)(nil),             // 112: triflow.diagnosis.v1.GetPromptRequest
+	(*RequestSecondOpinionRequest)(nil),  // 113: triflow.diagnosis.v1.RequestSecondOpinionRequest
+	(*ListIdentitiesRequest)(nil),        // 114: triflow.diagnosis.v1.ListIdentitiesRequest
+	(*CreateIdentityLinkRequest)(nil),    // 115: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*DeleteIdentityLinkRequest)(nil),    // 116: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DiffResponse)(nil),                 // 117: triflow.diagnosis.v1.DiffResponse
+	(*GetPromptResponse)(nil),            // 118: triflow.diagnosis.v1.GetPromptResponse
+	(*RequestSecondOpinionResponse)(nil), // 119: triflow.diagnosis.v1.RequestSecondOpinionResponse
+	(*ListIdentitiesResponse)(nil),       // 120: triflow.diagnosis.v1.ListIdentitiesResponse
+	(*CreateIdentityLinkResponse)(nil),   // 121: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkResponse)(nil),   // 122: triflow.diagnosis.v1.DeleteIdentityLinkResponse
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,   // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	101, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	101, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	101, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	102, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	102, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	102, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
 	47,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	102, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	101, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	103, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	102, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
 	2,   // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
 	3,   // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
 	42,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
@@ -8953,98 +9093,98 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	25,  // 20: triflow.diagnosis.v1.Incident.downgrade:type_name -> triflow.diagnosis.v1.Downgrade
 	23,  // 21: triflow.diagnosis.v1.Incident.messages:type_name -> triflow.diagnosis.v1.IncidentMessage
 	14,  // 22: triflow.diagnosis.v1.Incident.harmed_operations:type_name -> triflow.diagnosis.v1.HarmedOperation
-	103, // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
+	104, // 23: triflow.diagnosis.v1.Incident.difference:type_name -> triflow.diagnosis.v1.Difference
 	13,  // 24: triflow.diagnosis.v1.Incident.alerts:type_name -> triflow.diagnosis.v1.IncidentAlert
-	104, // 25: triflow.diagnosis.v1.Incident.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
-	105, // 26: triflow.diagnosis.v1.Incident.view:type_name -> triflow.diagnosis.v1.IncidentView
+	105, // 25: triflow.diagnosis.v1.Incident.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
+	106, // 26: triflow.diagnosis.v1.Incident.view:type_name -> triflow.diagnosis.v1.IncidentView
 	3,   // 27: triflow.diagnosis.v1.IncidentAlert.severity:type_name -> triflow.diagnosis.v1.Severity
-	101, // 28: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
-	101, // 29: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
-	101, // 30: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
-	101, // 31: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
+	102, // 28: triflow.diagnosis.v1.IncidentAlert.start_time:type_name -> google.protobuf.Timestamp
+	102, // 29: triflow.diagnosis.v1.IncidentAlert.last_time:type_name -> google.protobuf.Timestamp
+	102, // 30: triflow.diagnosis.v1.IncidentAlert.resolve_time:type_name -> google.protobuf.Timestamp
+	102, // 31: triflow.diagnosis.v1.IncidentAlert.unobserved_time:type_name -> google.protobuf.Timestamp
 	3,   // 32: triflow.diagnosis.v1.HarmedOperation.severity:type_name -> triflow.diagnosis.v1.Severity
 	15,  // 33: triflow.diagnosis.v1.GetRulesResponse.rules:type_name -> triflow.diagnosis.v1.Rule
 	15,  // 34: triflow.diagnosis.v1.UpdateRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
 	15,  // 35: triflow.diagnosis.v1.PreviewRulesRequest.rules:type_name -> triflow.diagnosis.v1.Rule
 	22,  // 36: triflow.diagnosis.v1.PreviewRulesResponse.effects:type_name -> triflow.diagnosis.v1.RuleEffect
-	101, // 37: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
+	102, // 37: triflow.diagnosis.v1.RuleEffect.start_time:type_name -> google.protobuf.Timestamp
 	3,   // 38: triflow.diagnosis.v1.RuleEffect.severity_before:type_name -> triflow.diagnosis.v1.Severity
 	3,   // 39: triflow.diagnosis.v1.RuleEffect.severity_after:type_name -> triflow.diagnosis.v1.Severity
-	101, // 40: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
+	102, // 40: triflow.diagnosis.v1.IncidentMessage.time:type_name -> google.protobuf.Timestamp
 	4,   // 41: triflow.diagnosis.v1.IncidentMessage.kind:type_name -> triflow.diagnosis.v1.IncidentMessageKind
 	3,   // 42: triflow.diagnosis.v1.IncidentMessage.severity:type_name -> triflow.diagnosis.v1.Severity
 	2,   // 43: triflow.diagnosis.v1.IncidentMessage.verdict:type_name -> triflow.diagnosis.v1.Verdict
-	101, // 44: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
-	106, // 45: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
-	103, // 46: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
-	107, // 47: triflow.diagnosis.v1.IncidentMessage.delay:type_name -> google.protobuf.Duration
-	101, // 48: triflow.diagnosis.v1.IncidentMessage.create_time:type_name -> google.protobuf.Timestamp
+	102, // 44: triflow.diagnosis.v1.IncidentMessage.undo_time:type_name -> google.protobuf.Timestamp
+	107, // 45: triflow.diagnosis.v1.IncidentMessage.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
+	104, // 46: triflow.diagnosis.v1.IncidentMessage.difference:type_name -> triflow.diagnosis.v1.Difference
+	108, // 47: triflow.diagnosis.v1.IncidentMessage.delay:type_name -> google.protobuf.Duration
+	102, // 48: triflow.diagnosis.v1.IncidentMessage.create_time:type_name -> google.protobuf.Timestamp
 	5,   // 49: triflow.diagnosis.v1.Disposition.kind:type_name -> triflow.diagnosis.v1.DispositionKind
 	41,  // 50: triflow.diagnosis.v1.Disposition.action:type_name -> triflow.diagnosis.v1.UserAction
 	41,  // 51: triflow.diagnosis.v1.Downgrade.action:type_name -> triflow.diagnosis.v1.UserAction
 	3,   // 52: triflow.diagnosis.v1.Downgrade.original_severity:type_name -> triflow.diagnosis.v1.Severity
 	27,  // 53: triflow.diagnosis.v1.History.incidents:type_name -> triflow.diagnosis.v1.SimilarIncident
-	101, // 54: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
-	101, // 55: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
+	102, // 54: triflow.diagnosis.v1.SimilarIncident.start_time:type_name -> google.protobuf.Timestamp
+	102, // 55: triflow.diagnosis.v1.SimilarIncident.end_time:type_name -> google.protobuf.Timestamp
 	45,  // 56: triflow.diagnosis.v1.SimilarIncident.feedback:type_name -> triflow.diagnosis.v1.Feedback
 	24,  // 57: triflow.diagnosis.v1.SimilarIncident.disposition:type_name -> triflow.diagnosis.v1.Disposition
 	41,  // 58: triflow.diagnosis.v1.SimilarIncident.notes:type_name -> triflow.diagnosis.v1.UserAction
 	12,  // 59: triflow.diagnosis.v1.AddNoteResponse.incident:type_name -> triflow.diagnosis.v1.Incident
 	5,   // 60: triflow.diagnosis.v1.SetDispositionRequest.kind:type_name -> triflow.diagnosis.v1.DispositionKind
 	12,  // 61: triflow.diagnosis.v1.SetDispositionResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	101, // 62: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
-	101, // 63: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
-	101, // 64: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
+	102, // 62: triflow.diagnosis.v1.Mute.create_time:type_name -> google.protobuf.Timestamp
+	102, // 63: triflow.diagnosis.v1.Mute.end_time:type_name -> google.protobuf.Timestamp
+	102, // 64: triflow.diagnosis.v1.CreateMuteRequest.end_time:type_name -> google.protobuf.Timestamp
 	32,  // 65: triflow.diagnosis.v1.CreateMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
 	32,  // 66: triflow.diagnosis.v1.ListMutesResponse.mutes:type_name -> triflow.diagnosis.v1.Mute
 	32,  // 67: triflow.diagnosis.v1.EndMuteResponse.mute:type_name -> triflow.diagnosis.v1.Mute
-	101, // 68: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	102, // 68: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
 	55,  // 69: triflow.diagnosis.v1.Impact.chart:type_name -> triflow.diagnosis.v1.Chart
-	107, // 70: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
+	108, // 70: triflow.diagnosis.v1.Impact.delay:type_name -> google.protobuf.Duration
 	43,  // 71: triflow.diagnosis.v1.Impact.errors:type_name -> triflow.diagnosis.v1.ErrorGroup
-	101, // 72: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	102, // 72: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
 	6,   // 73: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
 	1,   // 74: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	101, // 75: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	102, // 75: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
 	46,  // 76: triflow.diagnosis.v1.Feedback.steps:type_name -> triflow.diagnosis.v1.NextStep
-	108, // 77: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
-	109, // 78: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
+	109, // 77: triflow.diagnosis.v1.Feedback.facts:type_name -> triflow.diagnosis.v1.Fact
+	110, // 78: triflow.diagnosis.v1.Feedback.dependency:type_name -> triflow.diagnosis.v1.IdentityLink
 	1,   // 79: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
 	54,  // 80: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
 	1,   // 81: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
 	52,  // 82: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
-	84,  // 83: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	85,  // 83: triflow.diagnosis.v1.Cause.object:type_name -> triflow.diagnosis.v1.KubernetesObject
 	51,  // 84: triflow.diagnosis.v1.Cause.cohort:type_name -> triflow.diagnosis.v1.Cohort
 	46,  // 85: triflow.diagnosis.v1.Cause.steps:type_name -> triflow.diagnosis.v1.NextStep
 	49,  // 86: triflow.diagnosis.v1.Cause.hotspot:type_name -> triflow.diagnosis.v1.Hotspot
 	50,  // 87: triflow.diagnosis.v1.Cause.witnesses:type_name -> triflow.diagnosis.v1.Witness
 	48,  // 88: triflow.diagnosis.v1.Cause.candidates:type_name -> triflow.diagnosis.v1.KubernetesField
-	84,  // 89: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	107, // 90: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
-	107, // 91: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
+	85,  // 89: triflow.diagnosis.v1.KubernetesField.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	108, // 90: triflow.diagnosis.v1.Hotspot.duration_before:type_name -> google.protobuf.Duration
+	108, // 91: triflow.diagnosis.v1.Hotspot.duration_during:type_name -> google.protobuf.Duration
 	7,   // 92: triflow.diagnosis.v1.Witness.kind:type_name -> triflow.diagnosis.v1.WitnessKind
 	54,  // 93: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
 	1,   // 94: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	102, // 95: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	103, // 95: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
 	58,  // 96: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
 	59,  // 97: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
 	60,  // 98: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
 	55,  // 99: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
 	57,  // 100: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
 	56,  // 101: triflow.diagnosis.v1.Chart.usual_range:type_name -> triflow.diagnosis.v1.UsualRange
-	101, // 102: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	99,  // 103: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
+	102, // 102: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	100, // 103: triflow.diagnosis.v1.ChartPoint.owners:type_name -> triflow.diagnosis.v1.ChartPoint.OwnersEntry
 	0,   // 104: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	101, // 105: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
-	101, // 106: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
+	102, // 105: triflow.diagnosis.v1.ListIncidentsRequest.start_time:type_name -> google.protobuf.Timestamp
+	102, // 106: triflow.diagnosis.v1.ListIncidentsRequest.end_time:type_name -> google.protobuf.Timestamp
 	3,   // 107: triflow.diagnosis.v1.ListIncidentsRequest.severity:type_name -> triflow.diagnosis.v1.Severity
 	8,   // 108: triflow.diagnosis.v1.ListIncidentsRequest.view:type_name -> triflow.diagnosis.v1.ListView
 	12,  // 109: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	101, // 110: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
-	101, // 111: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
+	102, // 110: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	102, // 111: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_until:type_name -> google.protobuf.Timestamp
 	12,  // 112: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	101, // 113: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	101, // 114: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	102, // 113: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	102, // 114: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
 	12,  // 115: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
 	12,  // 116: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
 	1,   // 117: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
@@ -9053,99 +9193,101 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	12,  // 120: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
 	12,  // 121: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
 	9,   // 122: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	101, // 123: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	107, // 124: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
-	101, // 125: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
-	101, // 126: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
+	102, // 123: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	108, // 124: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	102, // 125: triflow.diagnosis.v1.CheckRecoveryRequest.effect_start_time:type_name -> google.protobuf.Timestamp
+	102, // 126: triflow.diagnosis.v1.CheckRecoveryRequest.effect_end_time:type_name -> google.protobuf.Timestamp
 	9,   // 127: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
 	75,  // 128: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	101, // 129: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
-	101, // 130: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	102, // 129: triflow.diagnosis.v1.CheckRecoveryResponse.unrelated_fall_time:type_name -> google.protobuf.Timestamp
+	102, // 130: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
 	10,  // 131: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	84,  // 132: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
-	85,  // 133: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
-	83,  // 134: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
+	85,  // 132: triflow.diagnosis.v1.Change.object:type_name -> triflow.diagnosis.v1.KubernetesObject
+	86,  // 133: triflow.diagnosis.v1.Change.fields:type_name -> triflow.diagnosis.v1.FieldChange
+	84,  // 134: triflow.diagnosis.v1.Change.source:type_name -> triflow.diagnosis.v1.Source
 	82,  // 135: triflow.diagnosis.v1.Change.other_edits:type_name -> triflow.diagnosis.v1.Change
-	84,  // 136: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
-	101, // 137: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
-	10,  // 138: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	101, // 139: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	82,  // 140: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	101, // 141: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
-	101, // 142: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
-	82,  // 143: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
-	11,  // 144: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	91,  // 145: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	90,  // 146: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	107, // 147: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
-	107, // 148: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
-	100, // 149: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
-	98,  // 150: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
-	61,  // 151: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	63,  // 152: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	39,  // 153: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
-	65,  // 154: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
-	110, // 155: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
-	111, // 156: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
-	112, // 157: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
-	113, // 158: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
-	114, // 159: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
-	115, // 160: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	67,  // 161: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
-	69,  // 162: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
-	71,  // 163: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
-	73,  // 164: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
-	28,  // 165: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
-	30,  // 166: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
-	76,  // 167: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	78,  // 168: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
-	80,  // 169: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	86,  // 170: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	88,  // 171: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	33,  // 172: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
-	35,  // 173: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
-	37,  // 174: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
-	16,  // 175: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
-	18,  // 176: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
-	20,  // 177: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
-	92,  // 178: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	96,  // 179: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
-	94,  // 180: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	62,  // 181: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	64,  // 182: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	40,  // 183: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
-	66,  // 184: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	116, // 185: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
-	117, // 186: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
-	118, // 187: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
-	119, // 188: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
-	120, // 189: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
-	121, // 190: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	68,  // 191: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	70,  // 192: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
-	72,  // 193: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	74,  // 194: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	29,  // 195: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
-	31,  // 196: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
-	77,  // 197: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	79,  // 198: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
-	81,  // 199: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	87,  // 200: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	89,  // 201: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	34,  // 202: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
-	36,  // 203: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
-	38,  // 204: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
-	17,  // 205: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
-	19,  // 206: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
-	21,  // 207: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
-	93,  // 208: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	97,  // 209: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
-	95,  // 210: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	181, // [181:211] is the sub-list for method output_type
-	151, // [151:181] is the sub-list for method input_type
-	151, // [151:151] is the sub-list for extension type_name
-	151, // [151:151] is the sub-list for extension extendee
-	0,   // [0:151] is the sub-list for field type_name
+	85,  // 136: triflow.diagnosis.v1.Change.controller:type_name -> triflow.diagnosis.v1.KubernetesObject
+	102, // 137: triflow.diagnosis.v1.Change.undone_revert_time:type_name -> google.protobuf.Timestamp
+	83,  // 138: triflow.diagnosis.v1.Change.revert:type_name -> triflow.diagnosis.v1.Revert
+	85,  // 139: triflow.diagnosis.v1.Revert.workload:type_name -> triflow.diagnosis.v1.KubernetesObject
+	10,  // 140: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	102, // 141: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	82,  // 142: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	102, // 143: triflow.diagnosis.v1.ListChangesRequest.start_time:type_name -> google.protobuf.Timestamp
+	102, // 144: triflow.diagnosis.v1.ListChangesRequest.end_time:type_name -> google.protobuf.Timestamp
+	82,  // 145: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	11,  // 146: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	92,  // 147: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	91,  // 148: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	108, // 149: triflow.diagnosis.v1.ListTenantsResponse.analysis_delay:type_name -> google.protobuf.Duration
+	108, // 150: triflow.diagnosis.v1.ListTenantsResponse.idle_time:type_name -> google.protobuf.Duration
+	101, // 151: triflow.diagnosis.v1.ListTenantsResponse.revisions:type_name -> triflow.diagnosis.v1.ListTenantsResponse.RevisionsEntry
+	99,  // 152: triflow.diagnosis.v1.ListMetricMeaningsResponse.metrics:type_name -> triflow.diagnosis.v1.MetricMeaning
+	61,  // 153: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	63,  // 154: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	39,  // 155: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:input_type -> triflow.diagnosis.v1.GetIncidentReportRequest
+	65,  // 156: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	111, // 157: triflow.diagnosis.v1.DiagnosisService.Diff:input_type -> triflow.diagnosis.v1.DiffRequest
+	112, // 158: triflow.diagnosis.v1.DiagnosisService.GetPrompt:input_type -> triflow.diagnosis.v1.GetPromptRequest
+	113, // 159: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:input_type -> triflow.diagnosis.v1.RequestSecondOpinionRequest
+	114, // 160: triflow.diagnosis.v1.DiagnosisService.ListIdentities:input_type -> triflow.diagnosis.v1.ListIdentitiesRequest
+	115, // 161: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:input_type -> triflow.diagnosis.v1.CreateIdentityLinkRequest
+	116, // 162: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:input_type -> triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	67,  // 163: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	69,  // 164: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:input_type -> triflow.diagnosis.v1.DeleteFeedbackRequest
+	71,  // 165: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
+	73,  // 166: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
+	28,  // 167: triflow.diagnosis.v1.DiagnosisService.AddNote:input_type -> triflow.diagnosis.v1.AddNoteRequest
+	30,  // 168: triflow.diagnosis.v1.DiagnosisService.SetDisposition:input_type -> triflow.diagnosis.v1.SetDispositionRequest
+	76,  // 169: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
+	78,  // 170: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	80,  // 171: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	87,  // 172: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	89,  // 173: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	33,  // 174: triflow.diagnosis.v1.DiagnosisService.CreateMute:input_type -> triflow.diagnosis.v1.CreateMuteRequest
+	35,  // 175: triflow.diagnosis.v1.DiagnosisService.ListMutes:input_type -> triflow.diagnosis.v1.ListMutesRequest
+	37,  // 176: triflow.diagnosis.v1.DiagnosisService.EndMute:input_type -> triflow.diagnosis.v1.EndMuteRequest
+	16,  // 177: triflow.diagnosis.v1.DiagnosisService.GetRules:input_type -> triflow.diagnosis.v1.GetRulesRequest
+	18,  // 178: triflow.diagnosis.v1.DiagnosisService.UpdateRules:input_type -> triflow.diagnosis.v1.UpdateRulesRequest
+	20,  // 179: triflow.diagnosis.v1.DiagnosisService.PreviewRules:input_type -> triflow.diagnosis.v1.PreviewRulesRequest
+	93,  // 180: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	97,  // 181: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:input_type -> triflow.diagnosis.v1.ListMetricMeaningsRequest
+	95,  // 182: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	62,  // 183: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	64,  // 184: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	40,  // 185: triflow.diagnosis.v1.DiagnosisService.GetIncidentReport:output_type -> triflow.diagnosis.v1.GetIncidentReportResponse
+	66,  // 186: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	117, // 187: triflow.diagnosis.v1.DiagnosisService.Diff:output_type -> triflow.diagnosis.v1.DiffResponse
+	118, // 188: triflow.diagnosis.v1.DiagnosisService.GetPrompt:output_type -> triflow.diagnosis.v1.GetPromptResponse
+	119, // 189: triflow.diagnosis.v1.DiagnosisService.RequestSecondOpinion:output_type -> triflow.diagnosis.v1.RequestSecondOpinionResponse
+	120, // 190: triflow.diagnosis.v1.DiagnosisService.ListIdentities:output_type -> triflow.diagnosis.v1.ListIdentitiesResponse
+	121, // 191: triflow.diagnosis.v1.DiagnosisService.CreateIdentityLink:output_type -> triflow.diagnosis.v1.CreateIdentityLinkResponse
+	122, // 192: triflow.diagnosis.v1.DiagnosisService.DeleteIdentityLink:output_type -> triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	68,  // 193: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	70,  // 194: triflow.diagnosis.v1.DiagnosisService.DeleteFeedback:output_type -> triflow.diagnosis.v1.DeleteFeedbackResponse
+	72,  // 195: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	74,  // 196: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	29,  // 197: triflow.diagnosis.v1.DiagnosisService.AddNote:output_type -> triflow.diagnosis.v1.AddNoteResponse
+	31,  // 198: triflow.diagnosis.v1.DiagnosisService.SetDisposition:output_type -> triflow.diagnosis.v1.SetDispositionResponse
+	77,  // 199: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	79,  // 200: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	81,  // 201: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	88,  // 202: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	90,  // 203: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	34,  // 204: triflow.diagnosis.v1.DiagnosisService.CreateMute:output_type -> triflow.diagnosis.v1.CreateMuteResponse
+	36,  // 205: triflow.diagnosis.v1.DiagnosisService.ListMutes:output_type -> triflow.diagnosis.v1.ListMutesResponse
+	38,  // 206: triflow.diagnosis.v1.DiagnosisService.EndMute:output_type -> triflow.diagnosis.v1.EndMuteResponse
+	17,  // 207: triflow.diagnosis.v1.DiagnosisService.GetRules:output_type -> triflow.diagnosis.v1.GetRulesResponse
+	19,  // 208: triflow.diagnosis.v1.DiagnosisService.UpdateRules:output_type -> triflow.diagnosis.v1.UpdateRulesResponse
+	21,  // 209: triflow.diagnosis.v1.DiagnosisService.PreviewRules:output_type -> triflow.diagnosis.v1.PreviewRulesResponse
+	94,  // 210: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	98,  // 211: triflow.diagnosis.v1.DiagnosisService.ListMetricMeanings:output_type -> triflow.diagnosis.v1.ListMetricMeaningsResponse
+	96,  // 212: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	183, // [183:213] is the sub-list for method output_type
+	153, // [153:183] is the sub-list for method input_type
+	153, // [153:153] is the sub-list for extension type_name
+	153, // [153:153] is the sub-list for extension extendee
+	0,   // [0:153] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -9163,7 +9305,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      12,
-			NumMessages:   89,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

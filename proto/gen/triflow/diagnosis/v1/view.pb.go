@@ -634,8 +634,10 @@ type ViewStep struct {
 	// The data that the step needs, as in NextStep.
 	View string `protobuf:"bytes,3,opt,name=view,proto3" json:"view,omitempty"`
 	// The entity whose data that is.
-	Entity        string `protobuf:"bytes,4,opt,name=entity,proto3" json:"entity,omitempty"`
-	EntityId      string `protobuf:"bytes,5,opt,name=entity_id,json=entityId,proto3" json:"entity_id,omitempty"`
+	Entity   string `protobuf:"bytes,4,opt,name=entity,proto3" json:"entity,omitempty"`
+	EntityId string `protobuf:"bytes,5,opt,name=entity_id,json=entityId,proto3" json:"entity_id,omitempty"`
+	// As in NextStep. It must be shown whole or not at all.
+	Command       string `protobuf:"bytes,6,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -701,6 +703,13 @@ func (x *ViewStep) GetEntity() string {
 func (x *ViewStep) GetEntityId() string {
 	if x != nil {
 		return x.EntityId
+	}
+	return ""
+}
+
+func (x *ViewStep) GetCommand() string {
+	if x != nil {
+		return x.Command
 	}
 	return ""
 }
@@ -1026,13 +1035,14 @@ const file_triflow_diagnosis_v1_view_proto_rawDesc = "" +
 	"changeTime\".\n" +
 	"\x06Reason\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x10\n" +
-	"\x03met\x18\x02 \x01(\bR\x03met\"\x81\x01\n" +
+	"\x03met\x18\x02 \x01(\bR\x03met\"\x9b\x01\n" +
 	"\bViewStep\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x12\n" +
 	"\x04view\x18\x03 \x01(\tR\x04view\x12\x16\n" +
 	"\x06entity\x18\x04 \x01(\tR\x06entity\x12\x1b\n" +
-	"\tentity_id\x18\x05 \x01(\tR\bentityId\"n\n" +
+	"\tentity_id\x18\x05 \x01(\tR\bentityId\x12\x18\n" +
+	"\acommand\x18\x06 \x01(\tR\acommand\"n\n" +
 	"\fRequestChart\x12\x14\n" +
 	"\x05title\x18\x01 \x01(\tR\x05title\x12\x1c\n" +
 	"\tsucceeded\x18\x02 \x03(\x02R\tsucceeded\x12\x12\n" +

@@ -113,6 +113,12 @@ func slackPage(page *event.Page, header slack.Block, status string, links []stri
 		blocks = append(blocks, section)
 	}
 
+	// Rich text has no markup, so it needs no escapes, which would break the command.
+	if page.Command != "" {
+		command := &slack.RichTextPreformatted{Type: slack.RTEPreformatted, Elements: []slack.RichTextSectionElement{slack.NewRichTextSectionTextElement(page.Command, nil)}}
+		blocks = append(blocks, slack.NewRichTextBlock("", command))
+	}
+
 	links[0] = "*" + links[0] + "*"
 	blocks = append(blocks, sectionBlock(strings.Join(links, event.Separator)))
 

@@ -2,11 +2,13 @@ package relay
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/notification/event"
 	"github.com/triflow/triflow/pkg/security/redact"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
@@ -64,6 +66,20 @@ func summarizeFix(plans []*remediationv1.Remediation, undoTime time.Time) event.
 		}
 	}
 	return event.Plan{}
+}
+
+// refusalOf returns Incident.Refusal, given the plans of the incident, oldest first.
+func refusalOf(plans []*remediationv1.Remediation) string {
+	for _, p := range slices.Backward(plans) {
+		switch {
+		case p.GetVerification() == nil: // it only collects evidence
+		case p.GetState() == plan.Refused:
+			return clipMessage(strings.TrimPrefix(p.GetReason(), action.ErrRefused.Error()+": "))
+		default:
+			return ""
+		}
+	}
+	return ""
 }
 
 // clipMessage masks the text of a stored plan first, because a part of a credential may not be recognized.

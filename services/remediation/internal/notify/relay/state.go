@@ -162,6 +162,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 	r.Incident = event.Summarize(in)
 	r.Incident.AffectedNamespaces = addNamespaces(affected, in.GetServiceIds())
 	r.Incident.Fix = summarizeFix(plans, r.UndoTime)
+	r.Incident.Refusal = refusalOf(plans)
 
 	isCurrent := in.GetLive() && !t.isExpired(r.Incident)
 	if isNew && !isCurrent {
@@ -288,6 +289,7 @@ func (t *Transition) relay(r *record, m *diagnosisv1.IncidentMessage) {
 // updateUnlisted handles a recorded incident that is not in the snapshot.
 func (t *Transition) updateUnlisted(r record, plans []*remediationv1.Remediation) {
 	r.Incident.Fix = summarizeFix(plans, r.UndoTime)
+	r.Incident.Refusal = refusalOf(plans)
 	t.updatePlans(&r, plans)
 
 	isRetained := !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords
