@@ -32,8 +32,6 @@ const (
 	// margin is the time after an alert that its analysis may cover. A recent alert is analyzed at once, and again when
 	// its margin has passed.
 	margin = 3 * time.Minute
-	// transitTime is the latest time that an analysis omits, because its spans may not have arrived.
-	transitTime = 10 * time.Second
 	// directoryTime is the time before an alert in which its entity must have had telemetry.
 	directoryTime   = 10 * time.Minute
 	analysisTimeout = 2 * time.Minute
@@ -60,6 +58,9 @@ type Diagnoser struct {
 	Analyzer Analyzer
 	Facts    FactReader
 	Store    *store.Store
+
+	// failures has the time of the latest failed analysis of each alert that is due, by tenant and ID.
+	failures map[string]map[string]time.Time
 }
 
 // Run calls Step periodically until ctx is done.
@@ -69,17 +70,21 @@ func (d *Diagnoser) Run(ctx context.Context) {
 	}
 }
 
-// Step expires alerts, and analyzes at most one batch of each tenant. A failed analysis is repeated by the next call.
+// Step expires alerts, and analyzes at most one batch of each tenant. A failed analysis is repeated when
+// the other alerts have had their turn.
 func (d *Diagnoser) Step(ctx context.Context) {
+	earlier := d.failures
+	d.failures = map[string]map[string]time.Time{}
+
 	for _, name := range d.Store.AlertTenants() {
-		if err := d.stepTenant(tenant.NewContext(ctx, name), name); err != nil && ctx.Err() == nil {
+		if err := d.stepTenant(tenant.NewContext(ctx, name), name, earlier[name]); err != nil && ctx.Err() == nil {
 			d.Log.Warn("failed to diagnose alerts", "tenant", name, "error", err)
 		}
 	}
 }
 
 // stepTenant recovers from a panic, because the same stored alert would otherwise crash the process after every restart.
-func (d *Diagnoser) stepTenant(ctx context.Context, name string) (err error) {
+func (d *Diagnoser) stepTenant(ctx context.Context, name string, failures map[string]time.Time) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("analysis panicked: %v\n%s", p, debug.Stack())
@@ -109,7 +114,38 @@ func (d *Diagnoser) stepTenant(ctx context.Context, name string) (err error) {
 		return err
 	}
 
-	return d.diagnoseBatch(ctx, latestBatch(due), now)
+	d.failures[name] = map[string]time.Time{}
+	for _, a := range due {
+		d.failures[name][a.GetId()] = failures[a.GetId()]
+	}
+
+	return d.diagnoseBatch(ctx, latestBatch(leastRecentlyFailed(due, failures)), now)
+}
+
+// leastRecentlyFailed returns the alerts whose analysis has not failed or, if there are none, has not been tried for longest.
+func leastRecentlyFailed(due []*diagnosisv1.Alert, failures map[string]time.Time) []*diagnosisv1.Alert {
+	first := slices.MinFunc(due, func(a, b *diagnosisv1.Alert) int { return failures[a.GetId()].Compare(failures[b.GetId()]) })
+	earliest := failures[first.GetId()]
+
+	return slices.DeleteFunc(due, func(a *diagnosisv1.Alert) bool { return failures[a.GetId()].After(earliest) })
+}
+
+// attempt calls analyze. If that fails or panics, the alerts wait for the others.
+func (d *Diagnoser) attempt(ctx context.Context, alerts []*diagnosisv1.Alert, now time.Time, analyze func() error) error {
+	hasSucceeded := false
+
+	defer func() {
+		for _, a := range alerts {
+			if !hasSucceeded {
+				d.failures[tenant.FromContext(ctx)][a.GetId()] = now
+			}
+		}
+	}()
+
+	err := analyze()
+	hasSucceeded = err == nil
+
+	return err
 }
 
 // settleTime returns the end of the time range that the diagnosis of an alert may cover.
@@ -139,12 +175,17 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, batch []*diagnosisv1.Aler
 	ctx, cancel := context.WithTimeout(ctx, analysisTimeout)
 	defer cancel()
 
-	extent, err := d.Analyzer.Extent(ctx)
-	if err != nil {
-		return err
-	}
+	var (
+		extent evidence.Range
+		known  directory
+	)
 
-	known, err := d.readDirectory(ctx, batch[0], extent)
+	err := d.attempt(ctx, batch, now, func() (err error) {
+		if extent, err = d.Analyzer.Extent(ctx); err == nil {
+			known, err = d.readDirectory(ctx, batch[0], extent)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -163,7 +204,9 @@ func (d *Diagnoser) diagnoseBatch(ctx context.Context, batch []*diagnosisv1.Aler
 	}
 
 	for _, s := range subjects[:min(len(subjects), maxAnalyses)] {
-		if err := d.diagnoseSubject(ctx, s, bySubject[fmt.Sprint(s)], extent, now); err != nil {
+		alerts := bySubject[fmt.Sprint(s)]
+
+		if err := d.attempt(ctx, alerts, now, func() error { return d.diagnoseSubject(ctx, s, alerts, extent, now) }); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -33,7 +34,7 @@ type analysis struct {
 
 // analyze finds the fault behind an alert, with its facts and its cause.
 func (d *Diagnoser) analyze(ctx context.Context, s subject, a *diagnosisv1.Alert, extent evidence.Range) (analysis, error) {
-	until := min(evidence.TimeOf(settleTime(a)), extent.End, evidence.TimeOf(d.Now().Add(-transitTime)))
+	until := min(evidence.TimeOf(settleTime(a)), extent.End, evidence.TimeOf(d.Now().Add(-eventtime.TransitTime)))
 	if s.isUnknown || until <= extent.Start {
 		return analysis{reason: s.reason}, nil
 	}

@@ -44,7 +44,7 @@ func (s subject) isAffectedBy(fault *diagnosisv1.Incident) bool {
 // fitOf ranks the faults that affect a subject. Each criterion outweighs the following ones.
 func fitOf(i *diagnosisv1.Incident, s subject) (fit int) {
 	hasRoute := slices.ContainsFunc(i.GetHarmedOperations(), func(op *diagnosisv1.HarmedOperation) bool {
-		return len(s.scope.Routes) > 0 && isRoute(op.GetOperation(), s.scope.Routes[0])
+		return len(s.scope.Routes) > 0 && diff.IsRoute(op.GetOperation(), s.scope.Routes[0])
 	})
 
 	harm := i.GetImpact().GetHarm()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/cause/evidence"
+	"github.com/triflow/triflow/pkg/diff"
 	"github.com/triflow/triflow/pkg/entity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -18,9 +19,8 @@ import (
 const maxIncidentGap = 5 * time.Minute
 
 // MatchIncident returns the ID of the incident that affects the entity and route of an alert and is nearest to
-// its focus time, or "". An incident with the cause of its analysis, or else with the entity as its cause, takes precedence.
-// It is evaluated for each
-// read, so it follows incidents that open or change later.
+// its focus time, or "". An incident with the cause of its analysis, or else with the entity as its cause, takes
+// precedence. It is evaluated for each read, so it follows incidents that open or change later.
 func MatchIncident(view store.View, a *diagnosisv1.Alert) (id string) {
 	focus := evidence.TimeOf(a.GetFocusTime().AsTime())
 	nearest := 2 * maxIncidentGap
@@ -66,7 +66,7 @@ func concerns(e store.Entry, a *diagnosisv1.Alert) bool {
 		}
 
 		name := op.GetOperation()
-		if isRoute(name, route) {
+		if diff.IsRoute(name, route) {
 			return true
 		}
 
@@ -75,9 +75,4 @@ func concerns(e store.Entry, a *diagnosisv1.Alert) bool {
 
 	// An incident lists only entry operations, so the routes of a backend are unknown.
 	return !hasOtherRoute && slices.Contains(e.Services, service)
-}
-
-// isRoute reports whether an operation is a route, with or without its method.
-func isRoute(operation, route string) bool {
-	return operation == route || strings.HasSuffix(operation, " "+route)
 }
