@@ -17,10 +17,10 @@ import (
 
 const triflowUser = "system:serviceaccount:triflow:triflow-remediation"
 
-// Resource returns an administrator's client for a kind. It ignores namespace for nodes, namespaces
-// and cluster roles.
+// Resource returns an administrator's client for a kind. It ignores namespace for the kinds
+// that have none.
 func (c *Cluster) Resource(apiVersion, kind, namespace string) dynamic.ResourceInterface {
-	if kind == "Node" || kind == "Namespace" || strings.HasPrefix(kind, "Cluster") {
+	if kind == "Node" || kind == "Namespace" || strings.HasPrefix(kind, "Cluster") || strings.HasSuffix(kind, "Class") || strings.HasSuffix(kind, "Configuration") {
 		namespace = ""
 	}
 

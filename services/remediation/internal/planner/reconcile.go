@@ -122,6 +122,9 @@ func skipReason(err error) string {
 	if _, detail, ok := strings.Cut(err.Error(), action.ErrNotApplicable.Error()+": "); ok {
 		return "does not apply, because " + detail
 	}
+	if _, detail, ok := strings.Cut(err.Error(), action.ErrRefused.Error()+": "); ok {
+		return "was refused, because " + detail
+	}
 	return fmt.Sprintf("was skipped (%v)", err)
 }
 

@@ -49,7 +49,9 @@ func TestRestoreEndsUnfinishedPlans(t *testing.T) {
 
 	var announced []string
 
-	s.onChange = func(p *remediationv1.Remediation, _ *remediationv1.AuditEntry) { announced = append(announced, p.GetId()) }
+	s.onChange = func(p *remediationv1.Remediation, _ *remediationv1.AuditEntry) {
+		announced = append(announced, p.GetId())
+	}
 	require.NoError(t, s.Restore(tables, "ann", "backup 1"))
 	require.Subset(t, announced, []string{"approved", "executing", "rejected"})
 	require.NoError(t, s.Close())

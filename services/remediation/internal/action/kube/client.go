@@ -1,7 +1,9 @@
 package kube
 
 import (
+	"cmp"
 	"context"
+	"crypto/cipher"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -12,7 +14,9 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/dynamic"
@@ -21,6 +25,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	watched "github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
@@ -72,14 +77,38 @@ func (r ref) target(owner ref) *remediationv1.Target {
 	}
 }
 
-func (r ref) apiPath() string {
+// address locates an object or a collection in the API.
+type address struct {
+	ref
+	// APIVersion is such as "v1" or "apps/v1".
+	APIVersion string
+	// inCollection sends the request for an object to its collection.
+	inCollection bool
+	subresource  string
+}
+
+// address returns the address of an object whose kind has a constant in this package.
+func (r ref) address() address {
 	switch r.Kind {
 	case kindPod, kindNode, kindService, kindConfigMap, kindClaim, kindServiceAccount, kindEvent:
-		return "/api/v1"
+		return address{ref: r, APIVersion: "v1"}
 	case kindAutoscaler:
-		return "/apis/autoscaling/v2"
+		return address{ref: r, APIVersion: "autoscaling/v2"}
 	}
-	return "/apis/apps/v1"
+	return address{ref: r, APIVersion: "apps/v1"}
+}
+
+func (a address) prefix() string {
+	if strings.Contains(a.APIVersion, "/") {
+		return "/apis/" + a.APIVersion
+	}
+	return "/api/" + a.APIVersion
+}
+
+// resource returns the plural of the kind. That is the name of all built-in resources, and of nearly all custom ones.
+func (a address) resource() string {
+	plural, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Kind: a.Kind})
+	return plural.Resource
 }
 
 // cluster accesses the API server on behalf of the tenant in the context.
@@ -88,6 +117,7 @@ type cluster struct {
 	entities Entities
 	client   *rest.RESTClient // nil if no namespace is allowed
 	now      func() time.Time
+	sealer   cipher.AEAD
 }
 
 func newClient(kubeconfig string) (*rest.RESTClient, error) {
@@ -108,28 +138,52 @@ func newClient(kubeconfig string) (*rest.RESTClient, error) {
 	return rest.UnversionedRESTClientFor(dynamic.ConfigFor(cfg))
 }
 
-func (c *cluster) authorize(ctx context.Context, r ref) error {
-	switch id := tenant.FromContext(ctx); {
-	case r.Kind == kindNode && !slices.Contains(c.cfg.NodeTenants, id):
+// authorize checks that the tenant may access an object. Objects outside of namespaces belong to the operator of Triflow.
+func (c *cluster) authorize(ctx context.Context, at address) error {
+	id := tenant.FromContext(ctx)
+
+	switch resource := at.resource(); {
+	case resource == "secrets":
+		return refused("Triflow does not read or change Secrets")
+	case resource == "nodes" && !slices.Contains(c.cfg.NodeTenants, id):
 		return refused("tenant %s is not in remediation.kube-node-tenants", id)
-	case r.Kind != kindNode && !c.cfg.AllowsNamespace(id, r.Namespace):
-		return refused("namespace %q is not in remediation.kube-namespaces for tenant %s", r.Namespace, id)
+	case resource == "nodes":
+	case at.Namespace == "" && resource != "namespaces" && (id != tenant.Default || len(c.cfg.namespacesOf(id)) == 0):
+		return refused("%s is in no namespace, so only plans of the tenant %s may change it", at.ref, tenant.Default)
+	case at.Namespace == "" && resource != "namespaces":
+	case !c.cfg.AllowsNamespace(id, cmp.Or(at.Namespace, at.Name)):
+		return refused("namespace %q is not in remediation.kube-namespaces for tenant %s", cmp.Or(at.Namespace, at.Name), id)
 	}
 	return nil
 }
 
-// do sends one request and decodes the response into out, unless it is nil. All requests go through
-// do, which enforces the tenant's allowlist. Permanent rejections wrap action.ErrRefused.
+// do is like send for an object whose kind has a constant in this package.
 func (c *cluster) do(ctx context.Context, method string, r ref, out any, configure func(*rest.Request)) error {
-	if err := c.authorize(ctx, r); err != nil {
+	// Without a namespace, the request would concern all of them.
+	if r.Namespace == "" && r.Kind != kindNode {
+		return refused("the namespace of %s is unknown", r)
+	}
+	return c.send(ctx, method, r.address(), out, configure)
+}
+
+// send sends one request and decodes the response into out, unless it is nil. All requests go through
+// send, which enforces the tenant's allowlist. Permanent rejections wrap action.ErrRefused.
+func (c *cluster) send(ctx context.Context, method string, at address, out any, configure func(*rest.Request)) error {
+	if err := c.authorize(ctx, at); err != nil {
 		return err
 	}
+
 	// Automatic retries would skip the read that must precede each write.
-	req := c.client.Verb(method).MaxRetries(0).AbsPath(r.apiPath()).
-		NamespaceIfScoped(r.Namespace, r.Kind != kindNode).Resource(strings.ToLower(r.Kind) + "s")
-	if r.Name != "" {
+	r := at.ref
+	req := c.client.Verb(method).MaxRetries(0).AbsPath(at.prefix()).NamespaceIfScoped(r.Namespace, r.Namespace != "").Resource(at.resource())
+
+	if r.Name != "" && !at.inCollection {
 		req.Name(r.Name)
 	}
+	if at.subresource != "" {
+		req.SubResource(at.subresource)
+	}
+
 	configure(req)
 	if err := req.Error(); err != nil {
 		return refused("%s: %v", r, err)
@@ -138,7 +192,7 @@ func (c *cluster) do(ctx context.Context, method string, r ref, out any, configu
 	result := req.Do(ctx)
 	switch err := result.Error(); {
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
-		return refused("%v", err)
+		return fmt.Errorf("%w: %w", action.ErrRefused, err)
 	case err != nil:
 		return fmt.Errorf("%s %s: %w", method, r, err)
 	case out == nil:
@@ -202,24 +256,34 @@ const (
 	dryRun
 )
 
+func (mode writeMode) apply(req *rest.Request) {
+	if mode == dryRun {
+		req.Param("dryRun", metav1.DryRunAll)
+	}
+}
+
 // patch replaces fields, which are keyed by JSON pointer. It returns a conflict unless the object is
 // at resourceVersion. Unlike a merge, a replacement also removes list items and map keys.
 func (c *cluster) patch(ctx context.Context, mode writeMode, r ref, resourceVersion string, fields map[string]any, out any) error {
-	// A failed "test" operation would be indistinguishable from a validation error.
-	ops := []map[string]any{{"op": "replace", "path": "/metadata/resourceVersion", "value": resourceVersion}}
+	var operations []objectdiff.Operation
 	for pointer, value := range fields {
-		ops = append(ops, map[string]any{"op": "add", "path": pointer, "value": value})
+		operations = append(operations, objectdiff.Operation{Op: "add", Path: pointer, Value: value})
 	}
+	return c.sendPatch(ctx, mode, r.address(), resourceVersion, operations, out)
+}
 
-	body, err := json.Marshal(ops)
+// sendPatch is like patch for any operations.
+func (c *cluster) sendPatch(ctx context.Context, mode writeMode, at address, resourceVersion string, operations []objectdiff.Operation, out any) error {
+	// A failed "test" operation would be indistinguishable from a validation error.
+	condition := objectdiff.Operation{Op: "replace", Path: "/metadata/resourceVersion", Value: resourceVersion}
+
+	body, err := json.Marshal(append([]objectdiff.Operation{condition}, operations...))
 	if err != nil {
 		return err
 	}
-	return c.do(ctx, http.MethodPatch, r, out, func(req *rest.Request) {
-		req.SetHeader("Content-Type", string(types.JSONPatchType)).Param("fieldManager", watched.RemediationManager).Body(body)
-		if mode == dryRun {
-			req.Param("dryRun", metav1.DryRunAll)
-		}
+
+	return c.send(ctx, http.MethodPatch, at, out, func(req *rest.Request) {
+		mode.apply(req.SetHeader("Content-Type", string(types.JSONPatchType)).Param("fieldManager", watched.RemediationManager).Body(body))
 	})
 }
 

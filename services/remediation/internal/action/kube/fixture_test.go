@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -67,6 +68,8 @@ type fixture struct {
 	request   action.Request
 	entities  inventory
 	transport *faultyTransport
+	// keepsHistory makes reported edits refer to the history of the API server.
+	keepsHistory bool
 }
 
 func newFixture(t *testing.T, kind string) *fixture {
@@ -247,9 +250,19 @@ func (f *fixture) advance(d time.Duration) {
 	f.cluster.now = func() time.Time { return time.Now().Add(d) }
 }
 
+// addressOf extends ref.address to the kinds that only the tests name.
+func addressOf(r ref) address {
+	versions := map[string]string{
+		"ResourceQuota": "v1", "LimitRange": "v1", "Namespace": "v1", "Secret": "v1", "Job": "batch/v1", "CronJob": "batch/v1",
+		"NetworkPolicy": "networking.k8s.io/v1", "Ingress": "networking.k8s.io/v1", "PodDisruptionBudget": "policy/v1",
+		"Role": "rbac.authorization.k8s.io/v1", "RoleBinding": "rbac.authorization.k8s.io/v1", "ClusterRole": "rbac.authorization.k8s.io/v1",
+		"PriorityClass": "scheduling.k8s.io/v1", "ValidatingWebhookConfiguration": "admissionregistration.k8s.io/v1",
+	}
+	return address{ref: r, APIVersion: cmp.Or(versions[r.Kind], r.address().APIVersion)}
+}
+
 func resource(r ref) dynamic.ResourceInterface {
-	_, version, _ := strings.Cut(r.apiPath()[1:], "/")
-	return shared.Resource(version, r.Kind, r.Namespace)
+	return shared.Resource(addressOf(r).APIVersion, r.Kind, r.Namespace)
 }
 
 // patch sends a merge patch in YAML as another client.

@@ -84,7 +84,7 @@ func New(cfg Config, entities Entities) (action.Set, error) {
 
 // NewWithClient is like New, but uses client instead of cfg.Kubeconfig.
 func NewWithClient(cfg Config, entities Entities, client *rest.RESTClient) action.Set {
-	c := &cluster{cfg: cfg, entities: entities, client: client, now: time.Now}
+	c := &cluster{cfg: cfg, entities: entities, client: client, now: time.Now, sealer: newSealer()}
 	return action.Set{
 		remediationv1.ActionKind_ACTION_KIND_REVERT:      revertAction{c},
 		remediationv1.ActionKind_ACTION_KIND_ROLLBACK:    workloadAction{c, rollback{rollout{c}}},

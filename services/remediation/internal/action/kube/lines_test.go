@@ -17,7 +17,7 @@ func lines(line int32, before, after string) *diagnosisv1.FieldChange {
 	return &diagnosisv1.FieldChange{Path: "data.app.yaml", Line: line, Before: before, After: after}
 }
 
-func TestRevertPatches(t *testing.T) {
+func TestRevertLines(t *testing.T) {
 	type changes = []*diagnosisv1.FieldChange
 
 	masked := lines(1, "x\n", "a\n")
@@ -40,17 +40,16 @@ func TestRevertPatches(t *testing.T) {
 		"masked":              {file: "a\n", changes: changes{masked}, refusal: "masked"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := &valueObject{Kind: kindConfigMap, Data: map[string]any{"app.yaml": tc.file}}
+			o := &liveObject{Kind: kindConfigMap, raw: map[string]any{"data": map[string]any{"app.yaml": tc.file}}}
 
-			patches, err := o.revertPatches(&diagnosisv1.Change{Fields: tc.changes})
+			file, err := revertLines(o, &diagnosisv1.Change{Fields: tc.changes}, "data.app.yaml")
 			if tc.refusal != "" {
 				require.ErrorContains(t, err, tc.refusal)
 				return
 			}
 
 			require.NoError(t, err)
-			require.Equal(t, tc.want, patches["app.yaml"].apply(tc.file))
-			require.Equal(t, tc.file, patches["app.yaml"].inverse().apply(tc.want))
+			require.Equal(t, tc.want, file)
 		})
 	}
 }
@@ -71,6 +70,8 @@ func TestIntegrationRevertLinesOfLargeFile(t *testing.T) {
 
 	e := f.edit(settings, patch(bad))
 	e.Time = timestamppb.New(time.Now().Add(-5 * time.Hour))
+	e.Revert.Patch = ""
+	e.Revert.Omitted = []string{"data.app.yaml"}
 	e.Fields = []*diagnosisv1.FieldChange{
 		lines(50_004, "timeout: 3s", "timeout: 5ms"), lines(2, "host: db\n", "host: wrong\nport: 1\n"),
 		{Path: "metadata.labels.helm.sh/chart", Before: "cart-1", After: "cart-2"},

@@ -20,6 +20,24 @@ import (
 // The types in this file declare only the fields that the actions read. Specs are written from
 // untyped maps, which preserves fields that were added in later Kubernetes versions.
 
+// valueObject is a Service, or an object that pods refer to.
+type valueObject struct {
+	Kind              string
+	metav1.ObjectMeta `json:"metadata"`
+	Spec, Data        map[string]any
+	BinaryData        map[string]any
+}
+
+func (o *valueObject) ref() ref { return ref{o.Kind, o.Namespace, o.Name} }
+
+// hasKey reports whether the manifest of a ConfigMap, which may be nil, has a key.
+func hasKey(manifest map[string]any, key string) bool {
+	data, _ := manifest["data"].(map[string]any)
+	binaryData, _ := manifest["binaryData"].(map[string]any)
+
+	return data[key] != nil || binaryData[key] != nil
+}
+
 type condition struct {
 	Type, Status, Reason, Message      string
 	LastTransitionTime, LastUpdateTime time.Time

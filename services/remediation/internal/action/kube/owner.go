@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -10,15 +11,18 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	watched "github.com/triflow/triflow/pkg/kube"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
 
-// causeOwner recognizes the workloads that run the service of a cause, in the namespace of its edit. It does
+// causeOwner recognizes the workloads that run the service of a cause, in the namespace that its edit affects. It does
 // not depend on pods or their telemetry, because the edit may prevent both.
 type causeOwner struct {
 	// name is that of the service.
 	name string
+	// namespace is that of its workloads.
+	namespace string
 	// reported is the workload that the telemetry of the service selects, if any.
 	reported ref
 	// service is the spec of the Kubernetes Service with that name, if any.
@@ -42,13 +46,19 @@ func (c *cluster) locate(ctx context.Context, r action.Request) (causeOwner, err
 		return causeOwner{}, notApplicable("the incident is in cluster %q, but remediation.kube-cluster is %q", clusterName, c.cfg.Cluster)
 	}
 
-	owner := causeOwner{name: serviceName(r.Cause), inKnownCluster: clusterName == c.cfg.Cluster}
-	if reports = filter(reports, func(rep report) bool { return rep.namespace != "" }); len(reports) > 0 {
+	// Some objects affect the pods of other namespaces.
+	namespace := target.Namespace
+	if namespace == "" || watched.IsPermission(target.Kind) {
+		namespace = cmp.Or(r.Edit().GetRevert().GetWorkload().GetNamespace(), namespace)
+	}
+
+	owner := causeOwner{name: serviceName(r.Cause), namespace: namespace, inKnownCluster: clusterName == c.cfg.Cluster}
+	if reports = filter(reports, func(rep report) bool { return rep.namespace != "" }); len(reports) > 0 && namespace != "" {
 		if reports, err = c.inCluster(reports); err != nil {
 			return owner, err
 		}
 
-		reports = filter(reports, func(rep report) bool { return rep.namespace == target.Namespace })
+		reports = filter(reports, func(rep report) bool { return rep.namespace == namespace })
 		if len(reports) == 0 {
 			return owner, refused("service %q is not reported from the namespace of %s", r.Cause.GetService(), target)
 		}
@@ -62,11 +72,11 @@ func (c *cluster) locate(ctx context.Context, r action.Request) (causeOwner, err
 		}
 	}
 
-	if target.Namespace == "" {
+	if namespace == "" {
 		return owner, nil
 	}
 
-	service, err := c.findService(ctx, target.Namespace, owner.name)
+	service, err := c.findService(ctx, namespace, owner.name)
 	if service != nil {
 		owner.service = service.Spec
 	}
@@ -102,8 +112,12 @@ func selects(spec map[string]any, w *workload) bool {
 	return len(selector) > 0 && labels.SelectorFromSet(selector).Matches(labels.Set(w.Spec.Template.metadata("labels")))
 }
 
-// workloads returns the workloads in a namespace.
+// workloads returns the workloads in a namespace. There are none if it is empty, as for the edit of a node.
 func (c *cluster) workloads(ctx context.Context, namespace string) (all []*workload, err error) {
+	if namespace == "" {
+		return nil, nil
+	}
+
 	for _, kind := range []string{kindDeployment, kindStatefulSet, kindDaemonSet} {
 		found, err := list[*workload](ctx, c, kind, namespace, nil)
 		if err != nil {

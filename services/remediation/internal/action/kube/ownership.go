@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	watched "github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
 
@@ -39,14 +40,14 @@ func usesServerSideApply(object metav1.Object) bool {
 // An apply does not remove a field without an owner. Within a list item, such a field can make the apply
 // invalid, as a value does beside a new valueFrom, so these fields go to the manager of their surroundings.
 // The others, such as labels and the keys of a ConfigMap, go to deployer if it is set.
-func (c *cluster) releaseFields(ctx context.Context, r ref, meta *metav1.ObjectMeta, deployer string) error {
+func (c *cluster) releaseFields(ctx context.Context, at address, meta *metav1.ObjectMeta, deployer string) error {
 	if !slices.ContainsFunc(meta.ManagedFields, isOwnEntry) {
 		return nil
 	}
 
 	object := &metav1.PartialObjectMetadata{ObjectMeta: *meta.DeepCopy()}
 	if err := transferListFields(object.ManagedFields); err != nil {
-		return fmt.Errorf("transfer the fields of %s: %w", r, err)
+		return fmt.Errorf("transfer the fields of %s: %w", at.ref, err)
 	}
 	if deployer != "" {
 		if err := csaupgrade.UpgradeManagedFields(object, sets.New(watched.RemediationManager), deployer); err != nil {
@@ -58,7 +59,11 @@ func (c *cluster) releaseFields(ctx context.Context, r ref, meta *metav1.ObjectM
 	if len(entries) == 0 {
 		return nil // without any entry, the API server would stop tracking the managers
 	}
-	return c.patch(ctx, persist, r, meta.ResourceVersion, map[string]any{"/metadata/managedFields": entries}, nil)
+	return c.setManagers(ctx, at, meta.ResourceVersion, entries)
+}
+
+func (c *cluster) setManagers(ctx context.Context, at address, resourceVersion string, entries []metav1.ManagedFieldsEntry) error {
+	return c.sendPatch(ctx, persist, at, resourceVersion, []objectdiff.Operation{{Op: "add", Path: "/metadata/managedFields", Value: entries}}, nil)
 }
 
 func isOwnEntry(e metav1.ManagedFieldsEntry) bool { return e.Manager == watched.RemediationManager }
@@ -185,7 +190,7 @@ func changedDuringRun(call action.Call, r ref, object metav1.Object, field ...st
 	since := call.Plan.GetStartTime().AsTime().Truncate(time.Second)
 	names := sets.New[string]()
 	for _, e := range fieldOwners(object, field...) {
-		if e.Manager != watched.RemediationManager && e.Time != nil && !e.Time.Time.Before(since) {
+		if e.Manager != watched.RemediationManager && e.Subresource != "status" && e.Time != nil && !e.Time.Time.Before(since) {
 			names.Insert(e.Manager)
 		}
 	}

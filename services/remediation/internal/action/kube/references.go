@@ -185,20 +185,6 @@ func (c *cluster) checkReferences(ctx context.Context, w *workload, t podTemplat
 	return warnings, nil
 }
 
-// checkRemovedKeys returns an error if a reader of a ConfigMap requires a key that a revert would remove.
-func checkRemovedKeys(configMap ref, s valuesSnapshot, readers []*workload) error {
-	for _, w := range readers {
-		refs := referencesOf(w, w.Spec.Template)
-		for _, key := range s.Keys {
-			r := reference{kind: kindConfigMap, name: configMap.Name, key: key}
-			if s.After[key] == nil && slices.Contains(refs, r) {
-				return refused("new pods of %s could not start: the revert removes %s", w.ref(), r)
-			}
-		}
-	}
-	return nil
-}
-
 // configMap is a ConfigMap that the pods of a workload read.
 type configMap struct {
 	*valueObject

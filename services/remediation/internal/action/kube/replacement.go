@@ -43,7 +43,7 @@ func (a revertAction) planReplacement(ctx context.Context, r action.Request, own
 }
 
 func (a revertAction) planWithoutPrevious(ctx context.Context, r action.Request, owner causeOwner, previous ref) (*remediationv1.Step, error) {
-	step, err := revertValues(a).plan(ctx, r, owner)
+	step, err := revertObject(a).plan(ctx, r, owner)
 	if err != nil {
 		return nil, fmt.Errorf("%w; the previous %s no longer exists", err, previous)
 	}

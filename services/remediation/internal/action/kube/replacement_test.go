@@ -26,6 +26,9 @@ func (f *fixture) replaceSettings() ref {
 	f.request.Incident.Changes = []*diagnosisv1.Change{{
 		Implicated: true, Object: f.request.Cause.Object, Operation: "updated", Time: rollout.Time, Replaces: "settings-a", Manager: "ann",
 		Fields: []*diagnosisv1.FieldChange{{Path: "data.CALLS", Before: "db", After: "wrong"}}, OtherEdits: []*diagnosisv1.Change{rollout},
+		Revert: &diagnosisv1.Revert{
+			ApiVersion: "v1", Uid: string(f.find(refOf(f.request.Cause.Object)).UID), Patch: `[{"op": "replace", "path": "/data/CALLS", "value": "db"}]`,
+		},
 	}}
 
 	return refOf(f.request.Cause.Object)

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -42,6 +43,9 @@ func (r restart) check(ctx context.Context, w *workload, value string) (*remedia
 	failure, err := r.startFailure(ctx, w)
 	if err != nil {
 		return nil, err
+	}
+	if w.replicas().desired == 0 {
+		failure = fmt.Sprintf("%s has no replicas", w.ref())
 	}
 	if failure != "" {
 		return nil, refused("a restart would not help: %s", failure)

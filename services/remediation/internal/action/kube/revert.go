@@ -3,12 +3,11 @@ package kube
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	watched "github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/kube/objectdiff"
@@ -18,12 +17,18 @@ import (
 )
 
 const (
+	dataPath     = "data."
+	metadataPath = "metadata."
 	replicasPath = "spec.replicas"
 	restartPath  = watched.TemplatePath + "metadata.annotations." + restartedAt
 
-	unconfirmedValues  = "only telemetry reports the previous values"
-	unconfirmedCluster = "the telemetry of the cause does not name its cluster"
+	unconfirmedValues    = "only telemetry reports the previous values"
+	unconfirmedCluster   = "the telemetry of the cause does not name its cluster"
+	includesLaterChanges = "the revert includes later changes"
 )
+
+// errNoRevision marks the refusal of a revert whose edit is not the difference between two revisions.
+var errNoRevision = errors.New("no revision to restore")
 
 // revertAction restores what the implicated edit of an incident has changed. The edit is telemetry, so the
 // cluster must confirm it.
@@ -39,19 +44,14 @@ func (a revertAction) DryRun(ctx context.Context, r action.Request) (*remediatio
 		return nil, notApplicable("no edit of a Kubernetes object is implicated")
 	}
 
-	target := refOf(e.GetObject())
+	target, isUpdate := refOf(e.GetObject()), e.GetOperation() == string(watched.Updated)
+
 	switch {
 	case e.GetOperation() == string(watched.Restarted):
 		return nil, notApplicable("Triflow does not read or change Secrets")
-	case e.GetOperation() != string(watched.Updated):
-		return nil, refused("%s was %s, and only an update can be reverted", target, e.GetOperation())
-	case target.Kind == kindPod:
-		return nil, refused("the edit of %s cannot be reverted; resize the pod again, or delete it so that its workload replaces it", target)
-	case !target.isWorkload() && target.Kind != kindService && target.Kind != kindConfigMap:
-		return nil, refused("the edit of %s cannot be reverted; only those of workloads, Services and ConfigMaps can", target)
 	case e.GetManager() == watched.RemediationManager:
 		return nil, refused("the edit of %s was made by a plan or its undo", target)
-	case len(e.GetFields()) == 0:
+	case isUpdate && len(e.GetFields()) == 0:
 		return nil, refused("the changed fields of %s are unknown", target)
 	}
 
@@ -63,12 +63,12 @@ func (a revertAction) DryRun(ctx context.Context, r action.Request) (*remediatio
 	var step *remediationv1.Step
 	err = retryOnConflict(func() (err error) {
 		switch {
-		case target.isWorkload():
+		case target.isWorkload() && isUpdate:
 			step, err = a.planWorkload(ctx, r, owner)
 		case e.GetReplaces() != "":
 			step, err = a.planReplacement(ctx, r, owner)
 		default:
-			step, err = revertValues(a).plan(ctx, r, owner)
+			step, err = revertObject(a).plan(ctx, r, owner)
 		}
 		return err
 	})
@@ -86,7 +86,7 @@ func (a revertAction) DryRun(ctx context.Context, r action.Request) (*remediatio
 func (a revertAction) planWorkload(ctx context.Context, r action.Request, owner causeOwner) (*remediationv1.Step, error) {
 	target, guilty := refOf(r.Edit().GetObject()), r.Edit().GetFields()[0].GetPath()
 	if guilty != replicasPath && !strings.HasPrefix(guilty, watched.TemplatePath) {
-		return nil, refused("%s of %s cannot be reverted; only the pod template and %s can", guilty, target, replicasPath)
+		return revertObject(a).plan(ctx, r, owner)
 	}
 
 	w := new(workload)
@@ -106,6 +106,18 @@ func (a revertAction) planWorkload(ctx context.Context, r action.Request, owner 
 	}
 
 	step, err := a.forField(guilty).plan(ctx, planInput{r, w})
+
+	// A patch keeps the later edits of other fields, and does not need the revision history.
+	isInexact := errors.Is(err, errNoRevision) || err == nil && step.GetApprovalReason() == includesLaterChanges
+	if isInexact {
+		if _, rolloutErr := rollout(a).check(ctx, w, ""); rolloutErr != nil {
+			return nil, rolloutErr
+		}
+		if patch, patchErr := revertObject(a).plan(ctx, r, owner); !action.IsPermanent(patchErr) {
+			return patch, patchErr
+		}
+	}
+
 	if err != nil {
 		return nil, err
 	}
@@ -141,8 +153,8 @@ type executor interface {
 }
 
 func (a revertAction) executor(call action.Call) executor {
-	if !targetOf(call).isWorkload() {
-		return revertValues(a)
+	if s, _ := decodeSnapshot[objectSnapshot](call); s.APIVersion != "" || !targetOf(call).isWorkload() {
+		return revertObject(a)
 	}
 	return a.forField(call.Step().GetDiff()[0].GetPath()) // a step without a change is refused
 }
@@ -191,7 +203,7 @@ func (r revertTemplate) plan(ctx context.Context, in planInput, s *workloadSnaps
 		}
 	}
 	if mismatch != nil {
-		return nil, mismatch
+		return nil, fmt.Errorf("%w (%w)", mismatch, errNoRevision)
 	}
 
 	step, err := r.planRevision(ctx, w, history, previous, s)
@@ -202,7 +214,7 @@ func (r revertTemplate) plan(ctx context.Context, in planInput, s *workloadSnaps
 	step.Kind = remediationv1.ActionKind_ACTION_KIND_REVERT
 	step.DryRun = fmt.Sprintf("Revert %s to revision %d", w.ref(), previous.number)
 	if skipped > 0 {
-		step.ApprovalReason = "the revert includes later changes"
+		step.ApprovalReason = includesLaterChanges
 		step.Warnings = append(step.Warnings, "The pod template was changed again during the incident, and the symptoms continued. Those changes are reverted too.")
 	}
 	return step, nil
@@ -280,7 +292,7 @@ func (revertReplicas) plan(_ context.Context, in planInput, s *workloadSnapshot)
 	if err := confirmValue(w.ref(), f, objectdiff.Flatten("spec", w.Spec.raw)); err != nil {
 		return nil, err
 	}
-	if err := confirmManager(e, f, fieldOwners(w, "f:spec", "f:replicas")); err != nil {
+	if err := confirmManager(e, fieldOwners(w, "f:spec", "f:replicas")); err != nil {
 		return nil, err
 	}
 
@@ -318,20 +330,4 @@ func confirmValue(r ref, f *diagnosisv1.FieldChange, leaves map[string]string) e
 		return refused("%s of %s does not have the value that the edit reports; it may have been changed again", f.GetPath(), r)
 	}
 	return nil
-}
-
-// confirmManager checks that the manager of an edit is among the owners of a field, if both are known. The manager of
-// a replacement is that of the workload.
-func confirmManager(e *diagnosisv1.Change, f *diagnosisv1.FieldChange, owners []metav1.ManagedFieldsEntry) error {
-	isKnown := e.GetManager() != "" && e.GetReplaces() == ""
-	if !isKnown || f.GetAfter() == "" || len(owners) == 0 {
-		return nil
-	}
-
-	for _, owner := range owners {
-		if owner.Manager == e.GetManager() {
-			return nil
-		}
-	}
-	return refused("%s of %s was written by %q, but the edit reports %q", f.GetPath(), refOf(e.GetObject()), owners[0].Manager, e.GetManager())
 }

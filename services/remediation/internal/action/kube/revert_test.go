@@ -1,14 +1,18 @@
 package kube
 
 import (
+	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/yaml"
 
 	watched "github.com/triflow/triflow/pkg/kube"
@@ -34,35 +38,112 @@ func (f *fixture) patchAs(manager string, r ref, patch string, subresource ...st
 	require.NoError(f.t, err)
 }
 
-// desired returns the spec or the data of an object, under that key.
-func (f *fixture) desired(r ref) (root string, value map[string]any) {
+// find returns an object as an administrator sees it, or nil.
+func (f *fixture) find(r ref) *liveObject {
 	f.t.Helper()
 
-	o := new(valueObject)
-	require.NoError(f.t, f.cluster.get(f.t.Context(), r, o))
-	return o.root()
+	found, err := resource(r).Get(f.t.Context(), r.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+
+	require.NoError(f.t, err)
+
+	o := new(liveObject)
+	require.NoError(f.t, json.Unmarshal(f.encode(found), o))
+	return o
 }
 
+func (f *fixture) encode(value any) []byte {
+	data, err := json.Marshal(value)
+	require.NoError(f.t, err)
+	return data
+}
+
+// values returns the spec or the data of an object.
 func (f *fixture) values(r ref) map[string]any {
-	_, value := f.desired(r)
-	return value
+	raw := f.find(r).raw
+
+	values, isSpec := raw["spec"].(map[string]any)
+	if !isSpec {
+		values, _ = raw["data"].(map[string]any)
+	}
+	return values
 }
 
-// implicate reports the effect of change on an object as the edit that caused the incident.
+// implicate reports the effect of change on an object as the edit that caused the incident, as the watcher would. The API
+// server no longer has the previous state, unless keepsHistory is set.
 func (f *fixture) implicate(r ref, manager string, change func()) *diagnosisv1.Change {
-	root, before := f.desired(r)
+	f.t.Helper()
+
+	before := f.find(r)
+	lastVersion := f.followWrites(r)
+
 	change()
 
+	after := f.find(r)
 	object := &diagnosisv1.KubernetesObject{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}
-	e := &diagnosisv1.Change{Implicated: true, Object: object, Operation: "updated", Manager: manager, Time: timestamppb.Now()}
-	for _, d := range objectdiff.Diff(root, before, f.values(r)) {
-		e.Fields = append(e.Fields, &diagnosisv1.FieldChange{Path: d.Path, Before: d.Before, After: d.After})
+	workload := &diagnosisv1.KubernetesObject{Kind: f.ref.Kind, Namespace: f.ref.Namespace, Name: f.ref.Name}
+
+	e := &diagnosisv1.Change{Implicated: true, Object: object, Operation: "created", Manager: manager, Time: timestamppb.Now()}
+	e.Revert = &diagnosisv1.Revert{ApiVersion: addressOf(r).APIVersion, Workload: workload}
+
+	if after != nil {
+		e.Revert.Uid = string(after.UID)
+	} else {
+		e.Operation = "deleted"
+	}
+
+	switch {
+	case before == nil:
+	case after != nil && after.UID == before.UID:
+		old, updated := watched.Desired(r.Kind, before.manifest()), watched.Desired(r.Kind, after.manifest())
+		for _, d := range objectdiff.Diff("", old, updated) {
+			e.Fields = append(e.Fields, &diagnosisv1.FieldChange{Path: d.Path[1:], Before: d.Before, After: d.After})
+		}
+
+		patch, _ := objectdiff.Patch(updated, old, isNever)
+		e.Operation = "updated"
+		e.Revert.Patch = string(f.encode(patch))
+	default:
+		e.Revert.Manifest = string(f.encode(before.manifest()))
+	}
+
+	if before != nil {
+		e.Revert.ResourceVersion = lastVersion(e.GetOperation() != "updated")
 	}
 
 	f.request.Incident.Changes = []*diagnosisv1.Change{e}
 	f.request.Cause.Object = object
 	f.request.Cause.Version = ""
 	return e
+}
+
+// followWrites returns a function that returns the resource version of the next deletion or update of an object.
+func (f *fixture) followWrites(r ref) func(isDeletion bool) string {
+	if !f.keepsHistory {
+		return func(bool) string { return "1" }
+	}
+
+	options := metav1.ListOptions{FieldSelector: "metadata.name=" + r.Name}
+	current, err := resource(r).List(f.t.Context(), options)
+	require.NoError(f.t, err)
+
+	options.ResourceVersion = current.GetResourceVersion()
+
+	return func(isDeletion bool) string {
+		writes, err := resource(r).Watch(f.t.Context(), options)
+		require.NoError(f.t, err)
+
+		defer writes.Stop()
+
+		for write := range writes.ResultChan() {
+			if !isDeletion || write.Type == watch.Deleted {
+				return write.Object.(metav1.Object).GetResourceVersion()
+			}
+		}
+		return ""
+	}
 }
 
 func (f *fixture) edit(r ref, patch string) *diagnosisv1.Change {
@@ -121,14 +202,14 @@ func TestIntegrationRevertTemplateRequiresReportedDiff(t *testing.T) {
 	e := f.implicate(f.ref, "deployer", func() { f.deploy(v3) })
 
 	e.Fields[0].Before = "cart:1"
-	f.requireError(revertKind, action.ErrRefused, "is not the reported edit")
+	require.Equal(t, unconfirmedValues, f.plan(revertKind).ApprovalReason)
 
 	e.Fields[0].Before = "cart:2"
 
 	f.patch(f.ref, fmt.Sprintf("spec: {template: {metadata: {annotations: {%s: now}}}}", restartedAt))
 	require.Contains(t, f.plan(revertKind).DryRun, "revision 2")
 
-	f.deploy(release{version: "3", env: "{name: LATER}"})
+	f.deploy(release{version: "4"})
 	f.requireError(revertKind, action.ErrRefused, "is not the reported edit")
 }
 
@@ -162,6 +243,7 @@ func TestIntegrationRevertService(t *testing.T) {
 		"spec: {ports: [{name: http, port: 81, targetPort: web, protocol: UDP}]}",
 		"spec: {ports: [{name: web, port: 80, targetPort: 9090}]}",
 		"spec: {ports: [{port: 80, targetPort: 8080}]}",
+		"spec: {ports: [{name: extra, port: 81}, {name: http, port: 80, targetPort: 8080}], internalTrafficPolicy: Local}",
 	} {
 		f.edit(service, patch)
 		bad := f.values(service)
@@ -172,7 +254,7 @@ func TestIntegrationRevertService(t *testing.T) {
 		require.NoError(t, p.undo())
 		require.Equal(t, bad, f.values(service), patch)
 
-		f.patch(service, "spec: {selector: {app: cart, tier: null}, ports: [{name: http, port: 80, targetPort: 8080}]}")
+		f.patch(service, "spec: {internalTrafficPolicy: Cluster, selector: {app: cart, tier: null}, ports: [{name: http, port: 80, targetPort: 8080}]}")
 	}
 }
 
@@ -184,23 +266,29 @@ func TestIntegrationRevertRefusesUnconfirmedEdits(t *testing.T) {
 	service := f.addService()
 
 	for want, forge := range map[string]func(*diagnosisv1.Change){
-		"matches no workload of service":  func(e *diagnosisv1.Change) { e.Fields[0].Before = "admin" },
-		"does not have the value":         func(*diagnosisv1.Change) { f.patch(service, "spec: {selector: {app: later}}") },
-		`written by "ann"`:                func(e *diagnosisv1.Change) { e.Manager = "helm" },
-		"made by a plan":                  func(e *diagnosisv1.Change) { e.Manager = watched.RemediationManager },
-		"masked":                          func(e *diagnosisv1.Change) { e.Fields[0].Redacted = true },
-		"was deleted":                     func(e *diagnosisv1.Change) { e.Operation = "deleted" },
-		"only those of workloads":         func(e *diagnosisv1.Change) { e.Object.Kind = "Secret" },
+		"matches no workload of service": func(e *diagnosisv1.Change) { e.Revert.Patch = strings.Replace(e.Revert.Patch, `"cart"`, `"admin"`, 1) },
+		"does not have the values":       func(*diagnosisv1.Change) { f.patch(service, "spec: {selector: {app: later}}") },
+		`field manager "helm"`:           func(e *diagnosisv1.Change) { e.Manager = "helm" },
+		"made by a plan":                 func(e *diagnosisv1.Change) { e.Manager = watched.RemediationManager },
+		"masked":                         func(e *diagnosisv1.Change) { e.Revert.Omitted = []string{"spec.selector.app"} },
+		"not created at the time": func(e *diagnosisv1.Change) {
+			e.Operation, e.Time = "created", timestamppb.New(time.Now().Add(time.Hour))
+		},
+		"was replaced":                    func(e *diagnosisv1.Change) { e.Revert.Uid = "other" },
+		"does not read or change Secrets": func(e *diagnosisv1.Change) { e.Object.Kind = "secret" },
 		"not reported from the namespace": func(e *diagnosisv1.Change) { e.Object.Namespace = "kube-system" },
-		"spec.sessionAffinity":            func(e *diagnosisv1.Change) { e.Fields[0].Path = "spec.sessionAffinity" },
+		"changes its identity": func(e *diagnosisv1.Change) {
+			e.Revert.Patch = `[{"op": "replace", "path": "/metadata/name", "value": "admin"}]`
+		},
+		"may have been changed again": func(e *diagnosisv1.Change) {
+			e.Revert.Patch = `[{"op": "copy", "from": "/spec/type", "path": "/spec/selector/app"}]`
+		},
+		"has not reported how": func(e *diagnosisv1.Change) { e.Revert = nil },
 	} {
 		f.patch(service, "spec: {selector: {app: cart}}")
 		forge(f.edit(service, "spec: {selector: {app: wrong}}"))
 		f.requireError(revertKind, action.ErrRefused, want)
 	}
-
-	f.edit(service, "spec: {ports: [{name: http, port: 80, targetPort: 8080}, {name: extra, port: 81}]}")
-	f.requireError(revertKind, action.ErrRefused, "existing ports")
 
 	f.edit(f.addSettings(), "data: {CALLS: wrong}")
 	f.requireError(revertKind, action.ErrRefused, "reads the changed keys")
@@ -225,14 +313,13 @@ func TestIntegrationRevertConfigMapRestartsOnce(t *testing.T) {
 
 	// The ConfigMap and the workload are each written, and then released.
 	f.withLostResponses(4, p.apply)
-	f.patch(settings, "data: {OTHER: unrelated}")
 	p.run()
-	require.Equal(t, map[string]any{"CALLS": "db", "OTHER": "unrelated"}, f.values(settings))
+	require.Equal(t, map[string]any{"CALLS": "db", "OTHER": "private"}, f.values(settings))
 	require.NotEqual(t, first, f.pods()[0].Metadata.UID)
 
 	restarted := f.workload().Spec.Template
 	f.withLostResponses(3, p.undo)
-	require.Equal(t, map[string]any{"OTHER": "unrelated"}, f.values(settings))
+	require.Equal(t, map[string]any{"OTHER": "private"}, f.values(settings))
 	require.NotEqual(t, restarted, f.workload().Spec.Template)
 	require.ErrorIs(t, p.apply(), action.ErrTargetChanged, "a late retry")
 }

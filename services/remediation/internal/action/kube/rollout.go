@@ -25,13 +25,19 @@ func (rollout) check(_ context.Context, w *workload, _ string) (*remediationv1.B
 		return nil, refused("%s has the OnDelete update strategy, so no pod would be replaced", w.ref())
 	case w.Spec.UpdateStrategy.RollingUpdate.Partition > 0:
 		return nil, refused("%s has an update partition, so only some pods would be replaced", w.ref())
-	case n.desired == 0:
+	case n.desired == 0 && w.Kind != kindDaemonSet: // the template of a DaemonSet selects its nodes
 		return nil, refused("%s has no replicas", w.ref())
 	}
+	return rolloutRadius(w), nil
+}
+
+func rolloutRadius(w *workload) *remediationv1.BlastRadius {
+	n := w.replicas()
+
 	return &remediationv1.BlastRadius{
 		AffectedReplicas: n.desired, TotalReplicas: n.desired, ReadyReplicas: min(n.ready, n.desired),
 		MinReadyReplicas: min(n.ready, max(0, n.desired-maxUnavailable(w))),
-	}, nil
+	}
 }
 
 // maxUnavailable returns the number of replicas that a rollout may take down at once. Rollouts ignore
@@ -99,13 +105,19 @@ func (c *cluster) evictBlockingPods(ctx context.Context, mode writeMode, w *work
 
 // checkRevert is like check for a step that reverts an edit.
 func (r rollout) checkRevert(ctx context.Context, w *workload) (*remediationv1.BlastRadius, error) {
-	radius, err := r.check(ctx, w, "")
-	if err != nil {
+	if _, err := r.check(ctx, w, ""); err != nil {
 		return nil, err
 	}
+	return r.revertRadius(ctx, w)
+}
 
+// revertRadius returns the blast radius of a rollout that reverts an edit.
+func (r rollout) revertRadius(ctx context.Context, w *workload) (*remediationv1.BlastRadius, error) {
 	failure, err := r.startFailure(ctx, w)
+
+	radius := rolloutRadius(w)
 	radius.Stalled = failure != "" || !w.progress().Done
+
 	return radius, err
 }
 

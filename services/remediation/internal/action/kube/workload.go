@@ -318,7 +318,7 @@ func (a workloadAction) update(ctx context.Context, r ref, s workloadSnapshot, c
 // finish makes the idempotent changes that follow a write to the spec.
 func (a workloadAction) finish(ctx context.Context, r ref, s workloadSnapshot) error {
 	err := a.update(ctx, r, s, func(w *workload) error {
-		if err := a.releaseFields(ctx, r, &w.ObjectMeta, s.Deployer); err != nil {
+		if err := a.releaseFields(ctx, r.address(), &w.ObjectMeta, s.Deployer); err != nil {
 			return err
 		}
 		return a.evictBlockingPods(ctx, persist, w, s)
