@@ -45,6 +45,7 @@ func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 		{"microservices", "internal-tls"},
 		{"microservices", "remediation"},
 		{"microservices", "watcher"},
+		{"microservices", "consul"},
 		{"../production", ""},
 	} {
 		name := strings.TrimSuffix(filepath.Base(tc.base)+"-"+tc.component, "-")

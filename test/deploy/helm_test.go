@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/yaml"
 
@@ -95,6 +97,44 @@ func TestIntegrationChartRunsWatcher(t *testing.T) {
 	require.NotContains(t, out, "watcher")
 }
 
+func TestIntegrationChartGrantsSensitiveRightsOnlyOnRequest(t *testing.T) {
+	rulesOf := func(manifests string, names ...string) (rules []rbacv1.PolicyRule) {
+		for document := range strings.SplitSeq(manifests, "\n---\n") {
+			var role rbacv1.ClusterRole
+			require.NoError(t, yaml.Unmarshal([]byte(document), &role))
+
+			if slices.Contains(names, role.Name) {
+				rules = append(rules, role.Rules...)
+			}
+		}
+		return rules
+	}
+
+	// The actions are tested with the Kustomize roles.
+	kustomize := read(t, "deploy/k8s/remediation/rbac.yaml")
+
+	for _, right := range []string{"admission", "permissions", "data"} {
+		values := fmt.Sprintf("remediation.namespaces={shop},remediation.rights.%s=true,remediation.rights.cluster=%t", right, right != "data")
+
+		out, err := template(t, "--set", values, "-s", "templates/rbac.yaml")
+		require.NoError(t, err, out)
+
+		want := rulesOf(kustomize, "triflow-remediation", "triflow-remediation-"+right)
+		got := rulesOf(out, "triflow-remediation-ops")
+
+		require.Subset(t, got, want)
+		require.LessOrEqual(t, len(got), len(want)+1, "only the verb bind is granted in both scopes")
+	}
+
+	for _, rule := range rulesOf(kustomize, "triflow-remediation") {
+		require.NotRegexp(t, "secrets|role|quota|limitrange|webhook|admission", rule.Resources)
+
+		if slices.Contains(rule.Verbs, "delete") {
+			require.NotRegexp(t, "configmaps|claims|statefulsets|serviceaccounts", rule.Resources)
+		}
+	}
+}
+
 // release is the Helm release triflow in the namespace ops.
 type release struct{ controlPlane }
 
@@ -139,6 +179,8 @@ func testChart(t *testing.T, kubeconfig string) {
 	service := get[corev1.Service](r, "service/triflow").Spec
 	require.Subset(t, pod.Labels, service.Selector)
 
+	r.checkClusterValues(pod)
+
 	for _, port := range service.Ports {
 		require.Contains(t, pod.Spec.Containers[0].Ports, corev1.ContainerPort{Name: port.TargetPort.StrVal, ContainerPort: port.Port, Protocol: "TCP"})
 	}
@@ -177,6 +219,29 @@ func testChart(t *testing.T, kubeconfig string) {
 	require.Equal(t, tokens["send.token"], reinstalled["send.token"], "a new installation must keep the tokens")
 	require.NotEmpty(t, reinstalled["read.token"])
 	require.NotEqual(t, tokens["read.token"], reinstalled["read.token"], "a deleted token must be replaced")
+}
+
+// checkClusterValues checks that the values of testdata/values.yaml reach both pods and their objects.
+func (r release) checkClusterValues(pod corev1.Pod) {
+	t, watcher := r.t, get[appsv1.Deployment](r, "deployment/triflow-watcher").Spec.Template
+
+	for _, template := range []corev1.PodTemplateSpec{{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, watcher} {
+		require.Equal(t, "platform", template.Labels["team"])
+		require.Equal(t, "system-cluster-critical", template.Spec.PriorityClassName)
+		require.NotNil(t, template.Spec.Affinity.NodeAffinity)
+		require.EqualValues(t, 10001, *template.Spec.SecurityContext.RunAsUser)
+		require.EqualValues(t, 10002, *template.Spec.Containers[0].SecurityContext.RunAsGroup)
+		require.True(t, *template.Spec.SecurityContext.RunAsNonRoot, "the other defaults remain")
+	}
+
+	require.Equal(t, corev1.ServiceTypeNodePort, get[corev1.Service](r, "service/triflow").Spec.Type)
+	require.Contains(t, get[corev1.ServiceAccount](r, "serviceaccount/triflow").Annotations, "eks.amazonaws.com/role-arn")
+
+	policy := get[networkingv1.NetworkPolicy](r, "networkpolicy/triflow").Spec
+	require.Subset(t, pod.Labels, policy.PodSelector.MatchLabels)
+	require.Empty(t, policy.Ingress[0].From, "all may send")
+	require.Len(t, policy.Ingress[1].From, 1)
+	require.Subset(t, watcher.Labels, policy.Ingress[3].From[0].PodSelector.MatchLabels)
 }
 
 // startPod runs the binary like a kubelet would, with the volumes in a temporary directory and on

@@ -27,6 +27,20 @@ resources:
   requests: {cpu: 500m, memory: 768Mi}
   limits: {memory: 3Gi}
 
+service:
+  # ClusterIP, NodePort or LoadBalancer. Set tls.existingSecret before you expose the tokens to another network.
+  type: ClusterIP
+  annotations: {}
+
+# Limits the incoming connections of both pods. Outgoing connections are not limited.
+networkPolicy:
+  enabled: false
+  # The peers that may reach OTLP and the sampling endpoints, the web UI and the API, and the metrics of Triflow, such as
+  # [{namespaceSelector: {matchLabels: {team: shop}}}]. An empty list allows all. The watcher may always send.
+  telemetryFrom: []
+  apiFrom: []
+  metricsFrom: []
+
 # Exposes the web UI and the API, but not OTLP. Enabled if host is set.
 ingress:
   host: ""
@@ -52,6 +66,8 @@ watcher:
   tokenKey: send.token
   # With tls.existingSecret, a name in the certificate. Defaults to SERVICE.NAMESPACE.svc.
   tlsServerName: ""
+  serviceAccount:
+    annotations: {}
   resources:
     requests: {cpu: 20m, memory: 100Mi}
     limits: {memory: 512Mi}
@@ -64,6 +80,17 @@ remediation:
   cluster: ""
   # Tenants whose plans may cordon nodes, such as [default]. The chart creates a ClusterRole.
   nodeTenants: []
+  # Further kinds that plans may revert, always with approval. Without a right, an incident gives the command instead.
+  rights:
+    # Change, create and remove ResourceQuotas and LimitRanges, and change the labels of the namespace.
+    admission: false
+    # Change, create and remove ServiceAccounts, Roles and RoleBindings. This lets Triflow grant any right in the namespaces.
+    permissions: false
+    # Create and remove PersistentVolumeClaims and StatefulSets, and remove ConfigMaps.
+    data: false
+    # Extends admission to webhooks, admission policies and classes, and permissions to ClusterRoles and their bindings.
+    # With either, Triflow can control the whole cluster.
+    cluster: false
 
 # A PodMonitor and a PrometheusRule for the health of Triflow. Requires the Prometheus Operator.
 monitoring:
@@ -80,6 +107,26 @@ envFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
+serviceAccount:
+  annotations: {}
+
+# The remaining values apply to both pods.
 podAnnotations: {}
+podLabels: {}
 nodeSelector: {}
 tolerations: []
+affinity: {}
+priorityClassName: ""
+
+# These defaults satisfy the Pod Security level "restricted". On OpenShift, set the three IDs to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}

@@ -14,6 +14,41 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" }}
 {{- end }}
 
+{{/* The metadata of a pod, given the values and its selector. podLabels cannot replace a label of the selector. */}}
+{{- define "triflow.podMetadata" -}}
+labels: {{- merge (dict) .selector .values.podLabels | toYaml | nindent 2 }}
+{{- with .values.podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that the specs of both pods have. */}}
+{{- define "triflow.podSpec" -}}
+# The variables of the Service would start with TRIFLOW_, like those of the settings.
+enableServiceLinks: false
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.affinity }}
+affinity: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ . | quote }}
+{{- end }}
+{{- end }}
+
+{{- define "triflow.watcherSelector" -}}
+app.kubernetes.io/name: triflow-watcher
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
 {{- define "triflow.authSecret" -}}
 {{- .Values.auth.existingSecret | default (printf "%s-tokens" (include "triflow.name" .)) -}}
 {{- end }}

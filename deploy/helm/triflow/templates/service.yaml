@@ -4,7 +4,11 @@ metadata:
   name: {{ include "triflow.name" . }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "triflow.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
+  type: {{ .Values.service.type }}
   selector: {{- include "triflow.selector" . | nindent 4 }}
   ports:
     - {name: otlp-grpc, port: 4317, targetPort: otlp-grpc}

@@ -13,33 +13,12 @@ spec:
   selector:
     matchLabels: {{- include "triflow.selector" . | nindent 6 }}
   template:
-    metadata:
-      labels: {{- include "triflow.selector" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+    metadata: {{- include "triflow.podMetadata" (dict "values" .Values "selector" (include "triflow.selector" . | fromYaml)) | nindent 6 }}
     spec:
       terminationGracePeriodSeconds: 30
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: {{ not (empty .Values.remediation.namespaces) }}
-      # The variables of the Service would start with TRIFLOW_, like those of the settings.
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "triflow.podSpec" . | nindent 6 }}
       containers:
         - name: triflow
           {{- $repository := required "image.repository is required: push an image with \"make image IMAGE=REPOSITORY PUSH=1\", or install a released chart" .Values.image.repository }}
@@ -76,10 +55,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: access, mountPath: /secrets/access, readOnly: true}

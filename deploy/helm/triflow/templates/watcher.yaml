@@ -2,7 +2,7 @@
 {{- $name := printf "%s-watcher" (include "triflow.name" .) }}
 {{- /* Releases in different namespaces can have the same name. */}}
 {{- $role := printf "%s-%s" $name .Release.Namespace }}
-{{- $selector := dict "app.kubernetes.io/name" "triflow-watcher" "app.kubernetes.io/instance" .Release.Name }}
+{{- $selector := include "triflow.watcherSelector" . | fromYaml }}
 {{- $labels := merge (dict) $selector (include "triflow.labels" . | fromYaml) }}
 {{- $tls := .Values.tls.existingSecret -}}
 apiVersion: v1
@@ -11,6 +11,9 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- toYaml $labels | nindent 4 }}
+  {{- with .Values.watcher.serviceAccount.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -61,31 +64,11 @@ spec:
   selector:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   template:
-    metadata:
-      labels: {{- toYaml $selector | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+    metadata: {{- include "triflow.podMetadata" (dict "values" .Values "selector" $selector) | nindent 6 }}
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: true
-      # The variables of the Service would start with TRIFLOW_, like those of the settings.
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "triflow.podSpec" . | nindent 6 }}
       containers:
         - name: watcher
           image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
@@ -120,10 +103,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources: {{- toYaml .Values.watcher.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
             - {name: access, mountPath: /secrets/access, readOnly: true}
             {{- if $tls }}

@@ -4,9 +4,5 @@ namespace: triflow-services
 resources:
   - ../dns
   - consul.yaml
-configMapGenerator:
-  - name: triflow
-    behavior: merge
-    literals:
-      - TRIFLOW_DISCOVERY=consul
-      - TRIFLOW_CONSUL=http://consul:8500
+components:
+  - ../../../../../deploy/k8s/consul
