@@ -194,7 +194,7 @@ NODE          := $(BIN)/node
 NODE_PACKAGES := coredns=1.8.4 kubernetes-node=1.34.3
 .PHONY: test-node
 test-node: conda-packages ## Run Kubernetes faults on a real kubelet, with the chart and with deploy/k8s (as root; SCENARIOS=regexp HARMLESS=30m UPDATE=1)
-	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES='conntrack containerd curl iptables openssl python3 redis-server runc ip:iproute2 /usr/lib/cni/bridge:containernetworking-plugins'
+	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES='conntrack containerd curl iptables jq openssl python3 redis-server runc ip:iproute2 /usr/lib/cni/bridge:containernetworking-plugins'
 	@$(MAKE) --no-print-directory image IMAGE=triflow VERSION=node PLATFORMS=linux/amd64
 	test -x $(NODE)/bin/coredns || micromamba create -y -q -p $(NODE) -c conda-forge $(NODE_PACKAGES)
 	gcc -static -o $(NODE)/bin/pause test/node/testdata/pause.c
@@ -362,7 +362,7 @@ $(BIN)/%_exporter: tools/lab/go.mod tools/lab/go.sum
 # in CI and are skipped elsewhere (see internal/testing/testenv).
 
 # Each entry is a package name, or program:package if the two differ.
-APT_PACKAGES := chromium curl prometheus prometheus-alertmanager redis-server spin victoria-metrics ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs \
+APT_PACKAGES := chromium curl jq prometheus prometheus-alertmanager redis-server spin victoria-metrics ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs \
 	protoc:protobuf-compiler grpc_python_plugin:protobuf-compiler-grpc
 .PHONY: apt-packages
 apt-packages:

@@ -77,8 +77,9 @@ func install(t *testing.T, namespaces []string) *cluster {
 	values, err := json.Marshal(map[string]any{
 		"image": map[string]any{"repository": "triflow", "tag": "node"},
 		// With its usual CPU request, Triflow would slow the applications down while it analyzes many incidents.
-		"resources":   map[string]any{"requests": map[string]string{"cpu": "100m"}},
-		"remediation": map[string]any{"namespaces": namespaces},
+		"resources":     map[string]any{"requests": map[string]string{"cpu": "100m"}},
+		"remediation":   map[string]any{"namespaces": namespaces, "rights": map[string]bool{"admission": true, "permissions": true, "data": true, "cluster": true}},
+		"networkPolicy": map[string]bool{"enabled": true},
 		"env": map[string]string{
 			"TRIFLOW_INGESTION_ROUTES":      "/etc/routes/routes.yaml",
 			"TRIFLOW_NOTIFY_WEBHOOK":        c.sink.webhookURL + "#min-severity=info",
@@ -96,6 +97,7 @@ func install(t *testing.T, namespaces []string) *cluster {
 		mkdir -p /var/lib/volume
 		kubectl apply -f testdata/volume.yaml -f testdata/resources.yaml
 		printf '{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "%%s"}}' triflow %s | kubectl apply -f -
+		kubectl label namespace triflow pod-security.kubernetes.io/enforce=restricted
 		kubectl create configmap routes --from-literal='routes.yaml=%s'
 		helm install triflow ../../deploy/helm/triflow --namespace triflow --values -
 		kubectl rollout status statefulset triflow --timeout=3m
@@ -145,7 +147,7 @@ func (c *cluster) deploy(t *testing.T, s scenario) {
 	require.NoError(t, os.WriteFile(s.valuesPath(), []byte("credential: "+credential+"\n"+s.values), 0o600))
 
 	shell(t, s.name, "kubectl create secret generic triflow --from-file=token=/dev/stdin", []byte(c.sendToken))
-	s.run(t, s.prepare+"\n"+cmp.Or(s.install, "render | kubectl apply -f -")+"\nkubectl rollout status deployment,statefulset --timeout=3m")
+	s.run(t, s.prepare+"\n"+cmp.Or(s.install, "render | kubectl apply -f -")+"\nkubectl rollout status deployment,statefulset,daemonset --timeout=3m")
 }
 
 func (s scenario) valuesPath() string { return filepath.Join(os.Getenv("NODE_DIR"), s.name+".yaml") }

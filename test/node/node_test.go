@@ -112,6 +112,8 @@ func (c *cluster) run(t *testing.T, s scenario) {
 		c.wait(baseline)
 	}
 
+	s.run(t, s.harmless)
+
 	injected := time.Now()
 	l.since.Store(&injected)
 	s.run(t, s.inject)
@@ -142,9 +144,22 @@ func (c *cluster) run(t *testing.T, s scenario) {
 
 	t.Log(i.GetCauses()[0].GetExplanation(), i.GetCauses()[0].GetNextSteps())
 
-	pages := 1
+	c.checkFacts(t, s, i)
+
+	pages, approvals := 1, 1
+
+	if s.interference != "" {
+		c.interfere(t, s, i)
+		approvals++
+	}
+	if s.partialFix != "" {
+		c.fixPartly(t, s)
+		approvals++
+	}
 
 	switch {
+	case s.isPasted:
+		c.paste(t, s)
 	case s.isFixed && s.undo != "":
 		c.fix(t, i)
 		c.undo(t, s, time.Minute)
@@ -157,10 +172,12 @@ func (c *cluster) run(t *testing.T, s scenario) {
 		c.undo(t, s, 13*time.Second)
 	}
 
+	s.run(t, s.kept)
+
 	notified := c.sink.notified(s.name)
 	t.Log(notified)
 	assert.Equal(t, pages, count(notified, "incident.opened"))
-	assert.LessOrEqual(t, count(notified, "plan.approval_required"), 1)
+	assert.LessOrEqual(t, count(notified, "plan.approval_required"), approvals)
 	assert.Len(t, c.incidents(t, s.name), 1)
 
 	if s.hasTwin {
@@ -187,7 +204,8 @@ func (c *cluster) checkTargets(t *testing.T, s scenario, i *diagnosisv1.Incident
 			assert.NotEqual(t, remediationv1.ActionKind_ACTION_KIND_RESTART, step.GetKind(), "a restart cannot help")
 
 			if name := step.GetTarget().GetName(); name != "" {
-				assert.True(t, strings.HasPrefix(name, cmp.Or(s.workload, faulty, "api")), "the plan changes %s", step.GetTarget())
+				isExpected := strings.HasPrefix(name, cmp.Or(faulty, "api")) || name == s.workload
+				assert.True(t, isExpected, "the plan changes %s", step.GetTarget())
 			}
 		}
 	}
@@ -230,8 +248,8 @@ func (c *cluster) plans(t *testing.T, i *diagnosisv1.Incident) []*remediationv1.
 	return plans.GetRemediations()
 }
 
-// approve approves the plan that changes the cluster.
-func (c *cluster) approve(t *testing.T, i *diagnosisv1.Incident) (plan *remediationv1.Remediation) {
+// waitingPlan returns the plan that changes the cluster.
+func (c *cluster) waitingPlan(t *testing.T, i *diagnosisv1.Incident) (plan *remediationv1.Remediation) {
 	for _, p := range c.plans(t, i) {
 		isFix := p.GetSteps()[0].GetKind() != remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST
 		if isFix && p.GetState() == remediationv1.RemediationState_REMEDIATION_STATE_PLANNED {
@@ -241,6 +259,11 @@ func (c *cluster) approve(t *testing.T, i *diagnosisv1.Incident) (plan *remediat
 		}
 	}
 	require.NotNil(t, plan, "no plan awaits approval")
+	return plan
+}
+
+func (c *cluster) approve(t *testing.T, i *diagnosisv1.Incident) *remediationv1.Remediation {
+	plan := c.waitingPlan(t, i)
 
 	c.call(t, "remediations/"+plan.GetId()+":approve", fmt.Sprintf(`{"planHash": %q}`, plan.GetPlanHash()), &remediationv1.ApproveRemediationResponse{})
 	return plan
@@ -256,7 +279,7 @@ func (c *cluster) fix(t *testing.T, i *diagnosisv1.Incident) {
 		c.call(t, "remediations/"+plan.GetId(), "", &current)
 
 		isRecovered := current.GetRemediation().GetState() == remediationv1.RemediationState_REMEDIATION_STATE_RECOVERED
-		if isRecovered && c.incidents(t, i.GetNamespace())[0].GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
+		if isRecovered && c.details(t, i).GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
 			t.Logf("recovered and resolved %.0f s after the approval: %s", time.Since(approved).Seconds(), plan.GetSteps()[0].GetDryRun())
 			return
 		}

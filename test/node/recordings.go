@@ -208,6 +208,10 @@ func (s scenario) mismatch(incidents []*diagnosisv1.Incident) string {
 		return fmt.Sprintf("want a step with %q, got %q", s.step, steps)
 	}
 
+	if command := cause.GetSteps()[0].GetCommand(); !strings.Contains(command, s.command) {
+		return fmt.Sprintf("want a command with %q, got %q", s.command, command)
+	}
+
 	if blamed := s.wronglyBlamed(incidents); blamed != "" {
 		return "want no implicated change, got " + blamed
 	}

@@ -36,7 +36,7 @@ func releaseScenarios() []scenario {
 			object: "ConfigMap/web", field: "data.CALLS", isFixed: true,
 		},
 		{
-			name: "limit-range", inject: replaceWeb, object: "LimitRange/sizes", field: ".max.memory", workload: "none",
+			name: "limit-range", inject: replaceWeb, object: "LimitRange/sizes", field: ".max.memory", isFixed: true,
 			prepare: apply(`{"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "sizes"}, "spec": {"limits": [{"type": "Pod", "max": {"memory": "1Gi"}}]}}`),
 			plant:   `kubectl patch limitrange sizes -p '{"spec": {"limits": [{"type": "Pod", "max": {"memory": "64Mi"}}]}}'`,
 		},
@@ -52,11 +52,11 @@ func releaseScenarios() []scenario {
 		},
 		{
 			name: "custom-resource", install: "operate Shop http://api:8080", inject: "operate Shop http://api:9090",
-			object: "Shop/main", field: "spec.backend", workload: "none",
+			object: "Shop/main", field: "spec.backend",
 		},
 		{
 			name: "unreadable-resource", install: "operate Store http://api:8080", inject: "operate Store http://api:9090",
-			object: "Store/main", workload: "none",
+			object: "Store/main",
 		},
 
 		// Releases.
@@ -106,10 +106,10 @@ func releaseScenarios() []scenario {
 		{
 			name: "resize", values: "services: {api: {settings: {WORK: 10}, resources: {limits: {cpu: 500m}}}}",
 			inject: `kubectl patch "$(kubectl get pod -l app=api -o name)" --subresource resize -p '{"spec": {"containers": [{"name": "app", "resources": {"limits": {"cpu": "30m"}}}]}}'`,
-			object: "Pod/api-", field: "resources.limits.cpu", workload: "none",
+			object: "Pod/api-", field: "resources.limits.cpu", isFixed: true,
 		},
 		{
-			name: "rotated-secret", values: "services: {api: {key: true}, web: {key: true}}", object: "Secret/api-key", workload: "none",
+			name: "rotated-secret", values: "services: {api: {key: true}, web: {key: true}}", object: "Secret/api-key",
 			prepare: "kubectl create secret generic api-key --from-literal=key=" + credential,
 			inject:  `kubectl patch secret api-key -p '{"stringData": {"key": "new-` + credential + `"}}'` + replace,
 		},
@@ -124,10 +124,10 @@ func releaseScenarios() []scenario {
 			// Only new connections reach the worker. With lasting ones, chance decides whether enough requests fail.
 			name: "shared-labels", values: "services: {api: {settings: {CONNECTION_USES: 2}}}",
 			inject: applyProxy("worker", `"app": "api", "tier": "stable", "role": "worker"`, "http://unused") + "; kubectl scale deployment worker --replicas 4",
-			object: "Deployment/worker", field: "metadata.labels", workload: "none",
+			object: "Deployment/worker", field: "metadata.labels", isFixed: true,
 		},
 		{
-			name: "batch-load", values: "services: {api: {settings: {WORK: 10}, resources: {limits: {cpu: 100m}}}}", object: "Job/export", workload: "none",
+			name: "batch-load", values: "services: {api: {settings: {WORK: 10}, resources: {limits: {cpu: 100m}}}}", object: "Job/export",
 			inject: apply(`{"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "export"}, "spec": {"template": {"spec": {"restartPolicy": "Never",
 				"containers": [{"name": "app", "image": "test.example/app:1.0.0", "args": ["load", "http://api:8080/order"]}]}}}}`),
 		},
@@ -135,10 +135,10 @@ func releaseScenarios() []scenario {
 		// Policies.
 		{
 			name: "namespace-label", inject: "kubectl label namespace $NAMESPACE pod-security.kubernetes.io/enforce=restricted" + replace,
-			object: "Namespace/namespace-label", field: "pod-security.kubernetes.io/enforce", workload: "none",
+			object: "Namespace/namespace-label", field: "pod-security.kubernetes.io/enforce", isFixed: true,
 		},
 		{
-			name: "admission-webhook", object: "ValidatingWebhookConfiguration/images", workload: "none",
+			name: "admission-webhook", object: "ValidatingWebhookConfiguration/images", isFixed: true,
 			inject: apply(`{"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "images"},
 				"webhooks": [{"name": "images.test.example", "admissionReviewVersions": ["v1"], "sideEffects": "None",
 				"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "admission-webhook"}},

@@ -26,10 +26,21 @@ type scenario struct {
 	object, field, candidate string
 	// step is a part of the first next step.
 	step string
-	// workload is the only one that a plan may change. By default, it has the name of the object.
+	// command is a part of the command of that step.
+	command string
+	// workload may be the target of a plan, besides the object.
 	workload string
 	// isFixed is true if the plan is approved and must lead to a verified recovery.
 	isFixed bool
+	// isPasted is true if the command of the next step is run instead, and must end the incident.
+	isPasted bool
+	// harmless is a script that edits another object or field just before inject. kept is a script that fails if that edit was
+	// reverted.
+	harmless, kept string
+	// interference is a script that edits the faulty object while the first plan waits, and must make that plan void.
+	interference string
+	// partialFix is a script that removes the faulty object before the fix. That must not change the answer.
+	partialFix string
 	// undo is a script that restores the fault after the recovery or, without isFixed, soon after the approval.
 	undo string
 }
@@ -62,7 +73,9 @@ const (
 )
 
 // scenarios begins with those that take longest.
-func scenarios() []scenario { return slices.Concat(releaseScenarios(), editScenarios()) }
+func scenarios() []scenario {
+	return slices.Concat(releaseScenarios(), editScenarios(), revertScenarios())
+}
 
 // editScenarios returns the faults that one recent edit with kubectl causes.
 func editScenarios() []scenario {
@@ -85,7 +98,7 @@ func editScenarios() []scenario {
 		// Admission.
 		{
 			name: "quota-lowered", prepare: "kubectl create quota pods --hard=pods=9", object: "ResourceQuota/pods", field: "spec.hard.pods",
-			inject: `kubectl patch quota pods -p '{"spec": {"hard": {"pods": "1"}}}'` + replace,
+			inject: `kubectl patch quota pods -p '{"spec": {"hard": {"pods": "1"}}}'` + replace, isPasted: true,
 		},
 		{
 			name: "quota-exceeded", prepare: "kubectl create quota memory --hard=requests.memory=100Mi", object: api, field: "resources.requests.memory",
@@ -102,9 +115,9 @@ func editScenarios() []scenario {
 		{name: "cpu-request", inject: "kubectl set resources deployment api --requests=cpu=64", object: api, field: "resources.requests.cpu"},
 		{name: "missing-claim", inject: patchPod(claim), object: api, field: "persistentVolumeClaim.claimName"},
 		{
-			name: "storage-class", object: "PersistentVolumeClaim/data", field: "spec.storageClassName",
+			name: "storage-class", object: "PersistentVolumeClaim/data", field: "spec.storageClassName", command: "kubectl patch deployment/api",
 			inject: apply(`{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": {"storageClassName": "fast",
-				"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`) + "; " + patchPod(claim),
+				"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`) + "; " + patchPod(claim), isPasted: true,
 		},
 
 		// Start-up.
@@ -139,7 +152,7 @@ func editScenarios() []scenario {
 		// Routing.
 		{name: "target-port", inject: patchService("/spec/ports/0/targetPort", "8081"), object: "Service/api", field: ".targetPort"},
 		{name: "service-port", inject: patchService("/spec/ports/0/port", "80"), object: "Service/api", field: ".port"},
-		{name: "service-deleted", inject: "kubectl delete service api", object: "Service/api"},
+		{name: "service-deleted", inject: "kubectl delete service api", object: "Service/api", isPasted: true},
 		{
 			name: "pod-label", object: api, field: "metadata.labels.tier",
 			inject: `kubectl patch deployment api -p '{"spec": {"template": {"metadata": {"labels": {"tier": "main"}}}}}'`,

@@ -11,7 +11,7 @@ ownerReferences: []
 resolver: ""
 
 # Each service can have:
-#   kind       Deployment or StatefulSet
+#   kind       Deployment, StatefulSet or DaemonSet
 #   tag        that of its image
 #   settings   keys of its ConfigMap
 #   env        variables

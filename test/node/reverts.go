@@ -1,0 +1,61 @@
+package node
+
+import "fmt"
+
+// The harmless edits beside a fault, each with the script that fails if it was reverted.
+const (
+	newImage, hasNewImage = "kubectl set image deployment api app=test.example/app:1.1.0",
+		`[ "$(kubectl get deployment api -o 'jsonpath={..containers[0].image}')" = test.example/app:1.1.0 ]`
+	newGreeting, hasNewGreeting = `kubectl patch configmap web -p '{"data": {"GREETING": "welcome"}}'`,
+		`[ "$(kubectl get configmap web -o 'jsonpath={.data.GREETING}')" = welcome ]`
+	newLogLevel, hasNewLogLevel = "kubectl set env deployment web LOG_LEVEL=debug; kubectl rollout status deployment web",
+		"kubectl set env deployment web --list | grep LOG_LEVEL=debug"
+)
+
+// unreachableWebhook returns a script that creates a webhook for the pods of a namespace, whose server does not exist.
+func unreachableWebhook(kind, namespace string) string {
+	return apply(fmt.Sprintf(`{"apiVersion": "admissionregistration.k8s.io/v1", "kind": %q, "metadata": {"name": %q},
+		"webhooks": [{"name": "%[2]s.test.example", "admissionReviewVersions": ["v1"], "sideEffects": "None",
+		"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": %[2]q}},
+		"rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}],
+		"clientConfig": {"service": {"namespace": %[2]q, "name": "policy"}}}]}`, kind, namespace)) + "; sleep 3"
+}
+
+// revertScenarios returns faults that a plan or the command of the next step must end, each beside a harmless edit.
+func revertScenarios() []scenario {
+	return []scenario{
+		{
+			name: "quota-created", inject: "kubectl create quota pods --hard=pods=2; sleep 40; " + newImage, kept: hasNewImage,
+			object: "ResourceQuota/pods", command: "kubectl delete resourcequota/pods --namespace quota-created && kubectl rollout restart", isFixed: true,
+		},
+		{
+			name: "webhook-removed", inject: unreachableWebhook("ValidatingWebhookConfiguration", "webhook-removed") + "; " + newImage + replace, kept: hasNewImage,
+			object: "ValidatingWebhookConfiguration/webhook-removed", command: "kubectl delete validatingwebhookconfiguration/webhook-removed",
+			partialFix: "kubectl delete validatingwebhookconfiguration webhook-removed", isPasted: true,
+		},
+		{
+			name: "daemonset-selector", values: "services: {api: {kind: DaemonSet}}", harmless: newLogLevel, kept: hasNewLogLevel,
+			inject: `kubectl patch daemonset api -p '{"spec": {"template": {"spec": {"nodeSelector": {"disk": "ssd"}}}}}'`,
+			object: "DaemonSet/api", field: "nodeSelector.disk", command: "kubectl patch daemonset/api", isFixed: true,
+		},
+		{
+			name: "limit-default", values: "services: {api: {settings: {WORK: 10}}}", harmless: newGreeting, kept: hasNewGreeting,
+			inject: apply(`{"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "sizes"}, "spec": {"limits": [{"type": "Container", "default": {"cpu": "30m"}}]}}`) +
+				"; sleep 3; kubectl rollout restart deployment api",
+			object: "LimitRange/sizes", command: "kubectl delete limitrange/sizes", isFixed: true,
+		},
+		{
+			name: "deployment-deleted", harmless: newGreeting, kept: hasNewGreeting, inject: "kubectl delete deployment api",
+			object: api, command: "kubectl create --namespace deployment-deleted", isFixed: true,
+		},
+		{
+			name: "settings-deleted", harmless: newLogLevel, kept: hasNewLogLevel, inject: "kubectl delete configmap api" + replace,
+			object: "ConfigMap/api", step: "data.DATABASE_PASSWORD", isFixed: true,
+		},
+		{
+			name: "service-edited-twice", harmless: newImage + "; kubectl rollout status deployment api", kept: hasNewImage,
+			inject: patchService("/spec/selector/tier", `"canary"`), interference: "kubectl annotate service api owner=platform",
+			object: "Service/api", field: "spec.selector.tier", command: "kubectl patch service/api", isPasted: true,
+		},
+	}
+}
