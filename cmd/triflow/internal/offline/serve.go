@@ -18,7 +18,8 @@ import (
 func newProxy(client *http.Client, limitations Limitations) http.Handler {
 	mux := http.NewServeMux()
 	limitations.amend(mux, client)
-	mux.Handle("/", &httputil.ReverseProxy{
+
+	proxy := &httputil.ReverseProxy{
 		// The Host header is unchanged, because the gateway compares it with Origin.
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme = "http"
@@ -26,6 +27,14 @@ func newProxy(client *http.Client, limitations Limitations) http.Handler {
 		},
 		Transport: client.Transport,
 		ErrorLog:  log.New(io.Discard, "", 0), // browsers cancel requests routinely
+	}
+
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		// The gateway can answer before the transport has seen the end of the request body. The server would then close
+		// that body, and the transport would abort the response. The call fails only for a writer that needs no such step.
+		_ = http.NewResponseController(w).EnableFullDuplex()
+
+		proxy.ServeHTTP(w, r)
 	})
 
 	return mux
