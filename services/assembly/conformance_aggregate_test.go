@@ -3,6 +3,7 @@ package assembly
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/storage/search"
 	"github.com/triflow/triflow/pkg/tenant"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -39,6 +41,9 @@ func (s *refSpan) groupValue(key string) string {
 		return map[bool]string{true: "error", false: "unset"}[s.err != ""]
 	case "time":
 		return BaseTime().Add(time.Duration(s.from) * time.Millisecond).Truncate(time.Second).Format(time.RFC3339)
+	case "duration":
+		seconds := max(1e-9, float64(s.to-s.from)/1000)
+		return fmt.Sprintf("%.6g", math.Exp2(math.Ceil(4*math.Log2(seconds))/4))
 	case "span.user":
 		return s.user
 	}
@@ -65,14 +70,14 @@ func (rt *refTrace) failed() bool { return rt.has(func(s refSpan) bool { return 
 
 // groupValue returns the trace's value for a group key.
 func (rt *refTrace) groupValue(key string) string {
-	from, _ := rt.bounds()
-	full := refSpan{service: rt.spans[0].service, name: rt.spans[0].name, from: from}
+	from, to := rt.bounds()
+	full := refSpan{service: rt.spans[0].service, name: rt.spans[0].name, from: from, to: to}
 	if rt.failed() {
 		full.err = "any"
 	}
 
 	switch key {
-	case "service", "operation", "status", "time":
+	case "service", "operation", "status", "time", "duration":
 		return full.groupValue(key)
 	}
 
@@ -135,6 +140,35 @@ func formatGroup(values []string, weight, failed float64, kept int, longest time
 	return fmt.Sprintf("%s: %g %g %d %v", strings.Join(values, ","), weight, failed, kept, longest)
 }
 
+// refCondition is a search that needs the outline of a trace, with its reference implementation.
+type refCondition struct {
+	query   string
+	matches func(*refTrace) bool
+}
+
+var refConditions = []refCondition{
+	{"", func(*refTrace) bool { return true }},
+	{"status=error", (*refTrace).failed},
+	{"status=ok", func(rt *refTrace) bool { return !rt.failed() }},
+	{"root.service=cart root.operation=get", func(rt *refTrace) bool { return rt.spans[0].service == "cart" && rt.spans[0].name == "get" }},
+	{`{ span:service = "cart" && name =~ "p.*" && kind != server && duration > 500ms }`, func(rt *refTrace) bool {
+		return rt.has(func(s refSpan) bool {
+			return s.service == "cart" && s.name == "put" && s.kind != tracev1.Span_SPAN_KIND_SERVER && s.to-s.from > 500
+		})
+	}},
+}
+
+// keep returns the traces that match.
+func (c refCondition) keep(all []refTrace) (matching []refTrace) {
+	for i := range all {
+		if c.matches(&all[i]) {
+			matching = append(matching, all[i])
+		}
+	}
+
+	return matching
+}
+
 // testAggregation compares random aggregations with the reference implementation.
 func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
@@ -147,7 +181,7 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 			number, all = number+1, append(all, k)
 		}
 
-		keys := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"service", "operation", "status", "time", "resource.service.name", "span.user", "event.exception.message", "kind"}), 0, 3, rapid.ID).Draw(t, "keys")
+		keys := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"service", "operation", "status", "time", "duration", "resource.service.name", "span.user", "event.exception.message", "kind"}), 0, 3, rapid.ID).Draw(t, "keys")
 		q := tracestore.Query{
 			Tenant:  tenant.Default,
 			Service: rapid.SampledFrom([]string{"", "", "cart"}).Draw(t, "service"), Operation: rapid.SampledFrom([]string{"", "", "get"}).Draw(t, "operation"),
@@ -159,6 +193,12 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 		if rapid.IntRange(0, 3).Draw(t, "bounded") == 0 {
 			q.From, q.Until = BaseTime().Add(time.Second/2), BaseTime().Add(2*time.Second)
 		}
+
+		condition := rapid.SampledFrom(refConditions).Draw(t, "condition")
+		parsed, err := search.ParseTraces(condition.query)
+		require.NoError(t, err)
+
+		q.Filters, q.Excluded = parsed.Filters, parsed.Excluded
 
 		by := tracestore.Grouping{Step: time.Second, Traces: !slices.Contains(keys, "kind") && rapid.Bool().Draw(t, "traces")}
 		for _, key := range keys {
@@ -178,7 +218,7 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 			got = append(got, formatGroup(by.Values(r.Key), r.Count, r.Failed, int(r.Kept), time.Duration(r.Max)))
 		}
 
-		want := referenceAggregate(all, &q, &by, keys)
+		want := referenceAggregate(condition.keep(all), &q, &by, keys)
 		slices.Sort(got)
 		slices.Sort(want)
 		require.Equal(t, want, got)

@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/stats/exphist"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
@@ -41,6 +44,7 @@ const (
 	ByKind
 	ByStatus
 	ByTime
+	ByDuration
 	ByResource
 	BySpan
 	ByEvent
@@ -49,7 +53,7 @@ const (
 // fieldNames holds the API name of each field. Attribute fields are prefixes.
 var fieldNames = []string{
 	ByService: "service", ByServiceID: "service_id", ByOperation: "operation", ByKind: "kind", ByStatus: "status",
-	ByTime: "time", ByResource: "resource.", BySpan: "span.", ByEvent: "event.",
+	ByTime: "time", ByDuration: "duration", ByResource: "resource.", BySpan: "span.", ByEvent: "event.",
 }
 
 // ParseGroupKey parses a key such as "service" or "span.http.route".
@@ -60,7 +64,7 @@ func ParseGroupKey(text string) (GroupKey, error) {
 			return GroupKey{Field: Field(field), Attribute: rest}, nil
 		}
 	}
-	return GroupKey{}, fmt.Errorf("must be service, service_id, operation, kind, status, time, resource.KEY, span.KEY or event.KEY, got %q", text)
+	return GroupKey{}, fmt.Errorf("must be service, service_id, operation, kind, status, time, duration, resource.KEY, span.KEY or event.KEY, got %q", text)
 }
 
 // HasAttributes reports whether any key is an attribute.
@@ -131,12 +135,20 @@ func (g *Grouping) AppendKey(key, service, operation []byte, o *model.SpanOutlin
 		case ByTime:
 			at := o.Start - o.Start%int64(g.Step)
 			key = binary.BigEndian.AppendUint64(append(key, 8), uint64(at))
+		case ByDuration:
+			key = binary.BigEndian.AppendUint16(append(key, 2), uint16(durationBucket(o.Duration)))
 		default:
 			key = codec.AppendBytes(key, truncateValue(values[i]))
 		}
 	}
 	return key
 }
+
+// durationScale is the scale of the exponential buckets of ByDuration, which gives four buckets for each doubling.
+const durationScale = 2
+
+// durationBucket returns the index of the bucket of a duration. A duration of zero counts as 1 ns.
+func durationBucket(nanos uint64) int { return exphist.Index(max(nanos, 1), durationScale) }
 
 // ServiceName returns the name in a service ID. It does not copy an unqualified name.
 func ServiceName(service []byte) []byte {
@@ -164,6 +176,9 @@ func (g *Grouping) Values(key string) []string {
 			texts[i] = statusNames[b[0]]
 		case ByTime:
 			texts[i] = time.Unix(0, int64(binary.BigEndian.Uint64(b))).UTC().Format(time.RFC3339)
+		case ByDuration:
+			bucket := int16(binary.BigEndian.Uint16(b))
+			texts[i] = strconv.FormatFloat(math.Exp2(float64(bucket+1)/(1<<durationScale)), 'g', 6, 64)
 		default:
 			texts[i] = strings.ToValidUTF8(string(b), "")
 		}

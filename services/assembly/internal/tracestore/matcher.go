@@ -76,6 +76,12 @@ func (m *Matcher) Matches() bool {
 	return len(m.missing) == 0 && filtersMatch && statusMatches(m.query.Status, m.hasError)
 }
 
+// IsDecided reports whether no further span can change the result of Matches.
+func (m *Matcher) IsDecided() bool {
+	canBeViolated := m.required != nil || m.query.Status == assemblyv1.StatusFilter_STATUS_FILTER_OK
+	return m.violated || (!canBeViolated && m.Matches())
+}
+
 // AddEntry is Add for an indexed span.
 func (m *Matcher) AddEntry(v *otlp.Traces, e *model.Entry, service string) {
 	m.Add(v, &otlp.Span{

@@ -41,6 +41,46 @@ func (q *Query) ReadsSpans() bool { return len(q.Attributes) > 0 || q.HasFilters
 // HasFilters reports whether q has Filters or Excluded.
 func (q *Query) HasFilters() bool { return len(q.Filters) > 0 || len(q.Excluded) > 0 }
 
+// ReadsOnlyOutlines reports whether the summary of a trace and its outline of the spans decide all conditions of q.
+func (q *Query) ReadsOnlyOutlines() bool {
+	return len(q.Attributes) == 0 && areInOutline(q.Filters...) && areInOutline(q.Excluded...)
+}
+
+// areInOutline reports whether the conditions use only the fields of a model.SpanOutline, of its group and of the trace.
+func areInOutline(conditions ...filter.Expr) bool {
+	for _, e := range conditions {
+		var isInOutline bool
+
+		switch e := e.(type) {
+		case filter.And:
+			isInOutline = areInOutline(e...)
+		case filter.Or:
+			isInOutline = areInOutline(e...)
+		case filter.Not:
+			isInOutline = areInOutline(e.Expr)
+		case filter.Comparison:
+			isInOutline = isOutlineField(e.Field)
+		case filter.Regexp:
+			isInOutline = isOutlineField(e.Field)
+		}
+
+		if !isInOutline {
+			return false
+		}
+	}
+
+	return true
+}
+
+func isOutlineField(f filter.Field) bool {
+	switch f.Intrinsic {
+	case filter.Service, filter.Name, filter.Kind, filter.Status, filter.SpanDuration:
+		return true
+	}
+
+	return f.Intrinsic.OfTrace()
+}
+
 // Attribute is a key with a value in text form.
 type Attribute struct{ Key, Value string }
 

@@ -83,8 +83,8 @@ type AggregateTracesRequest struct {
 	Traces *SearchTracesRequest `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
 	// Spans or traces.
 	Unit AggregateUnit `protobuf:"varint,2,opt,name=unit,proto3,enum=triflow.assembly.v1.AggregateUnit" json:"unit,omitempty"`
-	// Up to 4 of service, operation, kind (spans only), status, time, resource.KEY, span.KEY and
-	// event.KEY. A trace takes its service and operation from the root and has error status if any
+	// Up to 4 of service, operation, kind (spans only), status, time, duration, resource.KEY, span.KEY
+	// and event.KEY. A trace takes its service and operation from the root and has error status if any
 	// span does. An attribute comes from the first span or event that has it, roots first. Empty
 	// produces a single group. Use service_id instead of service to separate services that have the
 	// same name in different namespaces or environments.
@@ -166,6 +166,8 @@ func (x *AggregateTracesRequest) GetMaxGroups() int32 {
 type AggregateGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In group_by order. A missing value is empty; time is the bucket start in RFC 3339 format.
+	// duration is the inclusive upper bound of a bucket in seconds, rounded to six digits. The bounds
+	// are the powers of 2^(1/4).
 	Values []string `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
 	// Estimated count before sampling.
 	Count float64 `protobuf:"fixed64,2,opt,name=count,proto3" json:"count,omitempty"`

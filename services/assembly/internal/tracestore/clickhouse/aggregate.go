@@ -50,6 +50,9 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 				values[i] = []byte(text)
 			}
 
+			// The buckets of the rows are parts of the buckets of ByDuration, so any duration of a row selects its group.
+			o.Duration = sums.Max
+
 			g := sums
 			if !g.AddBucket(int(bucket), g.Count) {
 				return fmt.Errorf("invalid duration bucket %d", bucket)

@@ -21,7 +21,7 @@ import (
 // summaryRanges is the number of key ranges that workers share, for load balancing.
 const summaryRanges = 32
 
-// Aggregate implements tracestore.Store. It reads only summaries unless attributes are involved.
+// Aggregate implements tracestore.Store. It reads only summaries unless the query or the keys need more than outlines.
 // Calls use all CPUs and run one at a time.
 func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
 	q.Cursor = ""
@@ -49,7 +49,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	defer snapshot.Close()
 	var parts int
 	var count func(c *aggregator, part int) error
-	if q.ReadsSpans() || by.HasAttributes() {
+	if !q.ReadsOnlyOutlines() || by.HasAttributes() {
 		at := s.spans.SelectBlocks(bounds)
 		parts = len(at)
 		count = func(c *aggregator, part int) error {
@@ -62,7 +62,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	}
 
 	table, err := groupby.Parallel(ctx, parts, tracestore.MaxAggregateGroups, func(t *groupby.Table) func(part int) error {
-		c := &aggregator{searcher: newSearcher(s, snapshot, &q), by: &by, table: t}
+		c := &aggregator{searcher: newSearcher(s, snapshot, &q), by: &by, table: t, services: map[string]string{}}
 		return func(part int) error { return count(c, part) }
 	})
 	if err != nil {
@@ -95,6 +95,10 @@ type aggregator struct {
 	// Reused buffers.
 	key    []byte
 	values [][]byte
+	// outlined and outlinedSpan present a span of an outline to a Matcher.
+	outlined     otlp.Traces
+	outlinedSpan otlp.Span
+	services     map[string]string
 }
 
 // countRange aggregates the summaries in [from, to).
@@ -126,6 +130,15 @@ func (a *aggregator) countRecord(key, value []byte) error {
 	}
 
 	match, checkSpans := a.summary.matches(a.query)
+	if match && checkSpans && len(a.summary.outline) > 0 {
+		var err error
+		if match, err = a.outlineMatches(); err != nil {
+			return err
+		}
+
+		checkSpans = false
+	}
+
 	lacksOutline := !a.by.Traces && len(a.summary.outline) == 0
 	switch {
 	case !match:
@@ -151,6 +164,41 @@ func (a *aggregator) countRecord(key, value []byte) error {
 		a.addSpan(g.service, g.operation, &o)
 	}
 	return nil
+}
+
+// outlineMatches evaluates the query on the outline of the current summary. See Query.ReadsOnlyOutlines.
+func (a *aggregator) outlineMatches() (bool, error) {
+	matcher := a.query.Matcher(a.summary.trace())
+
+	for r := (codec.Reader{Buf: a.summary.outline}); len(r.Buf) > 0 && !matcher.IsDecided(); {
+		o := model.ReadOutline(&r, a.summary.start)
+		if r.Failed || o.Group >= uint64(len(a.summary.groups)) {
+			return false, model.ErrCorruptSummary
+		}
+
+		g := &a.summary.groups[o.Group]
+		a.outlined.Bytes = g.operation
+		a.outlinedSpan = otlp.Span{Name: otlp.Range{Len: uint32(len(g.operation))}, Kind: o.Kind, Status: o.Status, Start: 1, End: 1 + o.Duration}
+		matcher.Add(&a.outlined, &a.outlinedSpan, a.intern(g.service))
+	}
+
+	return matcher.Matches(), nil
+}
+
+// maxInternedServices bounds aggregator.services. Further IDs are copied each time.
+const maxInternedServices = 10_000
+
+// intern returns a service ID as a string, usually without allocating.
+func (a *aggregator) intern(service []byte) string {
+	text, ok := a.services[string(service)]
+	if !ok {
+		text = string(service)
+		if len(a.services) < maxInternedServices {
+			a.services[text] = text
+		}
+	}
+
+	return text
 }
 
 // countChunk aggregates a trace if h is its newest chunk.

@@ -39,8 +39,8 @@ export type AggregateTracesRequest = Message<"triflow.assembly.v1.AggregateTrace
   unit: AggregateUnit;
 
   /**
-   * Up to 4 of service, operation, kind (spans only), status, time, resource.KEY, span.KEY and
-   * event.KEY. A trace takes its service and operation from the root and has error status if any
+   * Up to 4 of service, operation, kind (spans only), status, time, duration, resource.KEY, span.KEY
+   * and event.KEY. A trace takes its service and operation from the root and has error status if any
    * span does. An attribute comes from the first span or event that has it, roots first. Empty
    * produces a single group. Use service_id instead of service to separate services that have the
    * same name in different namespaces or environments.
@@ -79,6 +79,8 @@ export const AggregateTracesRequestSchema: GenMessage<AggregateTracesRequest> = 
 export type AggregateGroup = Message<"triflow.assembly.v1.AggregateGroup"> & {
   /**
    * In group_by order. A missing value is empty; time is the bucket start in RFC 3339 format.
+   * duration is the inclusive upper bound of a bucket in seconds, rounded to six digits. The bounds
+   * are the powers of 2^(1/4).
    *
    * @generated from field: repeated string values = 1;
    */
