@@ -11,6 +11,8 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -104,6 +106,31 @@ func TestBaselineIsStratifiedByTime(t *testing.T) {
 	for i, o := range others.Traces {
 		require.InDelta(t, 88-4.5*float64(i), o.Start.Sub(BaseTime()).Seconds(), 4)
 	}
+}
+
+func TestRegionIsComparedWithTheRest(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 90) // one trace per second, of which every third takes 90 ms
+
+	at := func(seconds int) *timestamppb.Timestamp {
+		return timestamppb.New(BaseTime().Add(time.Duration(seconds) * time.Second))
+	}
+	compare := func(region *assemblyv1.SearchTracesRequest, maxTraces int32) *assemblyv1.CompareTracesResponse {
+		all := &assemblyv1.SearchTracesRequest{StartTime: at(0), EndTime: at(100)}
+		resp, err := h.server.CompareTraces(t.Context(), &assemblyv1.CompareTracesRequest{Selected: region, Baseline: all, MaxTraces: maxTraces})
+		require.NoError(t, err)
+
+		return resp
+	}
+
+	early := compare(&assemblyv1.SearchTracesRequest{StartTime: at(0), EndTime: at(45), MinDuration: durationpb.New(80 * time.Millisecond)}, 500)
+	require.EqualValues(t, 90, early.GetSelected().GetTraces()+early.GetBaseline().GetTraces(), "the rest includes later slow traces")
+
+	// The region has more traces than are read. The others must not count as the rest.
+	fast := compare(&assemblyv1.SearchTracesRequest{StartTime: at(0), EndTime: at(100), MaxDuration: durationpb.New(80 * time.Millisecond)}, 20)
+	require.True(t, fast.GetSelected().GetMore())
+	require.InDelta(t, -1, fast.GetDuration().GetDifference().GetValue(), 1e-9, "every trace of the rest is slower")
 }
 
 func TestBottlenecksCompareSlowTraces(t *testing.T) {

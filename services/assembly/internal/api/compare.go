@@ -4,6 +4,7 @@ import (
 	"context"
 
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
@@ -40,12 +41,17 @@ func (srv *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTra
 		return nil, toStatus(err)
 	}
 
-	find := func() (query.Selection, error) { return srv.querier.SelectBaseline(ctx, base, selected, limit) }
-	if !base.From.IsZero() || !base.Until.IsZero() {
-		find = func() (query.Selection, error) { return srv.querier.Select(ctx, base, limit, selected.IDs()) }
+	var baseline query.Selection
+
+	switch {
+	case base.From.IsZero() && base.Until.IsZero():
+		baseline, err = srv.querier.SelectBaseline(ctx, base, selected, limit)
+	case overlaps(&base, &q) && haveSameConditions(req.GetBaseline(), req.GetSelected()):
+		baseline, err = srv.querier.SelectRest(ctx, base, q, limit)
+	default:
+		baseline, err = srv.querier.Select(ctx, base, limit, selected.IDs())
 	}
 
-	baseline, err := find()
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -72,6 +78,29 @@ func (srv *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTra
 	}
 	fillComparison(resp, found.Report(falseDiscoveryRate))
 	return resp, nil
+}
+
+// overlaps reports whether outer has a closed time range that overlaps the time range of inner.
+func overlaps(outer, inner *tracestore.Query) bool {
+	if outer.From.IsZero() || outer.Until.IsZero() {
+		return false
+	}
+
+	return inner.From.Before(outer.Until) && (inner.Until.IsZero() || inner.Until.After(outer.From))
+}
+
+// haveSameConditions reports whether two searches differ only in their bounds for the start and the duration.
+func haveSameConditions(a, b *assemblyv1.SearchTracesRequest) bool {
+	withoutBounds := func(search *assemblyv1.SearchTracesRequest) *assemblyv1.SearchTracesRequest {
+		c := new(assemblyv1.SearchTracesRequest)
+		proto.Merge(c, search)
+		c.StartTime, c.EndTime = nil, nil
+		c.MinDuration, c.MaxDuration = nil, nil
+
+		return c
+	}
+
+	return proto.Equal(withoutBounds(a), withoutBounds(b))
 }
 
 // defaultBaseline returns the baseline query for a request that specifies none.

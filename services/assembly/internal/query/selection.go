@@ -149,6 +149,51 @@ func (qr *Querier) SelectBaseline(ctx context.Context, q tracestore.Query, selec
 	return c, nil
 }
 
+// SelectRest returns traces that match q, but are outside the bounds that region has for the start and the duration.
+// It draws equally from equal intervals of the time range of q, which must be closed.
+func (qr *Querier) SelectRest(ctx context.Context, q, region tracestore.Query, limit int) (c Selection, err error) {
+	width := q.Until.Sub(q.From) / baselineStrata
+
+	for i := range baselineStrata {
+		part := q
+		part.Until = q.Until.Add(-time.Duration(i) * width)
+		if i < baselineStrata-1 {
+			part.From = part.Until.Add(-width)
+		}
+
+		// An interval with too few traces leaves its share to the next ones.
+		share := (limit - len(c.Traces)) / (baselineStrata - i)
+
+		stratum, err := qr.selectOutside(ctx, part, region, share)
+		if err != nil {
+			return c, err
+		}
+
+		c.Traces = append(c.Traces, stratum.Traces...)
+		c.More = c.More || stratum.More
+	}
+
+	return c, nil
+}
+
+// selectOutside returns up to limit traces outside the bounds of region, among the newest page of the matches of q.
+func (qr *Querier) selectOutside(ctx context.Context, q, region tracestore.Query, limit int) (Selection, error) {
+	page, err := qr.Select(ctx, q, max(limit, selectPageSize-1), nil)
+
+	outside := Selection{More: page.More}
+	for _, t := range page.Traces {
+		switch {
+		case region.MatchesTimes(t.Start.UnixNano(), t.Duration):
+		case len(outside.Traces) < limit:
+			outside.Traces = append(outside.Traces, t)
+		default:
+			outside.More = true
+		}
+	}
+
+	return outside, err
+}
+
 // IDs returns the set of trace IDs.
 func (s Selection) IDs() map[id.Trace]bool {
 	ids := make(map[id.Trace]bool, len(s.Traces))
