@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/spantext"
 )
 
 // responseBytes estimates the peak memory for building the GetTraceResponse of a trace and encoding it in any API.
@@ -125,6 +126,8 @@ func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
 	known := r.Summary.Clocks()
 	timed := tv.ClockTrace()
 
+	var frames spantext.Frames
+
 	all := make([]*assemblyv1.SpanNote, len(tv.Entries))
 	for i, place := range tv.Tree.Positions() {
 		at := int32(i)
@@ -135,7 +138,7 @@ func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
 			SpanId: e.ID.String(), Service: tv.Service(at), ServiceId: tv.ServiceID(at), Place: spanPlace(place),
 			EventTime: timestampOrNil(uint64(eventTime)), ReceiveTime: timestampOrNil(uint64(received)),
 			Duration: durationpb.New(model.Duration(tv.Tree.Duration(at))), QualityFlags: qualityFlags(tv, at),
-			Host: timed.HostName(at),
+			Host: timed.HostName(at), ApplicationFrame: frames.ApplicationFrame(tv, at),
 		}
 
 		if o := known[n.Host]; o.Status == skew.Known && e.Start != 0 {

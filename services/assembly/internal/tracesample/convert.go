@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/spantext"
 )
 
 // maxTextBytes equals the limit on the labels of span metrics, so that names agree.
@@ -56,8 +57,7 @@ type Converter struct {
 	facts Facts
 	// statements has the results of statement.Normalize, which takes most of the time of a conversion.
 	statements map[query]string
-	// frames has the results of stack.ApplicationFrame by the hash of the stack trace. A fault repeats a few of them.
-	frames map[uint64]string
+	frames     spantext.Frames
 }
 
 type query struct{ system, text string }
@@ -139,7 +139,7 @@ func (c *Converter) convertSpan(tv *model.TraceView, i int32, class *spanclass.C
 	}
 
 	if out.GetFailed() {
-		out.Frame = c.applicationFrame(tv, i)
+		out.Frame = truncate.Valid(c.frames.ApplicationFrame(tv, i), maxTextBytes)
 	}
 
 	if out.GetFailed() && node.Job&spanclass.Repeated != 0 {

@@ -7,12 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/otlp/semconv"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
-	"github.com/triflow/triflow/pkg/trace/stack"
 	"github.com/triflow/triflow/pkg/trace/statement"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
@@ -109,34 +106,4 @@ func proxyReason(tv *model.TraceView, i int32) string {
 		return " from the proxy: " + reason
 	}
 	return ""
-}
-
-// applicationFrame returns the frame of application code in which the last exception of span i arose, or "".
-func (c *Converter) applicationFrame(tv *model.TraceView, i int32) string {
-	var trace string
-
-	request, span := tv.Span(i)
-	for event := range request.Events(span) {
-		if v, ok := request.EventOrLinkAttr(event, "exception.stacktrace"); ok {
-			trace = v.Text()
-		}
-	}
-
-	if trace == "" {
-		return ""
-	}
-
-	// The message in the first line varies, and is no frame.
-	_, frames, _ := strings.Cut(trace, "\n")
-	key := xxhash.Sum64String(cmp.Or(frames, trace))
-
-	if _, isKnown := c.frames[key]; !isKnown {
-		if c.frames == nil {
-			c.frames = map[uint64]string{}
-		}
-
-		c.frames[key] = truncate.Valid(stack.ApplicationFrame(trace), maxTextBytes)
-	}
-
-	return c.frames[key]
 }

@@ -3252,9 +3252,12 @@ type SpanNote struct {
 	// Maximum error of corrected_start_time in either direction.
 	ClockUncertainty *durationpb.Duration `protobuf:"bytes,11,opt,name=clock_uncertainty,json=clockUncertainty,proto3" json:"clock_uncertainty,omitempty"`
 	// Service name qualified by namespace and environment.
-	ServiceId     string `protobuf:"bytes,12,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ServiceId string `protobuf:"bytes,12,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// The innermost frame in the stack trace of the span's last exception that belongs neither to the
+	// runtime nor to a dependency, such as "computeTax (/app/tax.js:88)". Empty if there is none.
+	ApplicationFrame string `protobuf:"bytes,13,opt,name=application_frame,json=applicationFrame,proto3" json:"application_frame,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SpanNote) Reset() {
@@ -3367,6 +3370,13 @@ func (x *SpanNote) GetClockUncertainty() *durationpb.Duration {
 func (x *SpanNote) GetServiceId() string {
 	if x != nil {
 		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *SpanNote) GetApplicationFrame() string {
+	if x != nil {
+		return x.ApplicationFrame
 	}
 	return ""
 }
@@ -4723,7 +4733,9 @@ type CompareTracesRequest struct {
 	Selected *SearchTracesRequest `protobuf:"bytes,1,opt,name=selected,proto3" json:"selected,omitempty"`
 	// Selects the baseline, excluding the selected traces. Defaults to traces with the same service
 	// and operation if the selection has further filters, and to all traces otherwise. Without a time
-	// range, the baseline is drawn from across the selection's range.
+	// range, the baseline is drawn from across the selection's range. A baseline that differs from the
+	// selection only in its bounds for time and duration, and whose closed time range overlaps the
+	// selection's, is the rest: it is drawn from across its range, outside the selection's bounds.
 	Baseline *SearchTracesRequest `protobuf:"bytes,2,opt,name=baseline,proto3" json:"baseline,omitempty"`
 	// Maximum traces to read per selection, 1 to 5000. Defaults to 500.
 	MaxTraces     int32 `protobuf:"varint,3,opt,name=max_traces,json=maxTraces,proto3" json:"max_traces,omitempty"`
@@ -6230,7 +6242,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2 .triflow.assembly.v1.FindingKindR\x04kind\x12\x17\n" +
 	"\aspan_id\x18\x02 \x01(\tR\x06spanId\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\tR\x06detail\x12.\n" +
-	"\x13explained_by_clocks\x18\x04 \x01(\bR\x11explainedByClocks\"\xba\x04\n" +
+	"\x13explained_by_clocks\x18\x04 \x01(\bR\x11explainedByClocks\"\xe7\x04\n" +
 	"\bSpanNote\x12\x17\n" +
 	"\aspan_id\x18\x01 \x01(\tR\x06spanId\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x124\n" +
@@ -6246,7 +6258,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\x12correctedStartTime\x12F\n" +
 	"\x11clock_uncertainty\x18\v \x01(\v2\x19.google.protobuf.DurationR\x10clockUncertainty\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\f \x01(\tR\tserviceIdB\t\n" +
+	"service_id\x18\f \x01(\tR\tserviceId\x12+\n" +
+	"\x11application_frame\x18\r \x01(\tR\x10applicationFrameB\t\n" +
 	"\a_parent\"\"\n" +
 	"\x05Cycle\x12\x19\n" +
 	"\bspan_ids\x18\x01 \x03(\tR\aspanIds\"\x82\x01\n" +
