@@ -1,7 +1,7 @@
 import * as combobox from "@zag-js/combobox";
 import { normalizeProps, useMachine } from "@zag-js/preact";
 import type { ComponentChildren } from "preact";
-import { useId, useMemo } from "preact/hooks";
+import { useId, useMemo, useState } from "preact/hooks";
 import "./combobox.css";
 
 export interface Option {
@@ -36,6 +36,8 @@ export function Combobox({
   /** Called with the typed text when the user presses Enter without selecting an option. */
   onCommit?: (text: string) => void;
 }) {
+  // The library copies its text to the input late, which would erase the keys that were typed meanwhile.
+  const [text, setText] = useState(defaultText);
   const collection = useMemo(() => combobox.collection({ items: options }), [options]);
 
   const service = useMachine(combobox.machine, {
@@ -43,14 +45,17 @@ export function Combobox({
     collection,
     placeholder,
     required,
-    defaultInputValue: defaultText,
+    inputValue: text,
     allowCustomValue: true,
     openOnClick: true,
     // A fixed list is not clipped by a dialog that scrolls.
     positioning: { strategy: "fixed", placement: "bottom-start", gutter: 4 },
     onSelect: ({ itemValue }) => {
       const option = collection.find(itemValue);
-      if (option) onSelect(option);
+      if (!option) return;
+
+      setText(option.label);
+      onSelect(option);
     },
   });
 
@@ -67,6 +72,7 @@ export function Combobox({
 
   const onType: typeof input.onInput = (e) => {
     input.onInput?.(e);
+    setText(e.currentTarget.value);
     onInput(e.currentTarget.value);
   };
 
@@ -75,7 +81,15 @@ export function Combobox({
       {/* biome-ignore lint/a11y/noLabelWithoutControl: the properties include the ID of the input */}
       <label {...api.getLabelProps()}>{label}</label>
       <div {...api.getControlProps()}>
-        <input {...input} type="text" role="combobox" aria-expanded={api.open} onKeyDown={onKeyDown} onInput={onType} />
+        <input
+          {...input}
+          value={text}
+          type="text"
+          role="combobox"
+          aria-expanded={api.open}
+          onKeyDown={onKeyDown}
+          onInput={onType}
+        />
       </div>
       <div {...api.getPositionerProps()}>
         <div class="combobox-popup" hidden={!api.open || (options.length === 0 && !note)}>
