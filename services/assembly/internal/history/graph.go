@@ -63,6 +63,8 @@ type edge struct {
 	transit, connect stats
 	// asynchronous is the number of asynchronous calls minus the number of synchronous ones.
 	asynchronous float64
+	// senders has the services whose series count the calls. See senderOf.
+	senders []string
 }
 
 func newGraph(now, length int64) *graph {
@@ -105,6 +107,10 @@ func (g *graph) declare(s *series) {
 	}
 
 	e := entry(g.edges, edgeKey{client.Service.ID(), server.Service.ID()})
+	if sender := senderOf(s); !slices.Contains(e.senders, sender) {
+		e.senders = append(e.senders, sender)
+	}
+
 	for _, inc := range s.GetIncrements() {
 		if l[spanseries.Connection] == "messaging_system" {
 			e.asynchronous += inc.GetCount()
@@ -190,6 +196,23 @@ func (g *graph) service(id string) *assemblyv1.Service {
 		s.LastSeenTime = seenTime(n.lastSeen, g.now)
 	}
 	return s
+}
+
+// sendersAround returns the services whose series describe a node and its edges.
+func (g *graph) sendersAround(id string) map[string]bool {
+	senders := map[string]bool{id: true}
+
+	for key, e := range g.edges {
+		if key.client != id && key.server != id {
+			continue
+		}
+
+		for _, sender := range e.senders {
+			senders[sender] = true
+		}
+	}
+
+	return senders
 }
 
 func (g *graph) sortedEdges() (all []*assemblyv1.Edge) {

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ type query struct {
 	relative bool
 	// operationsOf is the ID of the service whose operations are read, if any.
 	operationsOf string
+	// senders, if not nil, has the only services whose series are read.
+	senders map[string]bool
 	// readsCharges selects the request ledger instead of the statistics.
 	readsCharges bool
 	graph        *graph
@@ -134,6 +137,10 @@ func (q *query) groups() map[string]interval {
 func (q *query) endsByService() map[string]interval {
 	all := make(map[string]interval)
 	for key, p := range q.progress {
+		if q.senders != nil && !q.senders[key.service] {
+			continue
+		}
+
 		ends := p.ends(q.now)
 		if other, ok := all[key.service]; ok {
 			ends = interval{min(ends.start, other.start), max(ends.end, other.end)}
@@ -193,8 +200,18 @@ type selection struct{ totals, load []string }
 // selectors selects the series whose sender, as defined by senderOf, satisfies a condition such as
 // =~"a|b". An empty condition selects all.
 func (q *query) selectors(senders string) (sel selection) {
+	allowed := `!=""`
+	if q.senders != nil {
+		var patterns []string
+		for _, service := range slices.Sorted(maps.Keys(q.senders)) {
+			patterns = append(patterns, regexp.QuoteMeta(service))
+		}
+
+		allowed = fmt.Sprintf("=~%q", strings.Join(patterns, "|"))
+	}
+
 	add := func(to *[]string, name, senderLabel string, matchers ...string) {
-		matchers = append(matchers, senderLabel+`!=""`)
+		matchers = append(matchers, senderLabel+allowed)
 		if senders != "" {
 			matchers = append(matchers, senderLabel+senders)
 		}

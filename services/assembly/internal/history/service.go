@@ -52,6 +52,8 @@ func (rd *Reader) Service(ctx context.Context, idOrName string, r Range) (*assem
 	}
 
 	q.operationsOf = id
+	q.senders = g.sendersAround(id)
+
 	if err := q.measure(ctx); err != nil {
 		return nil, err
 	}
