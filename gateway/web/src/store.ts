@@ -28,12 +28,12 @@ export function createStore<T>(initial: T): Store<T> {
 /** Returns the store's value and re-renders when it changes. */
 export function useStore<T>(store: Store<T>): T {
   const [, rerender] = useState(0);
+  const seen = store.get();
   useEffect(() => {
-    const seen = store.get();
     const stop = store.subscribe(() => rerender((n) => n + 1));
     // The value may have changed between render and this effect.
     if (!Object.is(seen, store.get())) rerender((n) => n + 1);
     return stop;
   }, [store]);
-  return store.get();
+  return seen;
 }
