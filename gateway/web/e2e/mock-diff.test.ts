@@ -39,7 +39,7 @@ test("lists facts as rows of plain text, loads more, and links them to their per
   await expect.poll(() => facts(page)).toEqual(texts);
 
   await page.getByRole("region", { name: "Facts" }).getByRole("link", { name: "Failed requests" }).click();
-  await expect.poll(() => parameters(page)).toEqual({ q: "service=cart operation=cart.Get", ...period });
+  await expect.poll(() => parameters(page)).toEqual({ q: "service=cart operation=cart.Get status=error", ...period });
 });
 
 test("keeps the scope in the URL, and leaves the default period to the server", async () => {

@@ -99,7 +99,7 @@ test("opens the data of a row, of the step and of a dragged period", async () =>
   await region(page, "Facts")
     .getByRole("link", { name: /^cart Failed requests/ })
     .click();
-  await expect.poll(() => parameters(page)).toEqual({ q: "service=cart operation=cart.Get", ...period });
+  await expect.poll(() => parameters(page)).toEqual({ q: "service=cart operation=cart.Get status=error", ...period });
 
   await page.goBack();
   await page.getByRole("link", { name: "Open the logs" }).click();

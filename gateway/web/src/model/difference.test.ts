@@ -1,7 +1,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { IncidentSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { DifferenceSchema, FactSchema } from "../gen/triflow/diagnosis/v1/diff_pb";
+import { DifferenceSchema, FactKind, FactSchema } from "../gen/triflow/diagnosis/v1/diff_pb";
 import {
   chartBounds,
   chartQueries,
@@ -73,4 +73,17 @@ test("links a fact to the data that its source names", () => {
   });
   expect(link({ serviceId: "cart", traceIds: ["ab"] })).toEqual({ path: "/traces/ab" });
   expect(link({ serviceId: "cart" })).toEqual({ path: "/services/cart" });
+});
+
+test("the link of a fact of failures selects the failed spans", () => {
+  const source = { serviceId: "cart", spanName: "get" };
+  const query = (kind: FactKind, text: string) => factLink(create(FactSchema, { kind, text, source }))?.query?.q;
+
+  expect(query(FactKind.TIME, "")).toBe("service=cart operation=get");
+  expect(query(FactKind.FAILURE, '8 of 9 fail: "ended with status 404"')).toBe(
+    "service=cart operation=get status=error",
+  );
+  expect(query(FactKind.FAILURE, "8 of 9 are rejected with status 403.")).toBe(
+    "service=cart operation=get (status=error OR http.response.status_code=403 OR http.status_code=403)",
+  );
 });

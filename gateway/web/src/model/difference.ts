@@ -1,7 +1,7 @@
 // The scopes, searches and links of the view "What is different?".
 
 import type { Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { type Difference, type Fact, FactKind, type Period } from "../gen/triflow/diagnosis/v1/diff_pb";
+import { type Difference, type Fact, FactKind, type Period, Tone } from "../gen/triflow/diagnosis/v1/diff_pb";
 import { escapeRegex, serviceOf } from "./promql";
 import type { Bounds } from "./range";
 import { condition, selectedService } from "./search";
@@ -139,8 +139,18 @@ export interface FactLink {
   query?: Record<string, string>;
 }
 
+/** Returns the condition for the failed spans of a fact. A response can count as a failure without a span error. */
+function failureCondition({ text }: Fact): string {
+  const [, status] = /^[^"“]* with status (\d{3})\b/.exec(text) ?? [];
+
+  return status
+    ? `(status=error OR http.response.status_code=${status} OR http.status_code=${status})`
+    : "status=error";
+}
+
 /** Returns the link to the logs, metric or traces of a fact, or else to its service. */
-export function factLink({ kind, source, entityIds }: Fact): FactLink | undefined {
+export function factLink(fact: Fact): FactLink | undefined {
+  const { kind, source, entityIds, row } = fact;
   const { serviceId = "", spanName = "", traceIds = [], templateId = "", metric = "" } = source ?? {};
 
   const search = (field: string, value: string) => ({
@@ -149,7 +159,12 @@ export function factLink({ kind, source, entityIds }: Fact): FactLink | undefine
 
   if (templateId) return { path: "/logs", query: search("template", templateId) };
   if (metric) return { path: "/explore", query: { service: serviceId, filter: metric } };
-  if (spanName) return { path: "/traces", query: search("operation", spanName) };
+  if (spanName) {
+    const countsFailures = kind === FactKind.FAILURE || (kind === FactKind.ENTRY && row?.tone === Tone.FAILED);
+    const { q } = search("operation", spanName);
+    return { path: "/traces", query: { q: countsFailures ? `${q} ${failureCondition(fact)}` : q } };
+  }
+
   if (traceIds.length > 0) return { path: `/traces/${traceIds[0]}` };
 
   // An unchanged fact may list several entities.
