@@ -2,6 +2,8 @@ import { expect, test } from "vitest";
 import {
   attributeCondition,
   attributeKeys,
+  conjuncts,
+  isStructural,
   narrow,
   parseQueryError,
   selectedService,
@@ -51,8 +53,39 @@ test.each([
   ["", "cart", "service=cart"],
   ['status=error service="my api"', "a $& b", 'status=error service="a $& b"'],
   ["service=cart status=error", "", "status=error"],
+  ["service=cart AND status=error", "", "status=error"],
+  ["a && service = cart&&b", "", "a b"],
+  ['NOT retry "service=cart AND" service=cart', "", 'NOT retry "service=cart AND"'],
+  ["service=a OR b", "cart", "(service=a OR b) service=cart"],
   ["a OR b", "cart", "(a OR b) service=cart"],
 ])("selects a service in %j", (query, service, want) => {
   expect(withService(query, service)).toBe(want);
   expect(selectedService(want)).toBe(service);
 });
+
+test("splits every sequence of up to three conditions, with any separator, into those conditions", () => {
+  const conditions = [
+    "a=1",
+    "b >= 2",
+    "NOT c",
+    'd="x AND (y="',
+    "(e OR f)",
+    "{ .g = 1 || .h = 2 }",
+    '"i ="',
+    "-j",
+    "k!=l",
+  ];
+
+  for (const separator of [" ", "  AND ", " and ", "&&", " && "])
+    for (const a of conditions)
+      for (const b of conditions)
+        for (const c of conditions) expect(conjuncts([a, b, c].join(separator))).toEqual([a, b, c]);
+});
+
+test.each([
+  ["{ kind = server } >> { status = error }", true],
+  ["({ .a = 1 }) !~ { .b = 2 }", true],
+  ["{ .a = 1 } | count() > 1", true],
+  ["{ .a = 1 } || { .b = 2 } duration>1s", false],
+  ['"} > {"', false],
+])("isStructural(%j) is %s", (query, want) => expect(isStructural(query)).toBe(want));

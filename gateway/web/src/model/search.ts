@@ -124,10 +124,68 @@ export function attributeKeys(text: string): string[] {
 /** Reports whether a query has a negated condition. */
 export const hasNegation = (text: string): boolean => /![=~]|(^|[\s(])(NOT\b|[-!]\S)|\bstatus=ok\b/.test(text);
 
-/** Returns the service that a query selects, if it has exactly one such condition. */
+const tokenPattern = new RegExp(`${string}|[(){}]|\\s+|&&|\\|\\||(?:(?!&&|\\|\\|)[^\\s"(){}])+`, "g");
+
+/** Splits a query at the spaces, && and || outside of quotes, parentheses and braces. It keeps && and || as words. */
+function topLevelWords(text: string): string[] {
+  const words = [""];
+  let depth = 0;
+
+  for (const [token] of text.matchAll(tokenPattern)) {
+    if (token === "(" || token === "{") depth++;
+    if (token === ")" || token === "}") depth--;
+
+    if (depth > 0) words[words.length - 1] += token;
+    else if (token === "&&" || token === "||") words.push(token, "");
+    else if (token.trim() === "") words.push("");
+    else words[words.length - 1] += token;
+  }
+
+  return words.filter(Boolean);
+}
+
+/** Returns the conditions that all matches of a query satisfy. A query with a top-level OR is one condition. */
+export function conjuncts(text: string): string[] {
+  const words = topLevelWords(text);
+  if (words.some((word) => /^(or|\|\|)$/i.test(word)) || isStructural(text)) return [text.trim()];
+
+  const found: string[] = [];
+  for (const word of words) {
+    if (/^(and|&&)$/i.test(word)) continue;
+
+    // Spaces can surround an operator, and follow NOT.
+    const continues = /(^|\s)NOT$|^[^"]*[=<>~]$/.test(found.at(-1) ?? "") || /^([=<>]|![=~])/.test(word);
+    if (continues && found.length > 0) found[found.length - 1] += ` ${word}`;
+    else found.push(word);
+  }
+
+  return found;
+}
+
+/** Reports whether a query is TraceQL with a structural operator or a pipeline, which only a list of traces supports. */
+export function isStructural(text: string): boolean {
+  return /\}[\s)]*(\|(?!\|)|[!&]?[<>~])/.test(text.replace(new RegExp(string, "g"), '""'));
+}
+
+/** Returns a query without one of its conjuncts. */
+export function without(query: string, removed: string): string {
+  return conjuncts(query)
+    .filter((c) => c !== removed)
+    .join(" ");
+}
+
+/** Adds a condition such as key=value to a query, in place of an equality with the same key. */
+export function withEquality(query: string, added: string): string {
+  const [key] = /^[\w.-]+=/.exec(added) ?? [];
+  const replaced = conjuncts(query).find((c) => key && c.startsWith(key) && topLevelWords(c).length === 1);
+  return narrow(replaced ? without(query, replaced) : query, added);
+}
+
+/** Returns the condition of a query that selects a service, if it has exactly one. */
 export function serviceCondition(text: string): string {
-  const found = [...text.matchAll(termPattern)].filter(([, key, op]) => key === "service" && op?.trim() === "=");
-  return found.length === 1 && !/\bNOT\b/.test(text) ? found[0]![0] : "";
+  const pattern = new RegExp(`^service\\s*=\\s*(${string}|[^\\s~"]\\S*)$`);
+  const found = conjuncts(text).filter((c) => pattern.test(c));
+  return found.length === 1 ? found[0]! : "";
 }
 
 /** Returns the unquoted value of the condition that serviceCondition finds, or "". */
@@ -142,7 +200,11 @@ export function withService(text: string, service: string): string {
   const current = serviceCondition(text);
   const next = service && condition("service", service);
   if (!current) return next ? narrow(text, next) : text;
-  return text.replace(current, () => next).trim();
+
+  return conjuncts(text)
+    .map((c) => (c === current ? next : c))
+    .filter(Boolean)
+    .join(" ");
 }
 
 /** A syntax error at a zero-based character index. */
