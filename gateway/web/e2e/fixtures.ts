@@ -232,8 +232,8 @@ export function shopHandlers(): Handlers {
     }),
     "StoreService/AggregateTraces": () => ({
       groups: [
-        { values: ["2026-01-02T10:00:00Z", "unset"], max: duration(20) },
-        { values: ["2026-01-02T10:00:30Z", "error"], max: duration(120) },
+        { values: ["2026-01-02T10:00:00Z", "0.0220971"], count: 9, kept: 9n },
+        { values: ["2026-01-02T10:00:30Z", "0.125"], count: 1, kept: 1n, errorRatio: 1 },
       ],
     }),
     "AssemblyService/CompareTwoTraces": () => ({

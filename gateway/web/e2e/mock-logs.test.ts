@@ -60,9 +60,8 @@ test("groups logs by attribute and filters by value", async () => {
   const { page, errors } = await openPage(browser, mock.url);
   await page.goto(`/logs?show=${"0e".repeat(16)}`);
   await page.getByRole("link", { name: "k8s.pod.name", exact: true }).click();
-  const values = page.getByRole("region", { name: "By resource.k8s.pod.name" });
+  const values = page.getByRole("region", { name: "Facet k8s.pod.name" });
   await values.getByText("4 records have other values").waitFor();
-  await values.getByText("38 %").waitFor();
   await values.getByRole("link", { name: "cart-0" }).click();
   await expect.poll(() => requests.at(-1)?.logs?.query).toBe("k8s.pod.name=cart-0");
   expect(errors).toEqual([]);

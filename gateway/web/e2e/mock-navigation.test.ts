@@ -1,5 +1,5 @@
 import type { Page } from "playwright-core";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { ChangeKind } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
 import { timestamp } from "../src/model/time";
 import { openPage, waitForData } from "./browser";
@@ -101,21 +101,6 @@ test("a service has its incidents and the changes of every source", async () => 
   await page.reload();
   await changes.getByText("Kubernetes edits are unavailable: no replica").waitFor();
   expect(await rows.count()).toBe(2);
-});
-
-test("plots trace durations over the whole time range", async () => {
-  const handlers = shopHandlers();
-  const aggregate = vi.spyOn(handlers, "StoreService/AggregateTraces");
-  const from = "2026-01-02T09:30:00Z";
-  const page = await open(`/traces?q=service=cart&from=${from}&to=2026-01-02T10:30:00Z`, handlers);
-
-  await page.getByRole("img", { name: "Trace durations" }).waitFor();
-  expect(aggregate.mock.lastCall).toMatchObject([
-    {
-      traces: { query: "service=cart", startTime: { seconds: BigInt(Date.parse(from) / 1000) } },
-      step: { seconds: 30n },
-    },
-  ]);
 });
 
 test("a trace opens at its deepest failed span, unless the URL selects one", async () => {

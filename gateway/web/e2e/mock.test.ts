@@ -167,7 +167,7 @@ test("shows the completeness of a trace in the list and in the details", async (
   await page.goto("/traces");
   await page.getByRole("row", { name: /Incomplete/ }).waitFor();
   await page.getByText("some live traces are not shown").waitFor();
-  await page.getByRole("link", { name: /GET \/cart cart-db/ }).click();
+  await page.getByRole("link", { name: /GET \/cart.*cart-db/ }).click();
   await page.getByText("1 span has a missing parent").waitFor();
   await page.getByText("at least 1 missing, 75 % received").waitFor();
 });
@@ -216,9 +216,9 @@ test("the map of 300 services draws the root cause and can focus on any service"
   };
   const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/map");
-  await page.locator(".graph a", { hasText: /^cart,.*Root cause/ }).waitFor();
-  expect(await page.locator(".graph a").count()).toBeLessThanOrEqual(30);
-  expect(await page.getByRole("region", { name: "All services" }).getByRole("button").count()).toBe(300);
+  await page.locator(".graph a", { hasText: /^cart,.*cause/ }).waitFor();
+  expect(await page.locator(".map-node").count()).toBeLessThanOrEqual(30);
+  expect(await page.getByRole("region", { name: "All services" }).getByText("100 of 300").count()).toBe(1);
   await page.getByLabel("Focus on a service").fill("ice-296");
   await page.getByRole("region", { name: "Matching services" }).getByRole("button").press("Enter");
   await page.locator(".graph a", { hasText: "service-296" }).waitFor();

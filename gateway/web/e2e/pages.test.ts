@@ -46,7 +46,7 @@ test("every page loads without errors, is accessible in both themes and works by
     diff: "/diff?service=checkout&from=now-1m&section=attributes",
     identities: "/identities",
     trace: `/traces/${trace}`,
-    logs: "/logs?by=service",
+    logs: "/logs?by=service.version",
     templates: "/logs?view=templates",
     "metric-list": "/explore",
     metrics: '/explore?expr=triflow_service_error_ratio{service="checkout"}&from=now-5m',
@@ -219,7 +219,7 @@ test("the service page and the map show the deploy and the root cause", async ()
   await rows("Instances").first().waitFor();
   await rows("Dependencies").getByText("payment").waitFor();
   await page.goto("/map?from=now-1h&to=now-1s");
-  await page.locator(".graph a", { hasText: /checkout.*errors · p90.*cause/ }).waitFor();
+  await page.locator(".map-node.is-cause", { hasText: /checkout.*p90.*cause/ }).waitFor();
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Services" }).click();
   await rows("Services")
     .filter({ hasText: /checkout.*cause/ })

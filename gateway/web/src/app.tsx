@@ -8,24 +8,19 @@ import { lazy } from "./components/lazy";
 import { LiveIndicator } from "./components/live-indicator";
 import { Page } from "./components/page";
 import { ReadinessWarning } from "./components/readiness";
-import { Empty } from "./components/states";
+import { Empty, Loading } from "./components/states";
 import { IncidentState, Severity } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
-import { moveRow, useKeys } from "./keys";
+import { modifierName, moveRow, useKeys } from "./keys";
+import { isSilenceKnown } from "./latest";
 import { incidentsPlace, locate, places } from "./navigation";
-import { AnomaliesPage } from "./pages/anomalies";
 import { ChangesPage } from "./pages/changes";
 import { IncidentsPage } from "./pages/incidents/page";
-import { LogsPage } from "./pages/logs";
 import { MapPage } from "./pages/map";
-import { MutesPage } from "./pages/mutes";
 import { usePlansAwaitingApproval } from "./pages/remediation/awaiting";
 import { StopBanner } from "./pages/remediation/stop-switch";
 import { ServicePage } from "./pages/service";
 import { ServicesPage } from "./pages/services";
-import { SystemPage } from "./pages/system";
-import { TracePage } from "./pages/trace";
-import { TracesPage } from "./pages/traces";
 import { useQuery } from "./query";
 import { href, listHref, navigate, useRoute } from "./router";
 import { useStore } from "./store";
@@ -35,11 +30,14 @@ import { isDark, theme, toggleTheme } from "./theme";
 export function App() {
   const { parts } = useRoute();
   const [help, setHelp] = useState(false);
+  const [palette, setPalette] = useState(false);
+  const awaitsRange = !useStore(isSilenceKnown) && hasTelemetryRange(parts);
   useKeys({
     ...Object.fromEntries(places.map((p) => [`g ${p.key}`, () => navigate(href(p.pages[0].path))])),
     j: () => moveRow(1),
     k: () => moveRow(-1),
     "/": () => document.querySelector<HTMLElement>("main [data-search]")?.focus(),
+    "Mod+k": () => setPalette(true),
     "?": () => setHelp(true),
     d: toggleTheme,
     Escape: () => (parts.length > 1 ? navigate(listHref(`/${parts[0] === "services" ? "" : parts[0]}`)) : false),
@@ -50,12 +48,18 @@ export function App() {
       <a class="skip-link" href="#main">
         Skip to content
       </a>
-      <Sidebar onHelp={() => setHelp(true)} />
-      <MainRegion path={parts.join("/")}>{renderPage(parts)}</MainRegion>
+      <Sidebar onHelp={() => setHelp(true)} onPalette={() => setPalette(true)} />
+      <MainRegion path={parts.join("/")}>{awaitsRange ? <Loading /> : renderPage(parts)}</MainRegion>
       <SignIn />
+      <Palette open={palette} onClose={() => setPalette(false)} />
       {help && <Help onClose={() => setHelp(false)} />}
     </div>
   );
+}
+
+/** Reports whether a page calls useTelemetryRange. */
+function hasTelemetryRange([first = "", second]: string[]): boolean {
+  return ["", "services", "map", "logs", "explore"].includes(first) || (first === "traces" && second === undefined);
 }
 
 function renderPage([first = "", second, ...rest]: string[]): ComponentChildren {
@@ -134,10 +138,29 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
   );
 }
 
+// The palette loads right after the first page, so that it misses no keystroke when it opens.
+const Palette = lazy(
+  "palette",
+  async () => (await import("./components/palette")).Palette,
+  () => null,
+);
+
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
 const AlertsPage = lazy("alerts", async () => (await import("./pages/alerts/list")).AlertsPage, pageFallback("Alerts"));
 const AlertPage = lazy("alert", async () => (await import("./pages/alerts/page")).AlertPage, pageFallback("Alert"));
 const AnomalyPage = lazy("anomaly", async () => (await import("./pages/anomaly")).AnomalyPage, pageFallback("Anomaly"));
+
+const AnomaliesPage = lazy(
+  "anomalies",
+  async () => (await import("./pages/anomalies")).AnomaliesPage,
+  pageFallback("Anomalies"),
+);
+
+const LogsPage = lazy("logs", async () => (await import("./pages/logs")).LogsPage, pageFallback("Logs"));
+const MutesPage = lazy("mutes", async () => (await import("./pages/mutes")).MutesPage, pageFallback("Mutes"));
+const SystemPage = lazy("system", async () => (await import("./pages/system")).SystemPage, pageFallback("System"));
+const TracePage = lazy("trace", async () => (await import("./pages/trace")).TracePage, pageFallback("Trace"));
+const TracesPage = lazy("traces", async () => (await import("./pages/traces")).TracesPage, pageFallback("Traces"));
 
 const IncidentPage = lazy(
   "incident",
@@ -245,7 +268,7 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
   );
 }
 
-function Sidebar({ onHelp }: { onHelp: () => void }) {
+function Sidebar({ onHelp, onPalette }: { onHelp: () => void; onPalette: () => void }) {
   const current = locate(useRoute().parts).place;
 
   const open = useQuery(
@@ -265,6 +288,16 @@ function Sidebar({ onHelp }: { onHelp: () => void }) {
         <Icon name="brand" />
         <span>Triflow</span>
       </a>
+      <button
+        type="button"
+        class="sidebar-link sidebar-search"
+        aria-keyshortcuts="Control+K Meta+K"
+        onClick={onPalette}
+      >
+        <Icon name="search" />
+        <span class="sidebar-label">Go to</span>
+        <kbd>{modifierName} K</kbd>
+      </button>
       <nav aria-label="Pages">
         {places.map((place) => (
           <a

@@ -1,9 +1,10 @@
-// Keyboard shortcuts: single keys and "g" chords. Disabled while a text input has focus.
+// Keyboard shortcuts: single keys and "g" chords, which are disabled while a text input has focus, and keys with
+// Ctrl or Command.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 /**
- * Handlers by KeyboardEvent.key; "g o" means g, then o. A handler returns false to leave the event
+ * Handlers by KeyboardEvent.key; "g o" means g, then o, and "Mod+k" is k with Ctrl or Command. A handler returns false to leave the event
  * unhandled.
  */
 export type Bindings = Record<string, (e: KeyboardEvent) => unknown>;
@@ -13,6 +14,9 @@ let pending = "";
 let pendingSince = 0;
 
 const chordMillis = 1200;
+
+/** The usual label of the key "Mod". */
+export const modifierName = navigator.userAgent.includes("Mac") ? "⌘" : "Ctrl";
 
 /** Binds keys while the component is mounted. The most recently mounted bindings take precedence. */
 export function useKeys(bindings: Bindings): void {
@@ -28,16 +32,16 @@ export function useKeys(bindings: Bindings): void {
 /** Installs the keydown listener. Call once. */
 export function startKeys(): void {
   document.addEventListener("keydown", (e) => {
-    const hasModifier = e.metaKey || e.ctrlKey || e.altKey;
-    if (e.defaultPrevented || hasModifier) return;
-    if (isTextInput(e.target)) {
+    const hasModifier = e.metaKey || e.ctrlKey;
+    if (e.defaultPrevented || e.altKey) return;
+    if (isTextInput(e.target) && !hasModifier) {
       if (e.key === "Escape") (e.target as HTMLElement).blur();
       return;
     }
 
     // An open dialog owns the keyboard; it closes itself on Escape.
     if (document.querySelector("dialog[open]")) return;
-    const name = chord(e);
+    const name = hasModifier ? `Mod+${e.key}` : chord(e);
     for (let i = stack.length - 1; i >= 0; i--) {
       const handler = stack[i]!.current[name];
       if (!handler || handler(e) === false) continue;

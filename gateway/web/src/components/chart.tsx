@@ -9,3 +9,5 @@ export const Sparkline = lazy(
   async () => (await import("./plot")).Sparkline,
   () => <div class="sparkline" />,
 );
+
+export const HeatMap = lazy("heat map", async () => (await import("./heat-map")).HeatMap);

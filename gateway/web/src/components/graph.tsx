@@ -1,162 +1,217 @@
-import { useEffect, useMemo, useRef } from "preact/hooks";
+import { useId, useMemo } from "preact/hooks";
 import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { curve } from "../model/curve";
-import { layout, type Point, type PositionedNode } from "../model/graph";
-import { nodeLabels, type Tone } from "../model/labels";
+import { layout, type Point, type Spacing } from "../model/graph";
+import { nodeIcons, nodeLabels, type Tone } from "../model/labels";
 import { formatPercent, formatRate } from "../model/number";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
+import type { Mark } from "../model/view";
+import { Icon } from "./icons";
+import { ZoomPane } from "./zoom-pane";
+import "./graph.css";
 
-const spacing = { nodeWidth: 184, nodeHeight: 54, layerGap: 36, nodeGap: 14 };
+/** The width of a node fits the longest name, up to this many characters. */
+const maxNameLength = 30;
+const characterWidth = 7.5;
 
-/** A wide graph shrinks to this scale before it scrolls. */
-const minScale = 0.72;
+/** How a node is drawn. */
+export interface NodeState {
+  tone: Tone;
+  label: string;
+  isCause: boolean;
+  /** The number of its callers and dependencies that are not drawn. */
+  hiddenNeighbors: number;
+}
 
-/** The service dependency graph. Each node links to its service page. */
+/** The service dependency graph. If anything is harmed, the rest is dimmed. Each node links to its service page. */
 export function ServiceGraph({
   services,
   edges,
-  state,
+  stateOf,
+  markOf,
   href,
-  highlight,
-  hiddenNeighbors,
+  focusHref,
   focus,
 }: {
   services: Service[];
   edges: Edge[];
-  state: (id: string) => [Tone, string];
+  stateOf: (id: string) => NodeState;
+  /** Returns "failed" or "slow" for a harmed call. */
+  markOf: (edge: Edge) => Mark;
   href: (id: string) => string;
-  /** Selects the calls to emphasize. */
-  highlight: (edge: Edge) => boolean;
-  /** Counts the callers and dependencies that are not drawn. */
-  hiddenNeighbors?: (id: string) => number;
-  /** The service to outline and scroll to. */
-  focus?: string;
+  /** Returns the URL of the map of the neighbors of a node. */
+  focusHref: (id: string) => string;
+  /** The service to outline. */
+  focus: string;
 }) {
+  const arrowId = useId();
+  const isAmbiguous = (s: Service) => services.some((other) => other !== s && other.name === s.name);
+
+  const nodes = services.map((s) => ({
+    service: s,
+    name: isAmbiguous(s) ? serviceLabel(s.id) : s.name,
+    ...stateOf(s.id),
+  }));
+
+  const longestName = Math.min(maxNameLength, Math.max(19, ...nodes.map((n) => n.name.length)));
+
+  const spacing = {
+    nodeWidth: 54 + Math.ceil(longestName * characterWidth),
+    nodeHeight: 58,
+    layerGap: 76,
+    nodeGap: 18,
+  };
+
   const ids = services.map((s) => s.id);
   const links = edges.map((e) => ({ client: e.clientId, server: e.serverId }));
   // Recompute the layout only when the topology changes, not on every refresh.
-  const topology = JSON.stringify([ids, links]);
+  const topology = JSON.stringify([ids, links, spacing]);
   const graph = useMemo(() => layout(ids, links, spacing), [topology]);
-  const box = useRef<HTMLDivElement>(null);
-  useEffect(
-    () => void box.current?.querySelector(".is-focused")?.scrollIntoView({ block: "center", inline: "center" }),
-    [focus],
-  );
-  const place = (id: string) => graph.nodes.get(id);
-  const isAmbiguous = (s: Service) => services.some((other) => other !== s && other.name === s.name);
-  const width = Math.max(graph.width, spacing.nodeWidth);
+
+  const calls = edges
+    .map((edge, i) => ({ edge, mark: markOf(edge), bends: graph.bends[i]! }))
+    .filter(({ edge }) => edge.clientId !== edge.serverId)
+    .sort((a, b) => Number(a.mark !== "usual") - Number(b.mark !== "usual")); // harmed calls are on top
+
+  const harmed = new Set(calls.filter((c) => c.mark !== "usual").flatMap((c) => [c.edge.clientId, c.edge.serverId]));
+  for (const n of nodes) if (n.tone === "bad" || n.tone === "warn") harmed.add(n.service.id);
+
+  const center = graph.nodes.get(focus || (nodes.find((n) => n.isCause)?.service.id ?? [...harmed][0] ?? ""));
 
   return (
-    <div class="graph-box" ref={box}>
-      <svg
-        class="graph is-scaled"
-        style={{ minWidth: `${minScale * width}px` }}
-        width={width + 4}
-        height={graph.height}
-        viewBox={`-2 0 ${width + 4} ${graph.height}`}
-      >
-        <title>Service graph</title>
-        {edges.map((e, i) => (
-          <Call
-            key={`${e.clientId} ${e.serverId}`}
-            edge={e}
-            highlighted={highlight(e)}
-            from={place(e.clientId)}
-            bends={graph.bends[i]!}
-            to={place(e.serverId)}
-          />
+    <ZoomPane
+      label="Service graph"
+      width={graph.width}
+      height={graph.height}
+      center={center}
+      subject={`${ids} ${focus}`}
+    >
+      <g class={harmed.size > 0 ? "graph has-harm" : "graph"}>
+        {["usual", "slow", "failed"].map((mark) => (
+          <marker
+            key={mark}
+            id={`${arrowId}-${mark}`}
+            class={`mark-${mark}`}
+            markerUnits="userSpaceOnUse"
+            markerWidth="9"
+            markerHeight="9"
+            refX="8"
+            refY="4.5"
+            orient="auto"
+          >
+            <path d="M0 .5 9 4.5 0 8.5Z" />
+          </marker>
         ))}
-        {services.map((s) => (
+        {calls.map(({ edge, mark, bends }) => (
+          <path
+            key={`${edge.clientId} ${edge.serverId}`}
+            class={`call mark-${mark}${edge.asynchronous ? " is-async" : ""}`}
+            d={curve(graph.nodes.get(edge.clientId)!, bends, graph.nodes.get(edge.serverId)!, spacing)}
+            marker-end={`url(#${arrowId}-${mark})`}
+          >
+            <title>{describeCall(edge)}</title>
+          </path>
+        ))}
+        {calls
+          .filter(({ mark, edge }) => mark === "slow" || (mark === "failed" && edge.red?.errorRatio))
+          .map(({ edge, mark, bends }) => {
+            const from = graph.nodes.get(edge.clientId)!;
+            const next = bends[0] ?? graph.nodes.get(edge.serverId)!;
+
+            return (
+              <text
+                key={`${edge.clientId} ${edge.serverId}`}
+                class={`call-figure mark-${mark}`}
+                x={(from.x + next.x) / 2 - 3}
+                y={(from.y + next.y) / 2 - 7}
+              >
+                {mark === "failed"
+                  ? `${formatPercent(edge.red?.errorRatio ?? 0)} fail`
+                  : formatDuration(durationMillis(edge.red?.p90))}
+              </text>
+            );
+          })}
+        {nodes.map((node) => (
           <Node
-            key={s.id}
-            href={href(s.id)}
-            service={s}
-            hidden={hiddenNeighbors?.(s.id) ?? 0}
-            focused={s.id === focus}
-            label={isAmbiguous(s) ? serviceLabel(s.id) : s.name}
-            position={place(s.id)!}
-            state={state(s.id)}
+            key={node.service.id}
+            {...node}
+            href={href(node.service.id)}
+            focusHref={focusHref(node.service.id)}
+            isFocused={node.service.id === focus}
+            isHarmed={harmed.has(node.service.id)}
+            position={graph.nodes.get(node.service.id)!}
+            spacing={spacing}
           />
         ))}
-      </svg>
-    </div>
+      </g>
+    </ZoomPane>
   );
 }
 
 function Node({
   service,
-  hidden,
-  focused,
-  label: fullName,
+  name,
+  tone,
+  label,
+  isCause,
+  hiddenNeighbors,
+  isFocused,
+  isHarmed,
   href,
+  focusHref,
   position,
-  state: [tone, label],
-}: {
-  service: Service;
-  hidden: number;
-  focused: boolean;
-  label: string;
-  href: string;
-  position: PositionedNode;
-  state: [Tone, string];
-}) {
-  const { nodeWidth: w, nodeHeight: h } = spacing;
-  const name = fullName.length > 20 ? `${fullName.slice(0, 19)}…` : fullName;
+  spacing: { nodeWidth: w, nodeHeight: h },
+}: NodeState &
+  Record<"name" | "href" | "focusHref", string> &
+  Record<"isFocused" | "isHarmed", boolean> & { service: Service; position: Point; spacing: Spacing }) {
+  const { rate = Number.NaN, errorRatio = Number.NaN, p90 } = service.red ?? {};
+  const classes = ["map-node", `is-${tone}`, isCause && "is-cause", isFocused && "is-focused", isHarmed && "is-harmed"];
+  const showsState = tone === "bad" || tone === "warn";
 
   return (
-    <a href={href} class={focused ? "is-focused" : undefined} data-row>
-      <title>{`${serviceLabel(service.id)}, ${nodeLabels[service.kind]}`}</title>
-      <g transform={`translate(${position.x - w / 2} ${position.y - h / 2})`}>
-        <rect class={`node tone-${tone}`} width={w} height={h} rx="8" />
-        {hidden > 0 && (
-          <text x={w - 6} y="46" text-anchor="end" class="node-note">
-            <title>{`Neighbors that are not drawn: ${hidden}`}</title>+{hidden}
+    <g class={classes.filter(Boolean).join(" ")} transform={`translate(${position.x - w / 2} ${position.y - h / 2})`}>
+      <a href={href} data-row>
+        <title>{[serviceLabel(service.id), nodeLabels[service.kind], label].filter(Boolean).join(", ")}</title>
+        <rect class="map-box" width={w} height={h} rx="10" />
+        <rect class="map-tile" x="9" y={h / 2 - 14} width="28" height="28" rx="8" />
+        <g transform={`translate(15 ${h / 2 - 8})`}>
+          <Icon name={nodeIcons[service.kind]} />
+        </g>
+        <text x="45" y="19" class="map-name">
+          {name.length > maxNameLength ? `${name.slice(0, maxNameLength - 1)}…` : name}
+        </text>
+        <text x="45" y="34">
+          {formatRate(rate)} · p90 {formatDuration(durationMillis(p90))}
+        </text>
+        <text x="45" y="48" class={showsState ? "map-state" : undefined}>
+          {showsState && `${label}${isCause || !errorRatio ? "" : " · "}`}
+          {showsState
+            ? !isCause && errorRatio > 0 && `${formatPercent(errorRatio)} fail`
+            : `${formatPercent(errorRatio)} errors`}
+        </text>
+      </a>
+      {hiddenNeighbors > 0 && (
+        <a class="map-more" href={focusHref} aria-label={`${hiddenNeighbors} more: show the neighbors of ${name}`}>
+          <title>Show the neighbors of {name}</title>
+          <rect x={w - 66} y="-9" width="60" height="18" rx="9" />
+          <text x={w - 36} y="4">
+            {hiddenNeighbors} more
           </text>
-        )}
-        <text x="12" y="17" class="node-name">
-          {name}
-        </text>
-        <text x="12" y="32" class="node-note">
-          {formatPercent(service.red?.errorRatio ?? Number.NaN)} errors · p90{" "}
-          {formatDuration(durationMillis(service.red?.p90))}
-        </text>
-        <text x="12" y="46" class="node-note">
-          {formatRate(service.red?.rate ?? Number.NaN)}
-          {label && " · "}
-          <tspan class={tone === "bad" ? "strong" : undefined}>{label}</tspan>
-        </text>
-      </g>
-    </a>
+        </a>
+      )}
+    </g>
   );
 }
 
-function Call({
-  edge,
-  highlighted,
-  from,
-  bends,
-  to,
-}: {
-  edge: Edge;
-  highlighted: boolean;
-  from: PositionedNode | undefined;
-  bends: Point[];
-  to: PositionedNode | undefined;
-}) {
-  if (!from || !to || from === to) return null;
+function describeCall({ clientId, serverId, red, transit, connectionWait }: Edge): string {
+  const figures = [
+    formatRate(red?.rate ?? Number.NaN),
+    `${formatPercent(red?.errorRatio ?? Number.NaN)} errors`,
+    `p90 ${formatDuration(durationMillis(red?.p90))}`,
+    transit && `network and queueing p90 ${formatDuration(durationMillis(transit.p90))}`,
+    connectionWait && `connection wait p90 ${formatDuration(durationMillis(connectionWait.p90))}`,
+  ];
 
-  return (
-    <path
-      class={`edge${highlighted ? " is-bad" : ""}${edge.asynchronous ? " is-async" : ""}`}
-      d={curve(from, bends, to, spacing)}
-    >
-      <title>
-        {serviceLabel(edge.clientId)} → {serviceLabel(edge.serverId)}: {formatRate(edge.red?.rate ?? Number.NaN)},{" "}
-        {formatPercent(edge.red?.errorRatio ?? Number.NaN)} errors, p90 {formatDuration(durationMillis(edge.red?.p90))}
-        {edge.transit && `, network and queueing p90 ${formatDuration(durationMillis(edge.transit.p90))}`}
-        {edge.connectionWait && `, connection wait p90 ${formatDuration(durationMillis(edge.connectionWait.p90))}`}
-      </title>
-    </path>
-  );
+  return `${serviceLabel(clientId)} → ${serviceLabel(serverId)}: ${figures.filter(Boolean).join(", ")}`;
 }

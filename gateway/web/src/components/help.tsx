@@ -1,3 +1,4 @@
+import { modifierName } from "../keys";
 import { places } from "../navigation";
 import { Dialog } from "./dialog";
 
@@ -6,6 +7,7 @@ const groups: [string, [string[], string][]][] = [
   [
     "Global",
     [
+      [[modifierName, "K"], "Go to a service, incident, trace or page"],
       [["j"], "Next row"],
       [["k"], "Previous row"],
       [["Enter"], "Open"],

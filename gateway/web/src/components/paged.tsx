@@ -112,7 +112,12 @@ export function IncrementalList<T>({
   return (
     <>
       {children(rows.slice(0, shown))}
-      <LoadMore token={shown < rows.length ? "more" : ""} onMore={() => setShown(shown + step)} busy={false} />
+      <LoadMore
+        token={shown < rows.length ? "more" : ""}
+        note={`${shown} of ${rows.length}`}
+        onMore={() => setShown(shown + step)}
+        busy={false}
+      />
     </>
   );
 }

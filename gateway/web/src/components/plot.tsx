@@ -88,7 +88,6 @@ export function Chart(props: ChartProps) {
   };
 
   const drawClipped = (u: uPlot, draw: typeof drawMarkers) => clipped(u, () => draw(u, latest.current));
-  const axis: uPlot.Axis = { stroke: (u) => cssValue(u, "--text-muted"), font, ticks: { show: false } };
   const columns = lines.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
   const data = columns.length > 0 ? uPlot.join(columns) : ([[]] as uPlot.AlignedData);
 
@@ -97,16 +96,9 @@ export function Chart(props: ChartProps) {
     {
       series: [{}, ...lines.map((_, i) => seriesStyle(() => latest.current.lines[i], barMillis))],
       axes: [
+        timeAxis,
         {
-          ...axis,
-          size: 22,
-          space: 1,
-          incrs: (_, _axis, min, max, width) => [tickStep(max - min, width)],
-          grid: { show: false },
-          values: (_, ticks) => timeLabels(ticks),
-        },
-        {
-          ...axis,
+          ...axisStyle,
           size: 64,
           space: (_, _axis, _min, _max, height) => Math.max(22, height / 6),
           grid: { stroke: (u) => cssValue(u, "--line"), width: 1 },
@@ -212,6 +204,17 @@ function selectByDragging(u: uPlot, onSelect: (selected: Bounds, e: PointerEvent
 
 const font = '11px "Inter Variable", system-ui, sans-serif';
 
+export const axisStyle: uPlot.Axis = { stroke: (u) => cssValue(u, "--text-muted"), font, ticks: { show: false } };
+
+export const timeAxis: uPlot.Axis = {
+  ...axisStyle,
+  size: 22,
+  space: 1,
+  incrs: (_, _axis, min, max, width) => [tickStep(max - min, width)],
+  grid: { show: false },
+  values: (_, ticks) => timeLabels(ticks),
+};
+
 /** Centers each value in its interval. */
 function barData({ times, values }: Samples, width: number): [number[], number[]] {
   return [Array.from(times, (t) => t + width / 2), Array.from(values)];
@@ -219,7 +222,6 @@ function barData({ times, values }: Samples, width: number): [number[], number[]
 
 function seriesStyle(line: () => Line | undefined, barMillis: number | undefined): uPlot.Series {
   const color = (u: uPlot) => cssValue(u, line()?.color ?? "color");
-  if (line()?.dots) return { stroke: color, paths: () => null, points: { size: 6, fill: color, show: true } };
   if (!barMillis) return { stroke: color, width: 1.4, points: { size: 4, fill: color, show: false, filter: isolated } };
   const width = (u: uPlot) => [Math.max(barMillis * 0.9, (u.scales.x!.max! - u.scales.x!.min!) / u.width)];
   const starts = (u: uPlot) => Array.from(u.data[0], (t) => t - width(u)[0]! / 2);
@@ -256,7 +258,7 @@ function nearestValue(u: uPlot, { lines, format }: ChartProps): string {
 }
 
 /** Mounts a plot that fills the referenced element. It is recreated if shape changes, and updated if inputs do. */
-function usePlot(
+export function usePlot(
   data: uPlot.AlignedData,
   options: Omit<uPlot.Options, "width" | "height">,
   shape: string,
@@ -309,7 +311,7 @@ function withHeadroom([low, high]: [number, number], { markers = [] }: ChartProp
   return [low, high + 0.18 * Math.min(labels, markerRows) * (high - low)];
 }
 
-function cssValue(u: uPlot, property: string): string {
+export function cssValue(u: uPlot, property: string): string {
   return getComputedStyle(u.root).getPropertyValue(property);
 }
 

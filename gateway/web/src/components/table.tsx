@@ -5,6 +5,8 @@ export interface Column<T> {
   title: string;
   cell: (row: T) => ComponentChildren;
   alignRight?: boolean;
+  /** Marks a column of long text, which has a line of its own in a narrow table. */
+  isText?: boolean;
   /** CSS width. A column without one takes the remaining space. */
   width?: string;
   /** Hides the column at viewport widths up to 900 px. */
@@ -40,7 +42,7 @@ export function Table<T>({
   };
 
   const className = (c: Column<T>) =>
-    [c.alignRight && "right", responsiveClass(c)].filter(Boolean).join(" ") || undefined;
+    [c.alignRight && "right", c.isText && "is-text", responsiveClass(c)].filter(Boolean).join(" ") || undefined;
 
   // A table that is too wide scrolls. Without links, it needs the focus for that.
   return (
@@ -94,7 +96,17 @@ export function Table<T>({
 }
 
 /** A button that loads the next page, if there is one. */
-export function LoadMore({ token, onMore, busy }: { token: string; onMore: () => void; busy: boolean }) {
+export function LoadMore({
+  token,
+  note,
+  onMore,
+  busy,
+}: {
+  token: string;
+  note?: string;
+  onMore: () => void;
+  busy: boolean;
+}) {
   if (!token) return null;
 
   return (
@@ -102,6 +114,7 @@ export function LoadMore({ token, onMore, busy }: { token: string; onMore: () =>
       <button type="button" class="button" onClick={onMore} disabled={busy}>
         {busy ? "Loading…" : "Show more"}
       </button>
+      {note && <span class="section-note">{note}</span>}
     </div>
   );
 }

@@ -41,6 +41,7 @@ export function TimeRangePicker({ range }: { range: PageRange }) {
           Invalid time range in the URL: {range.error}
         </span>
       )}
+      {range.moved && <span class="range-note">No newer telemetry</span>}
       {button("Earlier", "back", () => shift(range, -0.5, Date.now()))}
       <button
         type="button"

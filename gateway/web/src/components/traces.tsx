@@ -1,6 +1,6 @@
-import type { TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
+import { TraceState, type TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
 import { traceLabels } from "../model/labels";
-import { serviceLabel } from "../model/service";
+import { parseServiceId, serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { DateTime, Stat } from "./page";
 import { Status, StatusIcon } from "./status";
@@ -41,8 +41,14 @@ export function TraceTable({
         {
           title: "Trace",
           cell: (r) => (
-            <span class="trace-name">
-              <strong>{serviceLabel(r.rootServiceId) || "no root"}</strong> <span>{r.rootOperation}</span>
+            <span class="name">
+              <strong title={serviceLabel(r.rootServiceId)}>{parseServiceId(r.rootServiceId).name || "no root"}</strong>{" "}
+              <span>{r.rootOperation}</span>
+              {r.state !== TraceState.COMPLETE && (
+                <span class="tag" title={r.incompleteReason}>
+                  {traceLabels[r.state][1]}
+                </span>
+              )}
               {r.error && (
                 <span class="trace-error name">
                   <StatusIcon tone="bad" /> {r.error}
@@ -53,52 +59,24 @@ export function TraceTable({
         },
         {
           title: "Duration",
-          width: "190px",
+          width: "160px",
           cell: (r) => (
             <span class="duration">
               <span class="num">{formatDuration(durationMillis(r.duration))}</span>
-              <span class="duration-bar" aria-hidden="true">
+              <span class={`duration-bar mark-${r.errorCount ? "failed" : "usual"}`} aria-hidden="true">
                 <span style={{ width: `${Math.max(1, (durationMillis(r.duration) / longest) * 100)}%` }} />
               </span>
             </span>
           ),
         },
-        { title: "Spans", alignRight: true, width: "72px", hideSmall: true, cell: (r) => r.spanCount },
-        {
-          title: "Errors",
-          alignRight: true,
-          width: "68px",
-          hideSmall: true,
-          cell: (r) => <span class={r.errorCount ? "tone-bad strong" : "muted"}>{r.errorCount}</span>,
-        },
-        {
-          title: "Services",
-          alignRight: true,
-          width: "76px",
-          hideMedium: true,
-          cell: (r) => <span title={r.serviceIds.map(serviceLabel).join(", ")}>{r.serviceIds.length}</span>,
-        },
-        {
-          title: "State",
-          width: "136px",
-          hideMedium: true,
-          cell: (r) => {
-            const [tone, label] = traceLabels[r.state];
-
-            return (
-              <span title={r.incompleteReason}>
-                <Status tone={tone}>{label}</Status>
-              </span>
-            );
-          },
-        },
+        { title: "Spans", alignRight: true, width: "60px", hideSmall: true, cell: (r) => r.spanCount },
         { title: "Start", alignRight: true, width: "136px", cell: (r) => <DateTime ms={millis(r.startTime)} /> },
         ...(selection
           ? [
               {
                 title: "Compare",
                 alignRight: true,
-                width: "80px",
+                width: "76px",
                 hideSmall: true,
                 cell: (r: TraceSummary) => (
                   <input

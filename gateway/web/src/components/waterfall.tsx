@@ -1,6 +1,7 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useKeys } from "../keys";
 import { assignHues } from "../model/colors";
+import { peerOf, serviceNameOf } from "../model/span";
 import { formatDuration } from "../model/time";
 import {
   branches,
@@ -17,6 +18,7 @@ import {
 } from "../model/timeline";
 import type { Trace } from "../model/trace";
 import { revealRow } from "../scroll";
+import { StatusIcon } from "./status";
 
 const rowHeight = 26;
 const overscanRows = 12;
@@ -39,26 +41,24 @@ export function Waterfall({
 }) {
   const [collapsed, setCollapsed] = useState<ReadonlySet<number>>(new Set());
   const [top, setTop] = useState(0);
-  const [view, setView] = useState<Viewport>(fullViewport(trace));
+  // Without a zoom, the view follows a live trace as it grows.
+  const [zoomed, setView] = useState<Viewport>();
+  const view = zoomed ?? fullViewport(trace);
   const box = useRef<HTMLDivElement>(null);
   const visible = useMemo(() => visibleRows(trace, collapsed), [trace, collapsed]);
   const hues = useMemo(() => assignHues(trace.services), [trace]);
-  useEffect(() => setView(fullViewport(trace)), [trace]);
 
   const index = Math.max(0, positionOf(visible, row));
 
-  // Reveal the span at which the trace opens.
+  // Reveal the selected span, also above the drawer that its selection opens.
   useEffect(() => {
     if (row < 0 || !box.current) return;
     revealRow(box.current, index * rowHeight, rowHeight);
     box.current.scrollIntoView({ block: "nearest" });
-  }, []);
+  }, [row]);
 
   const show = (r: number) => {
-    if (r < 0) return;
-    onRow(r);
-    const y = positionOf(visible, r) * rowHeight;
-    if (box.current) revealRow(box.current, y, rowHeight);
+    if (r >= 0) onRow(r);
   };
 
   const setRowCollapsed = (r: number, close: boolean) => {
@@ -95,7 +95,7 @@ export function Waterfall({
     s: () => setView(zoom(view, 2, middle, bounds)),
     a: () => setView(pan(view, -0.25, bounds)),
     f: () => setView(pan(view, 0.25, bounds)),
-    "0": () => setView(bounds),
+    "0": () => setView(undefined),
   });
 
   const height = Math.min(visible.length * rowHeight, 560);
@@ -166,7 +166,8 @@ function Row({
   const branch = trace.subtree[row]! > 1;
   const toggleIcon = closed ? "▸" : "▾";
   const [start, length] = [trace.start[row]!, Math.max(0, trace.duration[row]!)];
-  const service = trace.services[trace.service[row]!];
+  const service = serviceNameOf(trace, row);
+  const peer = peerOf(trace, row);
   const { span } = trace.sources[row]!;
 
   return (
@@ -181,7 +182,11 @@ function Row({
       aria-expanded={branch ? !closed : undefined}
       onClick={onSelect}
     >
-      <span class="wf-name" style={{ paddingLeft: `${8 + Math.min(trace.depth[row]!, 24) * 13}px` }}>
+      <span
+        class="wf-name"
+        style={{ "--depth": Math.min(trace.depth[row]!, 16) }}
+        title={`${service} ${span.name}${peer && ` → ${peer}`}`}
+      >
         <span
           class="wf-toggle"
           aria-hidden="true"
@@ -192,13 +197,10 @@ function Row({
         >
           {branch ? toggleIcon : ""}
         </span>
-        <strong>{service}</strong> {span.name}
-        {trace.error[row] === 1 && (
-          <span class="tone-bad">
-            <span aria-hidden="true"> ◆</span>
-            <span class="sr-only"> error</span>
-          </span>
-        )}
+        {trace.error[row] === 1 && <StatusIcon tone="bad" />}
+        <strong>{service}</strong> <span class="wf-operation">{span.name}</span>{" "}
+        {peer && <span class="wf-peer">→ {peer}</span>}
+        {trace.error[row] === 1 && <span class="sr-only"> error</span>}
         {path.length > 0 && (
           <span class="sr-only">
             {path.every((p) => p.warning) ? " possibly on the critical path" : " on the critical path"}

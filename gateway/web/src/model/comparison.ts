@@ -17,8 +17,11 @@ import { parseServiceId, serviceLabel } from "./service";
 import { durationMillis, formatDuration } from "./time";
 
 /** Describes the compared sets, and whether the server omitted differences. */
-export function comparisonSummary({ selected, baseline, duration, more }: CompareTracesResponse): string {
-  const sets = `${pluralize(selected?.traces ?? 0, "trace")} vs. ${pluralize(baseline?.traces ?? 0, "baseline trace")}`;
+export function comparisonSummary(
+  { selected, baseline, duration, more }: CompareTracesResponse,
+  other = "baseline trace",
+): string {
+  const sets = `${pluralize(selected?.traces ?? 0, "trace")} vs. ${pluralize(baseline?.traces ?? 0, other)}`;
 
   return [sets, duration && `duration ${shiftText(duration)}`, more && "the list is incomplete"]
     .filter(Boolean)

@@ -1,5 +1,6 @@
 // Display labels for API enums.
 
+import type { IconName } from "../components/icons";
 import { FindingKind, NodeKind, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
 import {
   CauseKind,
@@ -11,6 +12,7 @@ import {
 } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import { Completeness } from "../gen/triflow/sampling/v1/sampling_pb";
+import { formatCount } from "./number";
 
 /** A status category. Each has its own color and icon shape. */
 export type Tone = "good" | "warn" | "bad" | "busy" | "off";
@@ -122,6 +124,14 @@ export const nodeLabels: Record<NodeKind, string> = {
   [NodeKind.EXTERNAL]: "external",
 };
 
+export const nodeIcons: Record<NodeKind, IconName> = {
+  [NodeKind.UNSPECIFIED]: "service",
+  [NodeKind.SERVICE]: "service",
+  [NodeKind.DATABASE]: "database",
+  [NodeKind.QUEUE]: "queue",
+  [NodeKind.EXTERNAL]: "external",
+};
+
 export const findingLabels: Record<FindingKind, string> = {
   [FindingKind.UNSPECIFIED]: "Unknown issue",
   [FindingKind.ORPHAN]: "Missing parent",
@@ -153,5 +163,5 @@ export function severity(number: number): [Tone, string] {
 
 /** "1 span", "3 spans". */
 export function pluralize(n: number, singular: string, plural = `${singular}s`): string {
-  return `${n} ${n === 1 ? singular : plural}`;
+  return `${formatCount(n)} ${n === 1 ? singular : plural}`;
 }

@@ -150,3 +150,25 @@ const steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600,
 export function stepOf({ from, to }: Bounds, count: number): number {
   return steps.find((s) => (to - from) / s <= count) ?? Math.ceil((to - from) / count / unitMillis.d) * unitMillis.d;
 }
+
+/** The shortest default range of telemetry that has ended. */
+const minPastMillis = 15 * unitMillis.m;
+
+/** Returns an absolute range that ends just after a time, and is at least as long as a relative range. */
+export function endingAt(range: TimeRange, time: number): TimeRange {
+  const end = time + 5000;
+  return absolute({ from: Math.min(resolve(range, end).from, end - minPastMillis), to: end });
+}
+
+/** The shortest range to which a chart is fitted. */
+export const minFittedMillis = unitMillis.m;
+
+/** Returns bounds that start at the first data, if that is later. first is undefined without data. */
+export function fitStart({ from, to }: Bounds, first: number | undefined): Bounds {
+  return { from: Math.max(from, Math.min(first ?? from, to - minFittedMillis)), to };
+}
+
+/** Reports whether the charts of a range may omit its empty start. They keep a start that the user has selected. */
+export function isFitted(range: TimeRange & { selected: boolean }): boolean {
+  return !range.selected || range.from === allTime.from;
+}

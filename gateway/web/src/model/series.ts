@@ -1,6 +1,6 @@
 // Time series formatting and chart data.
 
-import type { ChartPoint, Entities, Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
+import type { ChartPoint, Entities, Series } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { formatBytes, formatPercent, formatShort } from "./number";
 import { serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
@@ -11,10 +11,6 @@ export interface Samples {
   values: Float64Array;
 }
 
-export function toSamples(points: SeriesPoints): Samples {
-  return { times: Float64Array.from(points.times, millis), values: Float64Array.from(points.values) };
-}
-
 /** The number of CSS properties --series-0, --series-1 and so on. */
 export const colorCount = 8;
 
@@ -23,8 +19,6 @@ export interface Line {
   samples: Samples;
   /** The expected value and range at each scored point, in time order. */
   band?: { time: number; expected: number; lower: number; upper: number }[];
-  /** Draws each sample as a dot, without a line. */
-  dots?: boolean;
   /** Distinguishes the line from others. */
   label?: string;
   /** The name of a CSS property. Defaults to the accent color. */
@@ -139,3 +133,11 @@ export function chartData({ times, values }: Samples): [number[], (number | null
 export function seriesNameOf(title: string, unit: string, values: number[]): string {
   return unit === "1" && values.every((v) => v <= 1) ? `${title} ratio` : title;
 }
+
+/** Returns the color of a line. A single line of failures is red. */
+export function lineColor(index: number, count: number, showsFailures: boolean): string {
+  return showsFailures && count === 1 ? "--bad" : `--series-${index % colorCount}`;
+}
+
+/** Reports whether the name of a series, or a query, is about failures. */
+export const namesFailures = (text: string): boolean => /error|fail/i.test(text);

@@ -1,6 +1,6 @@
 // Entry point of the lazily loaded trace analysis views.
 
-export { Bottlenecks } from "./compare";
+export { Bottlenecks, RegionComparison } from "./compare";
 export { ExecutionOrderView } from "./execution-order";
 export { FlameView } from "./flame";
 export { TraceDiffView } from "./trace-diff";

@@ -27,6 +27,7 @@ import { absolute, type Bounds, requestTimes } from "../model/range";
 import { narrow } from "../model/search";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
+import type { Mark } from "../model/view";
 import { useQuery } from "../query";
 import { href, withQuery } from "../router";
 import { useSearchText } from "./search";
@@ -50,20 +51,61 @@ export function Comparison({ query, period, baseline }: { query: string; period:
       {(data) => (
         <>
           <p class="table-note">{comparisonSummary(data)}</p>
-          <ComparisonResults data={data} searchHref={searchHref} />
+          <ComparisonResults data={data} sets={["Period", "Baseline"]} searchHref={searchHref} />
         </>
       )}
     </QueryView>
   );
 }
 
-function ComparisonResults({ data, searchHref }: { data: CompareTracesResponse; searchHref: SearchHref }) {
+/** Compares a region of the heat map with the other traces within its bounds. name identifies the selection. */
+export function RegionComparison({ name, selected, bounds }: { name: string; selected: Search; bounds: Bounds }) {
+  const query = useSearchText();
+  const searchHref = (added: string) => withQuery({ q: narrow(query, added), view: undefined });
+
+  const compared = useQuery(`comparison ${name}`, (signal) =>
+    assembly.compareTraces({ selected, baseline: { query, ...requestTimes(bounds) } }, { signal }),
+  );
+
+  const isSample = compared.data?.selected?.more || compared.data?.baseline?.more;
+
+  return (
+    <Section
+      title="Differences"
+      flush
+      note={compared.data && `${isSample ? "A sample of " : ""}${comparisonSummary(compared.data, "other trace")}`}
+    >
+      <QueryView query={compared} rows={5}>
+        {(data) =>
+          data.selected?.traces ? (
+            <ComparisonResults data={data} sets={["Selected", "Rest"]} searchHref={searchHref} />
+          ) : (
+            <Empty title="No traces in the selected region" />
+          )
+        }
+      </QueryView>
+    </Section>
+  );
+}
+
+/** The names of the selected traces and of their baseline. */
+type Sets = [selected: string, baseline: string];
+
+function ComparisonResults({
+  data,
+  sets,
+  searchHref,
+}: {
+  data: CompareTracesResponse;
+  sets: Sets;
+  searchHref: SearchHref;
+}) {
   const shifts = [
     ...data.times.map((s) => ({ ...s, summary: shiftText(s) })),
     ...data.calls.map((s) => ({ ...s, summary: callText(s) })),
   ];
 
-  if (!data.baseline?.traces) return <Empty title="No baseline traces" />;
+  if (!data.baseline?.traces) return <Empty title="No traces to compare with" />;
   if (data.facts.length + shifts.length === 0)
     return (
       <Empty title="No significant differences">Detecting smaller differences requires more traces in both sets.</Empty>
@@ -71,7 +113,7 @@ function ComparisonResults({ data, searchHref }: { data: CompareTracesResponse; 
 
   return (
     <>
-      {data.facts.length > 0 && <Facts rows={data.facts} searchHref={searchHref} />}
+      {data.facts.length > 0 && <Facts rows={data.facts} sets={sets} searchHref={searchHref} />}
       {shifts.length > 0 && (
         <Table
           label="Changes in duration and call count"
@@ -91,9 +133,8 @@ function ComparisonResults({ data, searchHref }: { data: CompareTracesResponse; 
         />
       )}
       <p class="table-note">
-        Ranges are 95 % confidence intervals. Effect size is the probability that a trace of the period has a higher
-        value than a baseline trace, minus the probability that it has a lower one. Correlation does not imply
-        causation.
+        Ranges are 95 % confidence intervals. Effect size is the probability that a selected trace has a higher value
+        than a baseline trace, minus the probability that it has a lower one. Correlation does not imply causation.
       </p>
     </>
   );
@@ -118,7 +159,7 @@ function FactLines({ facts }: { facts: Fact[] }) {
   ));
 }
 
-function Facts({ rows, searchHref }: { rows: FactDifference[]; searchHref: SearchHref }) {
+function Facts({ rows, sets, searchHref }: { rows: FactDifference[]; sets: Sets; searchHref: SearchHref }) {
   return (
     <Table
       label="Differences in frequency"
@@ -136,7 +177,11 @@ function Facts({ rows, searchHref }: { rows: FactDifference[]; searchHref: Searc
                   <FactLines facts={d.facts.slice(maxVisibleFacts)} />
                 </details>
               )}
-              {d.instead.length > 0 && <div class="secondary">Baseline: {d.instead.map(factText).join(", ")}</div>}
+              {d.instead.length > 0 && (
+                <div class="secondary">
+                  {sets[1]}: {d.instead.map(factText).join(", ")}
+                </div>
+              )}
               {d.otherValues > 0 && <div class="secondary">and {pluralize(d.otherValues, "other value")}</div>}
             </>
           ),
@@ -146,8 +191,8 @@ function Facts({ rows, searchHref }: { rows: FactDifference[]; searchHref: Searc
           width: "92px",
           cell: (d) => d.selected > 0 && <Examples difference={d} searchHref={searchHref} />,
         },
-        { title: "Period", alignRight: true, width: "80px", cell: (d) => formatPercent(d.selected) },
-        { title: "Baseline", alignRight: true, width: "80px", cell: (d) => formatPercent(d.baseline) },
+        { title: sets[0], alignRight: true, width: "90px", cell: (d) => <Share value={d.selected} mark="change" /> },
+        { title: sets[1], alignRight: true, width: "90px", cell: (d) => <Share value={d.baseline} mark="usual" /> },
         {
           title: "Difference",
           alignRight: true,
@@ -157,6 +202,17 @@ function Facts({ rows, searchHref }: { rows: FactDifference[]; searchHref: Searc
         },
       ]}
     />
+  );
+}
+
+function Share({ value, mark }: { value: number; mark: Mark }) {
+  return (
+    <>
+      {formatPercent(value)}
+      <span class={`share-bar mark-${mark}`}>
+        <span style={{ width: `${100 * value}%` }} />
+      </span>
+    </>
   );
 }
 

@@ -58,14 +58,10 @@ function RecordFields({ record: r }: { record: LogRecord }) {
         <p class="tone-warn">Data quality warnings: {r.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
       )}
       <div class="two-columns">
-        <Attributes title="Attributes" list={attributes(r.attributes)} links={attributeLinks(r, "record")} />
-        <Attributes
-          title="Resource"
-          list={attributes(r.resource?.attributes ?? [])}
-          links={attributeLinks(r, "resource")}
-        />
+        <Attributes title="Attributes" list={attributes(r.attributes)} links={attributeLinks(r)} />
+        <Attributes title="Resource" list={attributes(r.resource?.attributes ?? [])} links={attributeLinks(r)} />
         {(r.scope?.attributes.length ?? 0) > 0 && (
-          <Attributes title="Scope" list={attributes(r.scope!.attributes)} links={attributeLinks(r, "scope")} />
+          <Attributes title="Scope" list={attributes(r.scope!.attributes)} links={attributeLinks(r)} />
         )}
       </div>
       {r.scope?.name && (
@@ -87,13 +83,13 @@ const newSearchHref = (record: LogRecord, q: string) => filteredLogsHref(record,
 /** Returns the hour around a record. */
 const around = ({ time }: LogRecord) => absolute({ from: millis(time) - 1_800_000, to: millis(time) + 1_800_000 });
 
-function attributeLinks(record: LogRecord, source: "record" | "resource" | "scope"): AttributeLinks {
+function attributeLinks(record: LogRecord): AttributeLinks {
   const current = new URLSearchParams(location.search).get("q") ?? "";
   const filter = (added: string) => filteredLogsHref(record, { q: narrow(current, added) });
 
   return {
     include: (a) => filter(attributeCondition(a.key, a.value)),
     exclude: (a) => filter(attributeCondition(a.key, a.value, "!=")),
-    groupBy: (a) => filteredLogsHref(record, { by: `${source}.${a.key}`, view: "" }),
+    groupBy: (a) => filteredLogsHref(record, { by: a.key, view: "" }),
   };
 }

@@ -2,15 +2,15 @@ import { logs } from "../api";
 import { Chart } from "../components/chart";
 import { Section } from "../components/page";
 import { QueryView } from "../components/states";
+import { fitToData } from "../latest";
 import { searchScope } from "../model/difference";
 import { type Bar, bars } from "../model/histogram";
 import { formatCount } from "../model/number";
-import { type Bounds, resolve, searchTimes, stepOf } from "../model/range";
+import { type Bounds, fitStart, isFitted, searchTimes, stepOf } from "../model/range";
 import { serviceCondition } from "../model/search";
 import { duration, formatDuration } from "../model/time";
 import { useQuery } from "../query";
 import type { PageRange } from "../range";
-import { withQuery } from "../router";
 
 interface LogVolume {
   bounds: Bounds;
@@ -26,7 +26,7 @@ const maxStepMillis = 86_400_000;
 export function LogHistogram({ query, range, revision }: { query: string; range: PageRange; revision: number }) {
   const volume = useQuery(`log volume ${query} ${range.key} ${revision}`, async (signal): Promise<LogVolume> => {
     const now = Date.now();
-    const bounds = resolve(range, now);
+    const bounds = await fitToData("logs", range, now, signal);
     const step = Math.min(maxStepMillis, stepOf(bounds, maxBars));
 
     const found = await logs.aggregateLogs(
@@ -40,19 +40,11 @@ export function LogHistogram({ query, range, revision }: { query: string; range:
     );
 
     const all = bars(found.groups);
-    return { bounds: { ...bounds, from: bounds.from || (all[0]?.time ?? bounds.to - step) }, step, bars: all };
+    return { bounds: isFitted(range) ? fitStart(bounds, all[0]?.time) : bounds, step, bars: all };
   });
 
   return (
-    <Section
-      title="Log volume"
-      note={volume.data && summarize(volume.data)}
-      actions={["service", "severity", "instance"].map((by) => (
-        <a key={by} href={withQuery({ by })}>
-          By {by}
-        </a>
-      ))}
-    >
+    <Section title="Log volume" note={volume.data && summarize(volume.data)}>
       <QueryView query={volume} rows={2}>
         {({ bounds, step, bars }) => {
           const line = (label: string, color: string, value: (b: Bar) => number) => ({

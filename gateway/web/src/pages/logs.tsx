@@ -1,27 +1,26 @@
 import { useState } from "preact/hooks";
 import { logs } from "../api";
-import { DateTime, Page, RelativeTime, Section, Tabs } from "../components/page";
-import { IncrementalList, Paged, usePages } from "../components/paged";
+import { DateTime, Page, Section, Tabs } from "../components/page";
+import { Paged, usePages } from "../components/paged";
 import { syntaxError } from "../components/query-bar";
 import { Empty, ErrorAlert, Loading, QueryView } from "../components/states";
 import { Severity } from "../components/status";
 import { Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
-import type { LogRecord, LogTemplate } from "../gen/triflow/logs/v1/logs_pb";
+import type { LogRecord } from "../gen/triflow/logs/v1/logs_pb";
 import { logText } from "../model/log";
-import { formatCount, formatRate } from "../model/number";
-import { last, searchTimes } from "../model/range";
-import { narrow } from "../model/search";
+import { last } from "../model/range";
 import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
-import { type QueryResult, useQuery } from "../query";
-import { type PageRange, useTimeRange } from "../range";
+import { type PageRange, useTelemetryRange } from "../range";
 import { href, setQuery, useRoute, useView, withQuery } from "../router";
 import { maxTailRecords, type Tail, useTail } from "../tail";
-import { LogCounts } from "./log-counts";
+import { WithFacets } from "./facets";
+import { LogFacets } from "./log-facets";
 import { LogParameters } from "./log-parameters";
 import { RecordDetail } from "./log-record";
 import { LogSequences } from "./log-sequences";
+import { Templates, useTemplates } from "./log-templates";
 import { LogHistogram } from "./log-volume";
 import { NoMatches, SearchBar, useSearchText } from "./search";
 
@@ -34,7 +33,7 @@ const views = [
 /** Log records, or the templates and sequences mined from them. */
 export function LogsPage() {
   const view = useView(views).id;
-  const range = useTimeRange(last("1h"));
+  const range = useTelemetryRange(last("1h"));
   const tabs = views.map((v) => ({ ...v, href: withQuery({ view: v.id, show: undefined }) }));
   const showsSequences = useRoute().query.get("view") === "sequences"; // linked from the templates
 
@@ -64,11 +63,11 @@ function useRecords(key: string, query: string, range: PageRange) {
 /** The query bar and the views that it filters. */
 function LogSearch({ view, range }: { view: string; range: PageRange }) {
   const query = useSearchText();
-  const by = useRoute().query.get("by");
   const [revision, setRevision] = useState(0);
-  const keyFor = (id: string) => (view === id ? `logs ${query} ${range.key} ${revision}` : "");
+  const name = `logs ${query} ${range.key} ${revision}`;
+  const keyFor = (id: string) => (view === id ? name : "");
   const records = useRecords(keyFor(""), query, range);
-  const templates = useQuery(keyFor("templates"), (signal) => countTemplates(query, range, signal));
+  const templates = useTemplates(keyFor("templates"), query, range);
   const tail = useTail(view === "tail" ? query : undefined);
   const error = syntaxError(records.error ?? templates.error ?? tail.error);
   const templateId = /(?:^|\s)template=([0-9a-f]{16})\b/.exec(query)?.[1];
@@ -81,16 +80,20 @@ function LogSearch({ view, range }: { view: string; range: PageRange }) {
         error={error}
         onSubmit={(q) => (q === query ? setRevision(revision + 1) : setQuery({ q }))}
       />
-      {!error && view === "" && (
-        <>
-          <LogHistogram query={query} range={range} revision={revision} />
-          {templateId && <LogParameters templateId={templateId} />}
-          {by && <LogCounts by={by} query={query} range={range} />}
-          <Records pages={records} range={range} />
-        </>
-      )}
       {!error && view === "tail" && <LiveTail key={query} tail={tail} />}
-      {!error && view === "templates" && <Templates result={templates} range={range} />}
+      {!error && view !== "tail" && (
+        <WithFacets facets={<LogFacets name={name} query={query} range={range} />}>
+          {view === "templates" ? (
+            <Templates name={name} result={templates} range={range} />
+          ) : (
+            <>
+              <LogHistogram query={query} range={range} revision={revision} />
+              {templateId && <LogParameters templateId={templateId} />}
+              <Records pages={records} range={range} />
+            </>
+          )}
+        </WithFacets>
+      )}
     </>
   );
 }
@@ -165,79 +168,24 @@ export function LogTable({ rows }: { rows: LogRecord[] }) {
         { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
         {
           title: "Service",
-          width: "150px",
-          hideSmall: true,
-          cell: (r) => <span title={serviceLabel(r.serviceId)}>{r.service}</span>,
+          width: "130px",
+          cell: (r) => (
+            <span class="name" title={serviceLabel(r.serviceId)}>
+              {r.service}
+            </span>
+          ),
         },
-        { title: "Body", cell: (r) => <span class="body">{logText(r)}</span> },
+        { title: "Body", isText: true, cell: (r) => <span class="body">{logText(r)}</span> },
         {
           title: "Trace",
           width: "100px",
+          hideSmall: true,
           cell: (r) =>
             r.traceId && (
               <a href={href(`/traces/${r.traceId}`, { span: r.spanId })}>
                 <code>{r.traceId.slice(0, 8)}</code>
               </a>
             ),
-        },
-      ]}
-    />
-  );
-}
-
-/** Returns the most frequent templates of the matching records, each with its number of matches. */
-async function countTemplates(query: string, range: PageRange, signal: AbortSignal): Promise<LogTemplate[]> {
-  const search = { query, ...searchTimes(range, Date.now()) };
-  const { groups } = await logs.aggregateLogs({ logs: search, groupBy: ["template"], maxGroups: 1000 }, { signal });
-  const counts = new Map(groups.map((g) => [g.values[0]!, g.count]));
-  const ids = [...counts.keys()].filter(Boolean);
-  if (ids.length === 0) return [];
-  const { templates } = await logs.listTemplates({ ids, pageSize: 1000 }, { signal });
-  return templates.map((t) => ({ ...t, count: counts.get(t.id) ?? 0n })).sort((a, b) => Number(b.count - a.count));
-}
-
-function Templates({ result, range }: { result: QueryResult<LogTemplate[]>; range: PageRange }) {
-  return (
-    <Section
-      title="Templates"
-      flush
-      note="Of the matching records, most frequent first; <*> marks a variable"
-      actions={<a href={withQuery({ view: "sequences" })}>Sequences</a>}
-    >
-      <QueryView query={result} rows={10}>
-        {(all) =>
-          all.length === 0 ? (
-            <NoMatches signal="logs" range={range} />
-          ) : (
-            <IncrementalList rows={all}>{(rows) => <TemplateTable rows={rows} />}</IncrementalList>
-          )
-        }
-      </QueryView>
-    </Section>
-  );
-}
-
-function TemplateTable({ rows }: { rows: LogTemplate[] }) {
-  const query = useSearchText();
-
-  return (
-    <Table
-      label="Log templates"
-      rows={rows}
-      id={(t) => t.id}
-      href={(t) => href("/logs", { q: narrow(query, `template=${t.id}`) })}
-      columns={[
-        { title: "Template", cell: (t) => <code class="body">{t.template}</code> },
-        { title: "Service", width: "240px", cell: (t) => serviceLabel(t.serviceId) },
-        { title: "Severity", width: "92px", hideSmall: true, cell: (t) => <Severity number={t.maxSeverityNumber} /> },
-        { title: "Records", alignRight: true, width: "100px", cell: (t) => formatCount(t.count) },
-        { title: "Current rate", alignRight: true, width: "110px", hideSmall: true, cell: (t) => formatRate(t.rate) },
-        {
-          title: "First seen",
-          alignRight: true,
-          width: "110px",
-          hideSmall: true,
-          cell: (t) => <RelativeTime ms={millis(t.firstTime)} />,
         },
       ]}
     />

@@ -2,8 +2,9 @@ import { useId, useMemo } from "preact/hooks";
 import { assembly, diagnosis } from "../api";
 import { lazy } from "../components/lazy";
 import { Page, Section } from "../components/page";
+import { IncrementalList } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
-import { Status, StatusIcon } from "../components/status";
+import { StatusIcon } from "../components/status";
 import { TimeRangePicker } from "../components/time-range";
 import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -14,11 +15,16 @@ import { formatPercent } from "../model/number";
 import { last, refreshMillis, searchTimes, statisticsTimes } from "../model/range";
 import { serviceHref, serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
+import { type Mark, viewOf } from "../model/view";
 import { useQuery } from "../query";
-import { type PageRange, useTimeRange } from "../range";
+import { type PageRange, useTelemetryRange } from "../range";
 import { href, setQuery, useRoute } from "../router";
+import { IncidentList } from "./incidents/list";
 
 const ServiceGraph = lazy("service graph", async () => (await import("../components/graph")).ServiceGraph);
+
+/** A service or call with at least this error ratio counts as failing. */
+const minFailingRatio = 0.05;
 
 export interface MapData {
   services: Service[];
@@ -56,7 +62,7 @@ const isCause = (data: MapData, id: string) => data.incidents.some((i) => causeO
 
 export function stateOf({ incidents, health }: MapData, id: string): [Tone, string] {
   const caused = incidents.find((i) => causeOf(i) === id);
-  if (caused) return ["bad", caused.feedback ? "Root cause" : causeHeading(caused)];
+  if (caused) return ["bad", caused.feedback ? "Root cause" : viewOf(caused).certaintyLabel || causeHeading(caused)];
   if (incidents.some((i) => i.serviceIds.includes(id))) return ["warn", "Affected"];
   return health.size > 0 ? healthLabels[health.get(id)?.state ?? HealthState.UNSPECIFIED] : ["off", ""];
 }
@@ -68,7 +74,7 @@ export function byImportance(data: MapData): Service[] {
   );
 
   // The other keys are coarse, so that the order rarely changes.
-  const failing = (s: Service) => Number((s.red?.errorRatio ?? 0) >= 0.05);
+  const failing = (s: Service) => Number((s.red?.errorRatio ?? 0) >= minFailingRatio);
   const magnitude = (s: Service) => Math.round(Math.log10(s.red?.rate || 1e-9));
 
   return data.services.toSorted(
@@ -90,7 +96,7 @@ function select(data: MapData, ranked: string[], focus: string, depth: number): 
 }
 
 export function MapPage() {
-  const range = useTimeRange(last("1m"));
+  const range = useTelemetryRange(last("1m"));
   const { query } = useRoute();
   const result = useMap(range);
   const typed = query.get("focus") ?? "";
@@ -131,8 +137,8 @@ export function MapPage() {
       <QueryView query={result}>
         {(data) => (
           <>
-            <Causes incidents={data.incidents} />
             {showGraph && <Graph data={data} focus={focus} depth={depth} />}
+            <MapIncidents incidents={data.incidents} />
             {showTiles(data.services.length) && <ServiceTiles data={data} filter={focus ? "" : typed} />}
           </>
         )}
@@ -141,38 +147,62 @@ export function MapPage() {
   );
 }
 
-export function Causes({ incidents }: { incidents: Incident[] }) {
-  return incidents.slice(0, 5).map((i) => (
-    <p key={i.id} class="state-line">
-      <Status tone="bad" soft>
-        {causeOf(i) ? `${causeHeading(i)}: ${serviceLabel(causeOf(i)!)}` : "Unknown cause"}
-      </Status>
-      <a href={`/incidents/${i.id}`}>{i.title}</a>
-    </p>
-  ));
+/** The incidents that the graph shows, one line each. */
+export function MapIncidents({ incidents }: { incidents: Incident[] }) {
+  if (incidents.length === 0) return null;
+
+  return (
+    <Section title="Incidents" flush>
+      <IncrementalList rows={incidents} step={5}>
+        {(rows) => <IncidentList label="Incidents" incidents={rows} />}
+      </IncrementalList>
+    </Section>
+  );
 }
 
 export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: string; depth?: number }) {
   const ranked = byImportance(data).map((s) => s.id);
-  // Statistics change with every refresh. Selecting again each time would rearrange the graph.
-  const basis = JSON.stringify([focus, depth, data.incidents.map(causeOf), ranked.length > maxNodes]);
+
+  // Statistics change with every refresh, and selecting again each time would rearrange the graph. New calls of the
+  // focused service, and any new call in a small system, must appear.
+  const isLarge = ranked.length > maxNodes;
+  const watched = data.edges.filter((e) => !isLarge || e.clientId === focus || e.serverId === focus).map(toLink);
+  const basis = JSON.stringify([focus, depth, data.incidents.map(causeOf), isLarge, watched]);
   const [kept, selection] = useMemo(() => select(data, ranked, focus, depth), [basis]);
   const shown = new Set(ranked.filter((id) => !selection || kept.has(id)));
 
-  const hidden = (id: string) => {
+  const nodeState = (id: string) => {
+    const [tone, label] = stateOf(data, id);
     const callsHidden = (e: Edge) => e.clientId === id && !shown.has(e.serverId);
     const isCalledByHidden = (e: Edge) => e.serverId === id && !shown.has(e.clientId);
-    return data.edges.filter((e) => callsHidden(e) || isCalledByHidden(e)).length;
+    const hiddenNeighbors = data.edges.filter((e) => callsHidden(e) || isCalledByHidden(e)).length;
+    return { tone, label, isCause: isCause(data, id), hiddenNeighbors };
   };
 
-  const onPath = (e: Edge) => data.incidents.some((i) => isOnPath(i.causes[0]?.propagationPath ?? [], toLink(e)));
-  const legend = "calls flow left to right; red calls fail or propagate a fault; dashed ones are asynchronous";
+  const markOf = (e: Edge): Mark => {
+    if ((e.red?.errorRatio ?? 0) >= minFailingRatio) return "failed";
+
+    const incident = data.incidents.find((i) => isOnPath(i.causes[0]?.propagationPath ?? [], toLink(e)));
+    if (!incident) return "usual";
+    return incident.impact?.harm === "slow" ? "slow" : "failed";
+  };
+
+  // The graph limits the neighbors of the focused service too. Its page lists all of them.
+  const focusHref = (id: string) => (id === focus ? href(serviceHref(id)) : href("/map", { focus: id }));
 
   return (
     <Section
       title="Service graph"
-      note={selection ? `${shown.size} of ${ranked.length} services: ${selection}` : `All services; ${legend}`}
-      actions={selection && location.pathname !== "/map" && <a href={href("/map")}>All services</a>}
+      flush
+      note={`${selection ? `${shown.size} of ${ranked.length} services: ${selection}. ` : ""}Red calls fail, amber calls carry a delay, and dashed calls are asynchronous.`}
+      actions={
+        selection &&
+        location.pathname !== "/map" && (
+          <a class="text-action" href={href("/map")}>
+            All services
+          </a>
+        )
+      }
     >
       {ranked.length === 0 ? (
         <Empty title="No calls in this time range" />
@@ -180,11 +210,11 @@ export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: 
         <ServiceGraph
           services={data.services.filter((s) => shown.has(s.id))}
           edges={data.edges.filter((e) => shown.has(e.clientId) && shown.has(e.serverId))}
+          stateOf={nodeState}
+          markOf={markOf}
           href={(id) => href(serviceHref(id))}
-          hiddenNeighbors={hidden}
+          focusHref={focusHref}
           focus={focus}
-          state={(id) => stateOf(data, id)}
-          highlight={(e) => onPath(e) || (e.red?.errorRatio ?? 0) >= 0.05}
         />
       )}
     </Section>
@@ -198,28 +228,33 @@ function ServiceTiles({ data, filter }: { data: MapData; filter: string }) {
   return (
     <Section title={filter ? "Matching services" : "All services"} note="Unhealthy first; select one to focus on it">
       {services.length === 0 && <Empty title={`No service matches "${filter}" in this time range`} />}
-      <div class="service-tiles">
-        {services.map(({ id, red }) => {
-          const [tone, label] = stateOf(data, id);
+      <IncrementalList rows={services}>
+        {(rows) => (
+          <div class="service-tiles">
+            {rows.map(({ id, red }) => {
+              const [tone, label] = stateOf(data, id);
 
-          return (
-            <button
-              key={id}
-              type="button"
-              class={`is-${tone}`}
-              title={serviceLabel(id)}
-              onClick={() => setQuery({ focus: id })}
-            >
-              <StatusIcon tone={tone} />
-              <strong class="clip">{serviceLabel(id)}</strong>
-              <span class="sr-only">{label}</span>
-              <span class="tile-note">
-                {formatPercent(red?.errorRatio ?? Number.NaN)} errors · p90 {formatDuration(durationMillis(red?.p90))}
-              </span>
-            </button>
-          );
-        })}
-      </div>
+              return (
+                <button
+                  key={id}
+                  type="button"
+                  class={`is-${tone}`}
+                  title={serviceLabel(id)}
+                  onClick={() => setQuery({ focus: id })}
+                >
+                  <StatusIcon tone={tone} />
+                  <strong class="name">{serviceLabel(id)}</strong>
+                  <span class="sr-only">{label}</span>
+                  <span class="tile-note">
+                    {formatPercent(red?.errorRatio ?? Number.NaN)} errors · p90{" "}
+                    {formatDuration(durationMillis(red?.p90))}
+                  </span>
+                </button>
+              );
+            })}
+          </div>
+        )}
+      </IncrementalList>
     </Section>
   );
 }

@@ -3,8 +3,8 @@
 import { anomaly } from "../api";
 import type { ChartSeries } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { expandIntervals } from "../model/promql";
-import { type Bounds, closedBounds, refreshMillis, stepOf } from "../model/range";
-import { duration, timestamp } from "../model/time";
+import { type Bounds, closedBounds, fitStart, isFitted, refreshMillis, stepOf } from "../model/range";
+import { duration, millis, timestamp } from "../model/time";
 import { type QueryResult, useQuery } from "../query";
 import type { PageRange } from "../range";
 
@@ -42,20 +42,42 @@ export async function fetchChart(
   return { series, warnings, bounds, step, detect };
 }
 
-/** Evaluates PromQL, which may use $__interval and $__rate_interval. An empty query is not sent. */
-export function useMetricChart(query: string, range: PageRange, { detect = false } = {}): QueryResult<MetricChart> {
+/** A chart has at least about this many points, whatever its preferred step is. */
+const minPoints = 30;
+
+/**
+ * Evaluates PromQL, which may use $__interval and $__rate_interval. An empty query is not sent. Unless the user has
+ * selected the range, the chart starts at its first point. preferredStep, in milliseconds, widens the step.
+ */
+export function useMetricChart(
+  query: string,
+  range: PageRange,
+  { detect = false, preferredStep = 0 } = {},
+): QueryResult<MetricChart> {
   return useQuery(
     query && `chart ${query} ${range.key} ${detect}`,
-    (signal) => {
-      const bounds = closedBounds(range, Date.now());
+    async (signal) => {
+      const whole = closedBounds(range, Date.now());
 
-      return fetchChart(
-        (step) => expandIntervals(query, step, bounds.to - bounds.from),
-        bounds,
-        maxPoints,
-        detect,
-        signal,
-      );
+      const fetchIn = (bounds: Bounds) => {
+        const points = Math.min(maxPoints, Math.max(minPoints, (bounds.to - bounds.from) / preferredStep));
+
+        return fetchChart(
+          (step) => expandIntervals(query, step, whole.to - whole.from),
+          bounds,
+          points,
+          detect,
+          signal,
+        );
+      };
+
+      const chart = await fetchIn(whole);
+      if (!isFitted(range) || chart.series.length === 0) return chart;
+
+      const first = Math.min(...chart.series.map((s) => millis(s.points[0]?.time) || whole.to));
+      const bounds = fitStart(whole, first - chart.step);
+      const needsFinerStep = chart.step > minStepMillis && bounds.to - bounds.from < (whole.to - whole.from) / 2;
+      return needsFinerStep ? fetchIn(bounds) : { ...chart, bounds };
     },
     { intervalMillis: refreshMillis(range, 10_000) },
   );

@@ -1,4 +1,3 @@
-import { useState } from "preact/hooks";
 import { getJson } from "../api";
 import { prometheusList, promqlCompleter } from "../completion";
 import { Chart } from "../components/chart";
@@ -25,11 +24,11 @@ import {
   unitOf,
 } from "../model/promql";
 import { last, rangeLabel } from "../model/range";
-import { colorCount, formatValue, toLine } from "../model/series";
+import { formatValue, lineColor, namesFailures, toLine } from "../model/series";
 import { serviceLabel } from "../model/service";
 import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
-import { type PageRange, useTimeRange } from "../range";
+import { type PageRange, useTelemetryRange } from "../range";
 import { href, setQuery, useRoute, withQuery } from "../router";
 import { useChanges } from "./change-sources";
 import { type MetricChart, useMetricChart } from "./metric-chart";
@@ -48,7 +47,7 @@ const examples = [
 /** Charts a PromQL query with the expected range of each series. */
 export function MetricsPage() {
   const { query } = useRoute();
-  const range = useTimeRange(last("1h"));
+  const range = useTelemetryRange(last("1h"));
   const expr = query.get("expr") ?? "";
   const detect = query.get("bands") !== "off";
   const chart = useMetricChart(expr, range, { detect });
@@ -62,7 +61,7 @@ export function MetricsPage() {
         placeholder="topk(5, triflow_service_latency_p90_seconds)"
         complete={promqlCompleter(range)}
         error={error}
-        onSubmit={(text) => (text === expr ? chart.reload() : setQuery({ expr: text }))}
+        onSubmit={(text) => (text === expr ? chart.reload() : setQuery({ expr: text, series: undefined }))}
       >
         <label class="check">
           <input
@@ -85,7 +84,7 @@ export function MetricsPage() {
 const maxBands = 3;
 
 function Result({ expr, data, range }: { expr: string; data: MetricChart; range: PageRange }) {
-  const [selected, setSelected] = useState<string>();
+  const selected = useRoute().query.get("series");
   const matched = matchedLabels(expr);
   const names = distinctLabels(data.series.map((s) => s.labels));
 
@@ -93,7 +92,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
     series,
     id: formatLabels(series.labels),
     name: formatLabels(names[i]!),
-    color: `series-${i % colorCount}`,
+    color: lineColor(i, data.series.length, namesFailures(expr)),
     labels: { ...matched, ...series.labels },
   }));
 
@@ -136,7 +135,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
                   ...toLine(series.points),
                   ...(withBands ? {} : { band: [] }),
                   label: name,
-                  color: `--${color}`,
+                  color,
                 }))}
                 format={format}
                 bounds={data.bounds}
@@ -164,9 +163,9 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
                       class="series-toggle"
                       title={r.id}
                       aria-pressed={r.id === selected}
-                      onClick={() => setSelected(r.id === selected ? undefined : r.id)}
+                      onClick={() => setQuery({ series: r.id === selected ? undefined : r.id })}
                     >
-                      <span class={`swatch ${r.color}`} />
+                      <span class="swatch" style={{ background: `var(${r.color})` }} />
                       <code class="name">{r.name}</code>
                     </button>
                   ),
@@ -174,6 +173,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
                 {
                   title: "Anomalies",
                   width: "130px",
+                  hideSmall: true,
                   cell: ({ series: { anomalies } }) =>
                     anomalies.length > 0 && <Status tone="warn">{pluralize(anomalies.length, "period")}</Status>,
                 },
@@ -218,7 +218,7 @@ interface Metadata {
 /** The metrics with data in the time range, each linked to a query. */
 function MetricList({ range }: { range: PageRange }) {
   const { query } = useRoute();
-  const [filter, setFilter] = useState(query.get("filter") ?? "");
+  const filter = query.get("filter") ?? "";
   const service = query.get("service") ?? "";
   const matchers = service && resourceMatchers(service);
 
@@ -246,12 +246,16 @@ function MetricList({ range }: { range: PageRange }) {
       </p>
       <Section
         title={service ? `Metrics of ${serviceLabel(service)}` : "Available metrics"}
-        note={service && <a href={withQuery({ service: undefined })}>Show those of all services</a>}
+        note={service && <a href={withQuery({ service: undefined })}>Show the metrics of all services</a>}
         flush
         actions={
           <label class="field">
             <span class="sr-only">Filter metrics</span>
-            <input value={filter} placeholder="Filter" onInput={(e) => setFilter(e.currentTarget.value)} />
+            <input
+              value={filter}
+              placeholder="Filter"
+              onInput={(e) => setQuery({ filter: e.currentTarget.value }, "replace")}
+            />
           </label>
         }
       >

@@ -26,11 +26,11 @@ import { formatPercent, formatRate, formatShort } from "../model/number";
 import { dependencyCondition, serviceSelector } from "../model/promql";
 import { allTime, last, refreshMillis, searchTimes, statisticsTimes, type TimeRange } from "../model/range";
 import { condition } from "../model/search";
-import { colorCount, formatValue, seriesTitle, toLine } from "../model/series";
+import { formatValue, lineColor, namesFailures, seriesTitle, toLine } from "../model/series";
 import { parseServiceId, serviceHref, serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { type QueryResult, useQuery } from "../query";
-import { type PageRange, useTimeRange } from "../range";
+import { type PageRange, useTelemetryRange } from "../range";
 import { href } from "../router";
 import { type ChangeList, useChanges } from "./change-sources";
 import { ChangeTable } from "./changes";
@@ -43,7 +43,7 @@ import { Statements } from "./statements";
 
 /** The requests, incidents, changes, instances and dependencies of a service, given by ID or unique name. */
 export function ServicePage({ name }: { name: string }) {
-  const range = useTimeRange(last("15m"));
+  const range = useTelemetryRange(last("15m"));
 
   const result = useQuery(
     `service ${name} ${range.key}`,
@@ -314,6 +314,7 @@ function Charts({
           {...chart}
           id={id}
           range={range}
+          rate={data.service?.red?.rate ?? 0}
           periods={periods}
           markers={toMarkers(changes)}
         />
@@ -322,6 +323,9 @@ function Charts({
   );
 }
 
+/** With fewer requests in a step, ratios and percentiles are mostly noise. The number is a guess. */
+const requestsPerStep = 30;
+
 function ServiceChart({
   id,
   name,
@@ -329,9 +333,10 @@ function ServiceChart({
   traces,
   logs,
   range,
+  rate,
   periods,
   markers,
-}: Record<"id" | "name" | "unit" | "traces" | "logs", string> & { range: PageRange } & Pick<
+}: Record<"id" | "name" | "unit" | "traces" | "logs", string> & { range: PageRange; rate: number } & Pick<
     ChartProps,
     "periods" | "markers"
   >) {
@@ -342,7 +347,7 @@ function ServiceChart({
   );
 
   const metrics = `avg_over_time(${selector}[$__interval])`;
-  const chart = useMetricChart(metrics, range);
+  const chart = useMetricChart(metrics, range, { preferredStep: rate > 0 ? (1000 * requestsPerStep) / rate : 0 });
 
   return (
     <Section title={seriesTitle(name)} note={chart.data && `${formatDuration(chart.data.step)} average`}>
@@ -356,7 +361,7 @@ function ServiceChart({
               lines={series.map((s, i) => ({
                 ...toLine(s.points),
                 label: s.labels.client,
-                color: `--series-${i % colorCount}`,
+                color: lineColor(i, series.length, namesFailures(name)),
               }))}
               format={(value) => formatValue(name, value, unit)}
               bounds={bounds}

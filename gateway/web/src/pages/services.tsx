@@ -1,6 +1,7 @@
-import { useState } from "preact/hooks";
-import { anomaly, assembly, diagnosis, ingestion } from "../api";
+import type { ComponentChildren } from "preact";
+import { assembly, diagnosis, ingestion } from "../api";
 import { Sparkline } from "../components/chart";
+import { Icon } from "../components/icons";
 import { Emphasized, Tags } from "../components/incident-marks";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { IncrementalList } from "../components/paged";
@@ -13,21 +14,22 @@ import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { formatPosterior, incidentTags } from "../model/incident";
-import { incidentSeverityLabels, nodeLabels, pluralize, type Tone } from "../model/labels";
-import { formatPercent, formatRate } from "../model/number";
-import { absolute, type Bounds, closedBounds, last, refreshMillis, statisticsTimes } from "../model/range";
-import { type Samples, toSamples } from "../model/series";
-import { seriesServiceId, serviceHref } from "../model/service";
-import { durationMillis, formatDuration, formatTimestamp, millis, timestamp } from "../model/time";
+import { incidentSeverityLabels, nodeIcons, nodeLabels, pluralize, type Tone } from "../model/labels";
+import { formatCount, formatPercent, formatRate } from "../model/number";
+import { absolute, last, refreshMillis, statisticsTimes } from "../model/range";
+import type { Samples } from "../model/series";
+import { serviceHref, serviceLabel } from "../model/service";
+import { durationMillis, formatDuration, formatTimestamp, millis } from "../model/time";
 import { impactOf, viewOf } from "../model/view";
 import { useQuery } from "../query";
-import { type PageRange, useTimeRange } from "../range";
-import { href } from "../router";
+import { type PageRange, useTelemetryRange } from "../range";
+import { href, setQuery, useRoute } from "../router";
 import { Undetected } from "./gaps";
 import { GettingStarted } from "./getting-started";
 import { Infrastructure } from "./infrastructure";
-import { byImportance, Causes, Graph, stateOf, useMap } from "./map";
+import { byImportance, Graph, MapIncidents, stateOf, useMap } from "./map";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
+import { trendMillis, useTrends } from "./service-trends";
 
 const tones: [Tone, string][] = [
   ["bad", "failing"],
@@ -38,15 +40,11 @@ const tones: [Tone, string][] = [
 
 /** Service health, incidents and plans awaiting approval. */
 export function ServicesPage() {
-  const range = useTimeRange(last("1m"));
+  const range = useTelemetryRange(last("1m"));
   const current = range.to === "now";
   const map = useMap(range);
 
-  const trends = useQuery(`service trends ${range.key}`, (signal) => fetchTrends(range, signal), {
-    intervalMillis: refreshMillis(range, 10_000),
-  });
-
-  const [filter, setFilter] = useState("");
+  const filter = useRoute().query.get("filter") ?? "";
   const { data } = map;
 
   // The graph has only the services with spans.
@@ -74,7 +72,11 @@ export function ServicesPage() {
       {current && <OpenIncidents hasServices={hasServices} />}
       {!current &&
         data &&
-        (data.incidents.length > 0 ? <Causes incidents={data.incidents} /> : <p>No incidents in this time range</p>)}
+        (data.incidents.length > 0 ? (
+          <MapIncidents incidents={data.incidents} />
+        ) : (
+          <p>No incidents in this time range</p>
+        ))}
       {rows && hasServices && <Totals services={rows} current={current} />}
       <Section
         title="Services"
@@ -83,17 +85,30 @@ export function ServicesPage() {
         actions={
           <label class="field">
             <span class="sr-only">Filter services</span>
-            <input data-search value={filter} placeholder="Filter" onInput={(e) => setFilter(e.currentTarget.value)} />
+            <input
+              data-search
+              value={filter}
+              placeholder="Filter"
+              onInput={(e) => setQuery({ filter: e.currentTarget.value }, "replace")}
+            />
           </label>
         }
       >
         <QueryView query={map} rows={8}>
           {() =>
             rows?.length ? (
-              <Services
-                rows={rows.filter((r) => r.service.id.toLowerCase().includes(filter.toLowerCase()))}
-                trends={trends.data}
-              />
+              <IncrementalList
+                rows={rows.filter((r) => serviceLabel(r.service.id).toLowerCase().includes(filter.toLowerCase()))}
+                step={50}
+              >
+                {(shown) =>
+                  shown.length > 0 ? (
+                    <ServiceTable rows={shown} range={range} />
+                  ) : (
+                    <Empty title={`No service matches "${filter}" in this time range`} />
+                  )
+                }
+              </IncrementalList>
             ) : (
               <QueryView query={listed} rows={3}>
                 {() => <NoServices />}
@@ -112,39 +127,6 @@ interface Row {
   service: Service;
   state: [Tone, string];
   health: ServiceState | undefined;
-}
-
-/** Request rate, error rate and p90 latency by service ID. */
-interface Trends {
-  bounds: Bounds;
-  rate: Map<string, Samples>;
-  errors: Map<string, Samples>;
-  latency: Map<string, Samples>;
-}
-
-/** Trends cover a fixed period, because they are loaded for all services at full resolution. */
-const trendMillis = 20 * 60_000;
-
-async function fetchTrends(range: PageRange, signal: AbortSignal): Promise<Trends> {
-  const { to } = closedBounds(range, Date.now());
-
-  const fetchSeries = async (name: string) => {
-    const { series } = await anomaly.querySeries(
-      { name, startTime: timestamp(to - trendMillis), endTime: timestamp(to) },
-      { signal },
-    );
-
-    return new Map(series.map((s) => [seriesServiceId(s.series), toSamples(s)]));
-  };
-
-  const [rate, errors, latency] = await Promise.all([
-    fetchSeries("service.request.rate"),
-    fetchSeries("service.error.ratio"),
-    fetchSeries("service.latency.p90"),
-  ]);
-
-  const from = Math.min(to - 1, ...[...rate.values()].map((s) => s.times[0] ?? to));
-  return { bounds: { from, to }, rate, errors, latency };
 }
 
 /** Explains an empty list: with the setup commands if nothing was received, or else with a link to the latest data. */
@@ -292,7 +274,7 @@ function Totals({ services, current }: { services: Row[]; current: boolean }) {
           )
         }
       >
-        {services.length}
+        {formatCount(services.length)}
       </Stat>
       {services.some((r) => r.service.red) && (
         <Stat label="Requests" note="across all services with traces">
@@ -303,96 +285,80 @@ function Totals({ services, current }: { services: Row[]; current: boolean }) {
   );
 }
 
-function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined }) {
+function ServiceTable({ rows, range }: { rows: Row[]; range: PageRange }) {
+  const trends = useTrends(
+    rows.map((r) => r.service.id),
+    range,
+  );
+
+  const withTrend = (figure: ComponentChildren, samples: Samples | undefined, tone: Tone) => (
+    <span class="trend">
+      <Sparkline samples={samples} bounds={trends?.bounds} tone={`tone-${tone}`} />
+      <span class="num">{figure}</span>
+    </span>
+  );
+
   return (
-    <IncrementalList rows={rows} step={50}>
-      {(shown) => (
-        <Table
-          label="Services"
-          rows={shown}
-          id={(r) => r.service.id}
-          href={(r) => href(serviceHref(r.service.id))}
-          columns={[
-            {
-              title: "Service",
-              cell: (r) => (
-                <strong class="name">
-                  <ServiceName id={r.service.id} />
-                </strong>
-              ),
-            },
-            {
-              title: "State",
-              width: "150px",
-              cell: (r) => (
-                <span title={healthTooltip(r)}>{r.state[1] && <Status tone={r.state[0]}>{r.state[1]}</Status>}</span>
-              ),
-            },
-            {
-              title: "Kind",
-              width: "100px",
-              hideSmall: true,
-              cell: (r) => <span class="muted">{r.service.red ? nodeLabels[r.service.kind] : "no traces"}</span>,
-            },
-            {
-              title: "Rate",
-              alignRight: true,
-              width: "104px",
-              hideSmall: true,
-              cell: (r) => formatRate(r.service.red?.rate ?? Number.NaN),
-            },
-            {
-              title: "Rate trend",
-              width: "116px",
-              hideMedium: true,
-              cell: (r) => <Sparkline samples={trends?.rate.get(r.service.id)} bounds={trends?.bounds} />,
-            },
-            {
-              title: "Errors",
-              alignRight: true,
-              width: "72px",
-              cell: (r) => <ErrorRate value={r.service.red?.errorRatio} />,
-            },
-            {
-              title: "Error trend",
-              width: "116px",
-              hideMedium: true,
-              cell: (r) => {
-                const samples = trends?.errors.get(r.service.id);
-                const tone = samples?.values.some((v) => v > 0) ? "tone-bad" : "tone-off";
-                return <Sparkline samples={samples} bounds={trends?.bounds} tone={tone} />;
-              },
-            },
-            {
-              title: "p90",
-              alignRight: true,
-              width: "78px",
-              hideSmall: true,
-              cell: (r) => formatDuration(durationMillis(r.service.red?.p90)),
-            },
-            {
-              title: "p99",
-              alignRight: true,
-              width: "78px",
-              hideSmall: true,
-              cell: (r) => formatDuration(durationMillis(r.service.red?.p99)),
-            },
-            {
-              title: "p90 trend",
-              width: "116px",
-              hideMedium: true,
-              cell: (r) => (
-                <Sparkline
-                  samples={trends?.latency.get(r.service.id)}
-                  bounds={trends?.bounds}
-                  tone={`tone-${r.state[0]}`}
-                />
-              ),
-            },
-          ]}
-        />
-      )}
-    </IncrementalList>
+    <Table
+      label="Services"
+      rows={rows}
+      id={(r) => r.service.id}
+      href={(r) => href(serviceHref(r.service.id))}
+      columns={[
+        {
+          title: "Service",
+          cell: ({ service }) => (
+            <span class="service-name" title={nodeLabels[service.kind]}>
+              <Icon name={nodeIcons[service.kind]} />
+              <strong class="name">
+                <ServiceName id={service.id} />
+                {!service.red && <span class="tag">no traces</span>}
+              </strong>
+            </span>
+          ),
+        },
+        {
+          title: "State",
+          width: "150px",
+          cell: (r) => (
+            <span title={healthTooltip(r)}>{r.state[1] && <Status tone={r.state[0]}>{r.state[1]}</Status>}</span>
+          ),
+        },
+        {
+          title: "Rate",
+          alignRight: true,
+          width: "160px",
+          hideSmall: true,
+          cell: ({ service }) =>
+            withTrend(formatRate(service.red?.rate ?? Number.NaN), trends?.rate.get(service.id), "off"),
+        },
+        {
+          title: "Errors",
+          alignRight: true,
+          width: "160px",
+          cell: ({ service }) => {
+            const samples = trends?.errors.get(service.id);
+            const tone = samples?.values.some((v) => v > 0) ? "bad" : "off";
+            return withTrend(<ErrorRate value={service.red?.errorRatio} />, samples, tone);
+          },
+        },
+        {
+          title: "p90",
+          alignRight: true,
+          width: "160px",
+          hideSmall: true,
+          cell: ({ service }) =>
+            withTrend(formatDuration(durationMillis(service.red?.p90)), trends?.latency.get(service.id), "off"),
+        },
+        {
+          title: "p99",
+          alignRight: true,
+          width: "78px",
+          hideSmall: true,
+          cell: (r) => formatDuration(durationMillis(r.service.red?.p99)),
+        },
+      ]}
+    />
   );
 }
 

@@ -22,8 +22,10 @@ const methodLabels: Record<MatchMethod, string> = {
 };
 
 /** The log records of a trace, with the method and confidence of each match. */
-export function TraceLogs({ id }: { id: string }) {
-  const found = useQuery(`logs of ${id}`, (signal) => logs.getTraceLogs({ traceId: id }, { signal }));
+export function TraceLogs({ id, intervalMillis }: { id: string; intervalMillis: number | undefined }) {
+  const found = useQuery(`logs of ${id}`, (signal) => logs.getTraceLogs({ traceId: id }, { signal }), {
+    intervalMillis,
+  });
 
   return (
     <Section title="Trace logs" flush note={found.data?.warnings.join(" ") || "Oldest first"}>
@@ -49,8 +51,16 @@ function MatchTable({ matches }: { matches: LogMatch[] }) {
       columns={[
         { title: "Time", width: "136px", cell: (r) => <DateTime ms={millis(r.time)} /> },
         { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
-        { title: "Service", width: "150px", hideSmall: true, cell: (r) => serviceLabel(r.serviceId) },
-        { title: "Body", cell: (r) => <span class="body">{logText(r)}</span> },
+        {
+          title: "Service",
+          width: "130px",
+          cell: (r) => (
+            <span class="name" title={serviceLabel(r.serviceId)}>
+              {r.service}
+            </span>
+          ),
+        },
+        { title: "Body", isText: true, cell: (r) => <span class="body">{logText(r)}</span> },
         {
           title: "Span",
           width: "100px",
@@ -64,11 +74,17 @@ function MatchTable({ matches }: { matches: LogMatch[] }) {
         },
         {
           title: "Matched by",
-          width: "160px",
+          width: "150px",
           hideSmall: true,
           cell: ({ match }) => <span title={match.keywords.join(", ")}>{methodLabels[match.method]}</span>,
         },
-        { title: "Confidence", width: "100px", alignRight: true, cell: (r) => formatPercent(r.match.confidence) },
+        {
+          title: "Confidence",
+          width: "90px",
+          alignRight: true,
+          hideSmall: true,
+          cell: (r) => formatPercent(r.match.confidence),
+        },
       ]}
     />
   );

@@ -1,29 +1,32 @@
-import { useMemo, useState } from "preact/hooks";
-import { assembly } from "../api";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { assembly, isNotFound } from "../api";
 import { openWithTenant } from "../auth";
 import { lazy } from "../components/lazy";
 import { Operation } from "../components/operation";
 import { CopyButton, Page, Section, Stat, Tabs } from "../components/page";
 import { QueryView } from "../components/states";
 import { Table } from "../components/table";
-import { TraceStateStat } from "../components/traces";
 import { Waterfall } from "../components/waterfall";
 import {
   CriticalPathStatus,
   type GetCriticalPathResponse,
   type GetTraceResponse,
+  TraceState,
+  type TraceSummary,
 } from "../gen/triflow/assembly/v1/assembly_pb";
 import { ClockStatus } from "../gen/triflow/assembly/v1/clock_pb";
 import { findingLabels } from "../model/labels";
 import { formatPercent } from "../model/number";
+import { outcomeOf } from "../model/span";
 import { durationMillis, formatDuration, formatTimestamp, millis } from "../model/time";
 import { criticalRows, deepestFailedRow } from "../model/timeline";
 import { buildTrace, hasClockSkew } from "../model/trace";
 import { useQuery } from "../query";
 import { setQuery, useRoute, useView, withQuery } from "../router";
 import { ControlFlow } from "./control-flow";
-import { SpanDetail } from "./span";
+import { SpanDrawer } from "./span";
 import { TraceLogs } from "./trace-logs";
+import { MissingTrace } from "./trace-missing";
 
 const FlameView = lazy("flame graph", async () => (await import("./analysis")).FlameView);
 const ExecutionOrderView = lazy("execution order", async () => (await import("./analysis")).ExecutionOrderView);
@@ -36,12 +39,36 @@ const views = [
   { id: "diff", label: "Compare" },
 ];
 
+/** Spans and log records can still arrive for about this time after a trace is stored. */
+const lateMillis = 60_000;
+
+/** Returns how often to reload a trace that can still change. */
+function refreshMillisOf(summary: TraceSummary | undefined): number | undefined {
+  if (summary?.state === TraceState.OPEN) return 1000;
+  return Date.now() - millis(summary?.settleTime) < lateMillis ? 5000 : undefined;
+}
+
 /** Trace details: timeline, critical path, logs and analysis tabs. */
 export function TracePage({ id }: { id: string }) {
   const view = useView(views).id;
-  const trace = useQuery(`trace ${id}`, (signal) => assembly.getTrace({ traceId: id }, { signal }));
-  const path = useQuery(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }));
+  const [intervalMillis, setIntervalMillis] = useState<number>();
+  const trace = useQuery(`trace ${id}`, (signal) => assembly.getTrace({ traceId: id }, { signal }), { intervalMillis });
+
+  const path = useQuery(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }), {
+    intervalMillis,
+  });
+
   const summary = trace.data?.summary;
+
+  // Sampling can drop a trace while it is shown.
+  const missing = trace.error && isNotFound(trace.error) ? trace.error : undefined;
+  useEffect(() => setIntervalMillis(missing ? undefined : refreshMillisOf(summary)), [summary, missing]);
+
+  const reload = () => {
+    trace.reload();
+    path.reload();
+  };
+
   const title = summary ? `${summary.rootService || "no root"} ${summary.rootOperation}` : `Trace ${id.slice(0, 8)}`;
 
   return (
@@ -60,23 +87,26 @@ export function TracePage({ id }: { id: string }) {
         </>
       }
     >
-      <QueryView query={trace} rows={10}>
-        {(data) => (
-          <>
-            <Summary data={data} path={path.data} />
-            <Tabs label="View" current={view} items={views.map((v) => ({ ...v, href: withQuery({ view: v.id }) }))} />
-            {view === "" && <Timeline data={data} path={path.data} />}
-            {view === "order" && <ExecutionOrderView id={id} data={data} />}
-            {view === "diff" && <TraceDiffView id={id} summary={data.summary} />}
-          </>
-        )}
-      </QueryView>
+      {missing && <MissingTrace id={id} error={missing} onRetry={reload} />}
+      {!missing && (
+        <QueryView query={trace} rows={10}>
+          {(data) => (
+            <>
+              <Summary data={data} path={path.data} />
+              <Tabs label="View" current={view} items={views.map((v) => ({ ...v, href: withQuery({ view: v.id }) }))} />
+              {view === "" && <Timeline data={data} path={path.data} />}
+              {view === "order" && <ExecutionOrderView id={id} data={data} />}
+              {view === "diff" && <TraceDiffView id={id} summary={data.summary} />}
+            </>
+          )}
+        </QueryView>
+      )}
       {view === "order" && <ControlFlow id={id} />}
-      {view === "flame" && <FlameView name={id} source={{ traceId: id }} />}
+      {view === "flame" && !missing && <FlameView name={id} source={{ traceId: id }} />}
       {view === "" && (
         <>
-          {path.error && trace.data && <QueryView query={path}>{() => null}</QueryView>}
-          <TraceLogs id={id} />
+          {path.error && trace.data && !missing && <QueryView query={path}>{() => null}</QueryView>}
+          <TraceLogs id={id} intervalMillis={intervalMillis} />
         </>
       )}
     </Page>
@@ -84,8 +114,12 @@ export function TracePage({ id }: { id: string }) {
 }
 
 function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
-  const [onlyPath, setOnlyPath] = useState(false);
-  const [aligned, setAligned] = useState(true);
+  const { query } = useRoute();
+  const onlyPath = query.get("highlight") === "critical-path";
+  const setOnlyPath = (on: boolean) => setQuery({ highlight: on ? "critical-path" : undefined }, "replace");
+  const aligned = query.get("clocks") !== "raw";
+  const setAligned = (on: boolean) => setQuery({ clocks: on ? undefined : "raw" }, "replace");
+
   const skewed = hasClockSkew(data.summary?.clocks ?? []);
   const estimated = data.summary?.clocks.some((c) => c.status === ClockStatus.ESTIMATED);
   const selectedSkewMode = aligned ? "adjusted" : "raw";
@@ -93,7 +127,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
   const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes, clocks), [data, clocks]);
   const critical = useMemo(() => criticalRows(trace, path?.segments ?? []), [trace, path]);
 
-  const selected = useRoute().query.get("span") ?? "";
+  const selected = query.get("span") ?? "";
   const [closed, setClosed] = useState(false);
   const failedRow = useMemo(() => deepestFailedRow(trace), [trace]);
   const showsDefault = !selected && !closed;
@@ -119,34 +153,32 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
           </ul>
         </Section>
       )}
-      <div class={row >= 0 ? "trace-split" : undefined}>
-        <Section
-          title="Spans"
-          flush
-          note={
-            critical.order.length > 0
-              ? "Red: failed. Underlined: critical path, dashed if uncertain."
-              : "Critical path unavailable"
-          }
-          actions={
-            <>
-              {skewed && (
-                <label class="check" title="Correct timestamps using host clock offsets estimated from calls">
-                  <input type="checkbox" checked={aligned} onChange={(e) => setAligned(e.currentTarget.checked)} />
-                  Adjust clock skew{estimated && " (estimated from one call)"}
-                </label>
-              )}
-              <label class="check">
-                <input type="checkbox" checked={onlyPath} onChange={(e) => setOnlyPath(e.currentTarget.checked)} />
-                Highlight critical path
+      <Section
+        title="Spans"
+        flush
+        note={
+          critical.order.length > 0
+            ? "Red: failed. Underlined: critical path, dashed if uncertain."
+            : "Critical path unavailable"
+        }
+        actions={
+          <>
+            {skewed && (
+              <label class="check" title="Correct timestamps using host clock offsets estimated from calls">
+                <input type="checkbox" checked={aligned} onChange={(e) => setAligned(e.currentTarget.checked)} />
+                Adjust clock skew{estimated && " (estimated from one call)"}
               </label>
-            </>
-          }
-        >
-          <Waterfall trace={trace} critical={critical} row={row} onRow={choose} fade={onlyPath} onFade={setOnlyPath} />
-        </Section>
-        {row >= 0 && <SpanDetail trace={trace} row={row} onClose={close} />}
-      </div>
+            )}
+            <label class="check">
+              <input type="checkbox" checked={onlyPath} onChange={(e) => setOnlyPath(e.currentTarget.checked)} />
+              Highlight critical path
+            </label>
+          </>
+        }
+      >
+        <Waterfall trace={trace} critical={critical} row={row} onRow={choose} fade={onlyPath} onFade={setOnlyPath} />
+      </Section>
+      {row >= 0 && <SpanDrawer trace={trace} row={row} onClose={close} />}
       {path && path.shares.length > 0 && (
         <Section title="Critical path" flush note="By operation, longest first">
           <Table
@@ -172,33 +204,36 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
 
 function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const s = data.summary;
-  const pathStatus = path?.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial";
+  const isLive = s?.state === TraceState.OPEN;
+  const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes), [data]);
+  const [tone, outcome] = outcomeOf(trace, isLive);
+
+  const missing = s?.missingSpanCount
+    ? ` (at least ${s.missingSpanCount} missing, ${formatPercent(s.completeness)} received)`
+    : "";
+
+  const notes = [
+    isLive && "Live: more spans may arrive, and the page updates.",
+    s?.state === TraceState.INCOMPLETE && `Incomplete: ${s.incompleteReason}${missing}.`,
+    s?.provisional && "The sampling decision is provisional.",
+    path?.status === CriticalPathStatus.PARTIAL && `The critical path is partial: ${path.reason}.`,
+  ].filter(Boolean);
 
   return (
     <>
-      <dl class="stats">
-        <Stat label="Duration">{formatDuration(durationMillis(s?.duration))}</Stat>
-        <TraceStateStat summary={s} />
-        <Stat
-          label="Spans"
-          note={
-            s &&
-            s.missingSpanCount > 0 &&
-            `at least ${s.missingSpanCount} missing, ${formatPercent(s.completeness)} received`
-          }
-        >
-          {s?.spanCount ?? "–"}
-        </Stat>
-        <Stat label="Errors">{s?.errorCount ?? "–"}</Stat>
-        <Stat label="Services">{s?.serviceIds.length ?? "–"}</Stat>
-        <Stat label="Critical path" note={path?.reason}>
-          {path ? pathStatus : "–"}
-        </Stat>
-        <Stat label="Start" note={formatTimestamp(millis(s?.startTime)).slice(0, 10)}>
-          {formatTimestamp(millis(s?.startTime)).slice(11, 23)}
-        </Stat>
-      </dl>
-      {s?.error && <p class="trace-error name">{s.error}</p>}
+      <div class="trace-summary">
+        <div>
+          <p class={`trace-outcome tone-${tone}`}>{outcome}</p>
+          <p class="muted">Started {formatTimestamp(millis(s?.startTime))}</p>
+        </div>
+        <dl class="trace-figures">
+          <Stat label="Duration">{formatDuration(durationMillis(s?.duration))}</Stat>
+          <Stat label="Spans">{s?.spanCount ?? "–"}</Stat>
+          <Stat label="Errors">{s?.errorCount ?? "–"}</Stat>
+          <Stat label="Services">{s?.serviceIds.length ?? "–"}</Stat>
+        </dl>
+      </div>
+      {notes.length > 0 && <p class="muted">{notes.join(" ")}</p>}
     </>
   );
 }

@@ -14,7 +14,7 @@ import {
   unitOf,
 } from "../../model/promql";
 import { absolute, type Bounds, rangeLabel } from "../../model/range";
-import { colorCount, formatValue, type Line, toLine } from "../../model/series";
+import { formatValue, type Line, lineColor, namesFailures, toLine } from "../../model/series";
 import { serviceLabel } from "../../model/service";
 import { useQuery } from "../../query";
 import { fetchChart, maxPoints, minStepMillis } from "../metric-chart";
@@ -71,9 +71,14 @@ async function fetchMetricPanel(facts: Fact[], bounds: Bounds, signal: AbortSign
   return { title: `${serviceLabel(source.serviceId)} ${source.metric}`, unit: unitOf(query), series };
 }
 
-function toLines(series: ChartSeries[]): Line[] {
+function toLines(title: string, series: ChartSeries[]): Line[] {
   const labels = series.length > 1 ? distinctLabels(series.map((s) => s.labels)).map(formatLabels) : [];
-  return series.map((s, i) => ({ ...toLine(s.points), label: labels[i], color: `--series-${i % colorCount}` }));
+
+  return series.map((s, i) => ({
+    ...toLine(s.points),
+    label: labels[i],
+    color: lineColor(i, series.length, namesFailures(title)),
+  }));
 }
 
 /** The charts around a period. difference is undefined if the comparison failed. */
@@ -96,7 +101,7 @@ export function PeriodCharts({ scope, period, difference }: { scope: Scope; peri
                 <figcaption>{title}</figcaption>
                 <Chart
                   label={title}
-                  lines={toLines(series)}
+                  lines={toLines(title, series)}
                   format={(value) => formatValue("_ratio", value, unit)}
                   bounds={bounds}
                   periods={[period]}

@@ -1,0 +1,34 @@
+// Ranks the destinations of the command palette.
+
+export interface Command {
+  /** The URL to open. */
+  href: string;
+  label: string;
+  /** What the URL opens, such as "Service". */
+  kind: string;
+  /** Further text that a search matches. */
+  detail?: string;
+}
+
+/** Returns the commands that contain every word of a text. Equal labels come first, then those that start with it. */
+export function rankCommands(commands: Command[], text: string): Command[] {
+  const typed = text.trim().toLowerCase();
+  const words = typed.split(/\s+/);
+
+  const rank = ({ label }: Command) => {
+    const lower = label.toLowerCase();
+    return lower === typed ? 0 : 2 - Number(lower.startsWith(typed));
+  };
+
+  return commands
+    .filter(({ label, kind, detail = "" }) => {
+      const all = `${label} ${detail} ${kind}`.toLowerCase();
+      return words.every((word) => all.includes(word));
+    })
+    .sort((a, b) => rank(a) - rank(b));
+}
+
+/** Returns the trace ID in a text, such as a URL, a log line or a traceparent header, or "". */
+export function traceIdIn(text: string): string {
+  return /(?<![0-9a-f])[0-9a-f]{32}(?![0-9a-f])/.exec(text.toLowerCase())?.[0] ?? "";
+}
