@@ -133,6 +133,8 @@ func Size(kind Kind, figure, baseline Figure) float64 {
 type Source struct {
 	Service, SpanName, Template, Metric string
 	Traces                              []id.Trace
+	// SpanNames has all names of the counted spans, sorted, if there are two to maxSourceNames.
+	SpanNames []string
 }
 
 // comparison holds the state of one call of Compare.

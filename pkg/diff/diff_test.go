@@ -132,6 +132,15 @@ func TestFirstFact(t *testing.T) {
 			want: "web changes from version 1 to 2, 30s into the period.",
 		},
 		{
+			name: "a rollback",
+			change: func(s *shop) {
+				s.sendSpans("a", "1", 0, periodStart-minute)
+				s.sendSpans("a", "2", periodStart-minute, periodStart+minute/2)
+				s.sendSpans("a", "1", periodStart+minute/2, periodEnd)
+			},
+			want: "web returns from version 2 to 1, 30s into the period.",
+		},
+		{
 			name: "a scrape fails",
 			change: func(s *shop) {
 				s.Metrics = []Metric{{

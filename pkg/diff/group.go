@@ -116,12 +116,24 @@ func (g *group) traces() map[id.Trace]bool {
 // onset returns the start of the first window of the period with observations.
 func (g *group) onset() int64 { return max(0, g.now.First-eventtime.Step.Milliseconds()) }
 
+// maxSourceNames keeps the search for the spans of a fact readable.
+const maxSourceNames = 10
+
 // source locates the spans of g. The examples come from its slowest rows.
 func (g *group) source() Source {
 	s := Source{Service: g.largest().Service, SpanName: g.largest().Name}
 
 	rows := g.current()
 	slices.SortStableFunc(rows, func(a, b *row) int { return cmp.Compare(b.Mean(), a.Mean()) })
+
+	var names []string
+	for _, r := range rows {
+		names = append(names, r.Name)
+	}
+
+	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) > 1 && len(names) <= maxSourceNames {
+		s.SpanNames = names
+	}
 
 	for _, r := range rows {
 		for _, t := range r.Traces {

@@ -24,6 +24,8 @@ type activity struct {
 	replicas map[string]*replica
 	// versions holds the first and last window of each version.
 	versions map[string]summary.Range
+	// versionWindows holds all windows of each version.
+	versionWindows map[string][]int64
 }
 
 type replica struct {
@@ -58,6 +60,7 @@ func (a *activity) add(s *Sender) {
 
 	if s.Version != "" {
 		a.versions[s.Version] = extend(a.versions[s.Version], s.Windows)
+		a.versionWindows[s.Version] = append(a.versionWindows[s.Version], s.Windows...)
 	}
 }
 
@@ -73,7 +76,10 @@ func (c *comparison) compareReplicas() {
 			continue
 		}
 		if byEntity[e] == nil {
-			byEntity[e] = &activity{entity: e, service: s.Service.ID(), replicas: map[string]*replica{}, versions: map[string]summary.Range{}}
+			byEntity[e] = &activity{
+				entity: e, service: s.Service.ID(), replicas: map[string]*replica{},
+				versions: map[string]summary.Range{}, versionWindows: map[string][]int64{},
+			}
 		}
 
 		byEntity[e].add(s)
@@ -87,6 +93,7 @@ func (c *comparison) compareReplicas() {
 		}
 
 		isDeployed := c.compareVersions(a)
+		c.reportRollbacks(a)
 
 		for name := range a.replicas {
 			c.compareSilence(a, name)

@@ -122,6 +122,11 @@ func factToProto(f *diff.Fact) *diagnosisv1.Fact {
 			ServiceId: f.Source.Service, SpanName: redact.Telemetry(f.Source.SpanName), TemplateId: f.Source.Template, Metric: f.Source.Metric,
 		},
 	}
+
+	for _, name := range f.Source.SpanNames {
+		out.Source.SpanNames = append(out.Source.SpanNames, redact.Telemetry(name))
+	}
+
 	if f.Onset != 0 {
 		out.OnsetTime = timestamp(f.Onset)
 	}

@@ -1324,9 +1324,7 @@ type FactSource struct {
 	// The OTLP name of a metric.
 	Metric string `protobuf:"bytes,5,opt,name=metric,proto3" json:"metric,omitempty"`
 	// The names of all spans that the fact counts, if there are two to ten. span_name is the most frequent.
-	SpanNames []string `protobuf:"bytes,6,rep,name=span_names,json=spanNames,proto3" json:"span_names,omitempty"`
-	// Whether all spans that the fact counts have failed.
-	Failed        bool `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	SpanNames     []string `protobuf:"bytes,6,rep,name=span_names,json=spanNames,proto3" json:"span_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1401,13 +1399,6 @@ func (x *FactSource) GetSpanNames() []string {
 		return x.SpanNames
 	}
 	return nil
-}
-
-func (x *FactSource) GetFailed() bool {
-	if x != nil {
-		return x.Failed
-	}
-	return false
 }
 
 // SecondOpinion is what a language model has said about some facts. It has no effect on pages, severities, verdicts
@@ -2426,7 +2417,7 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x05level\x18\x03 \x01(\bR\x05level\"4\n" +
 	"\x06Figure\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x01R\x05value\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x01R\x05total\"\xd5\x01\n" +
+	"\x05total\x18\x02 \x01(\x01R\x05total\"\xbd\x01\n" +
 	"\n" +
 	"FactSource\x12\x1d\n" +
 	"\n" +
@@ -2437,8 +2428,7 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"templateId\x12\x16\n" +
 	"\x06metric\x18\x05 \x01(\tR\x06metric\x12\x1d\n" +
 	"\n" +
-	"span_names\x18\x06 \x03(\tR\tspanNames\x12\x16\n" +
-	"\x06failed\x18\a \x01(\bR\x06failed\"\x9f\x02\n" +
+	"span_names\x18\x06 \x03(\tR\tspanNames\"\x9f\x02\n" +
 	"\rSecondOpinion\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x129\n" +
 	"\x06answer\x18\x02 \x01(\v2!.triflow.diagnosis.v1.ModelAnswerR\x06answer\x12\x14\n" +
