@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/gateway/internal/mcpapi"
+	"github.com/triflow/triflow/gateway/internal/naming"
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/membudget"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -161,11 +162,16 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))
 	plans := remediationv1.NewRemediationServiceClient(deps.Conn(remediationv1.RemediationService_ServiceDesc.ServiceName))
 	lists := wholeLists()
+
+	directories, nameService := newNames(deps)
+	local[gatewayv1.NameService_ServiceDesc.ServiceName] = nameService
+
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
 			c = ledgerConn{sampleDeletingConn{traceQLConn{partialHeaderConn{deps.Conn(service)}}, ingestion, evidence}, deps.Conn}
 			c = pagingConn{reportConn{c, plans}, lists}
+			c = naming.Conn{ClientConnInterface: c, Directories: directories}
 		}
 		return authorizedConn{streams.wrap(analysisTimeoutConn{c}), access}
 	}

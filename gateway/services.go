@@ -44,6 +44,7 @@ func services() []service {
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "ConfigService", gatewayv1.RegisterConfigServiceHandlerClient, gatewayv1.NewConfigServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_disk_proto, "DiskService", gatewayv1.RegisterDiskServiceHandlerClient, gatewayv1.NewDiskServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_memory_proto, "MemoryService", gatewayv1.RegisterMemoryServiceHandlerClient, gatewayv1.NewMemoryServiceClient),
+		newService(gatewayv1.File_triflow_gateway_v1_names_proto, "NameService", gatewayv1.RegisterNameServiceHandlerClient, gatewayv1.NewNameServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "LiveService", gatewayv1.RegisterLiveServiceHandlerClient, gatewayv1.NewLiveServiceClient),
 	}
 }

@@ -33,6 +33,18 @@ func (s Service) ID() string {
 	return id
 }
 
+// Label returns the name for display, followed by the qualifiers if there are any: "api (shop, prod)".
+func (s Service) Label() string {
+	switch {
+	case s.Namespace == "" && s.Environment == "":
+		return s.Name
+	case s.Namespace == "" || s.Environment == "":
+		return s.Name + " (" + s.Namespace + s.Environment + ")"
+	}
+
+	return s.Name + " (" + s.Namespace + ", " + s.Environment + ")"
+}
+
 // ParseService reverses Service.ID. Text without qualifiers is returned as the name.
 func ParseService(id string) Service {
 	if !strings.Contains(id, ",") {

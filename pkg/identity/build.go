@@ -2,7 +2,6 @@ package identity
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -308,8 +307,8 @@ func (t *Table) setLabels() {
 	}
 
 	for _, e := range all {
-		if qualifiers := strings.Trim(e.Namespace+", "+e.Environment, ", "); uses[e.Name] > 1 && qualifiers != "" {
-			e.Label = fmt.Sprintf("%s (%s)", e.Name, qualifiers)
+		if uses[e.Name] > 1 {
+			e.Label = e.Service.Label()
 		}
 	}
 }

@@ -76,6 +76,7 @@ var methodProbes = map[string]probe{
 	"ConfigService/GetConfig":     {kind: probeCluster},
 	"DiskService/ListVolumes":     {kind: probeCluster},
 	"MemoryService/ListProcesses": {kind: probeCluster},
+	"NameService/ResolveName":     {request: `{"text":"front"}`, want: "$MARKER"},
 	"LiveService/Watch":           {kind: probeWatch, want: "$INCIDENT"},
 
 	"Health/Check":                          {kind: probeStatic, want: "SERVING"},
