@@ -3,9 +3,11 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
@@ -104,8 +106,13 @@ func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, 
 	if c.required[method] != auth.Operate {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	}
-	setAuthor(ctx, in)
-	err := c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+
+	ctx, err := withAuthor(ctx, in)
+	if err != nil {
+		return err
+	}
+
+	err = c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	c.log.Info("change requested", "rpc.method", method, "resource", resourceName(in), "actor", auth.Actor(ctx),
 		"tenant", auth.CallerFromContext(ctx).Tenant, "rpc.grpc.status_code", status.Code(err).String())
 	return err
@@ -124,14 +131,32 @@ func (a authorizer) withPermissions(ctx context.Context) context.Context {
 	return ctx
 }
 
-// setAuthor replaces the author field, if the request has one, with the result of auth.Author.
-func setAuthor(ctx context.Context, request any) {
-	if message, ok := request.(proto.Message); ok {
-		m := message.ProtoReflect()
-		if f := m.Descriptor().Fields().ByName("author"); f != nil {
-			m.Set(f, protoreflect.ValueOfString(auth.Author(ctx, m.Get(f).String())))
-		}
+// withAuthor replaces the author field, if the request has one, with the result of auth.Author. It returns a context
+// with that actor.
+func withAuthor(ctx context.Context, request any) (context.Context, error) {
+	const maxAuthorBytes = 128
+
+	message, ok := request.(proto.Message)
+	if !ok {
+		return ctx, nil
 	}
+
+	m := message.ProtoReflect()
+
+	field := m.Descriptor().Fields().ByName("author")
+	if field == nil {
+		return ctx, nil
+	}
+
+	claimed := strings.Join(strings.Fields(m.Get(field).String()), " ")
+	if len(claimed) > maxAuthorBytes {
+		return nil, rpc.InvalidArgument("author", fmt.Sprintf("must be at most %d bytes, got %d", maxAuthorBytes, len(claimed)))
+	}
+
+	author := auth.Author(ctx, claimed)
+	m.Set(field, protoreflect.ValueOfString(author))
+
+	return auth.WithActor(ctx, author), nil
 }
 
 // resourceName returns the name or ID in a request, or "".

@@ -151,7 +151,8 @@ func TestFeedbackChangesOnlyItsIncident(t *testing.T) {
 	h.send(15, 16)
 	require.Equal(t, want.String(), h.latest().String(), "after another analysis")
 	require.Equal(t, "Corrected cause: cart (cpu)", h.list().GetIncidents()[1].GetTitle())
-	require.Equal(t, report.FirstCause(other).GetTitle(), submit(""))
+	require.Equal(t, "Corrected cause: cart (cpu)", submit(""), "a confirmation keeps the correction")
+	require.Equal(t, report.FirstCause(other).GetTitle(), submit(report.FirstCause(other).GetFaultType()))
 }
 
 func TestDelayedAnalysisIsLogged(t *testing.T) {

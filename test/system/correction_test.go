@@ -82,3 +82,27 @@ func TestCorrectionAppliesToTheNextIncidentUntilItIsRemoved(t *testing.T) {
 
 	require.Equal(t, "shop", failAgain().Causes[0].Service)
 }
+
+func TestCorrectionDoesNotApplyToAnotherFault(t *testing.T) {
+	t.Parallel()
+
+	const lead, length = 5 * time.Minute, 25 * time.Minute
+
+	s := startAll(t, tempPath(t, "data"))
+	start := time.Date(2023, 3, 1, 9, 0, 0, 0, time.UTC)
+
+	// awaitFault continues the recording with the fault at an offset, and returns its incident.
+	awaitFault := func(earlier int, offset time.Duration) incident {
+		s.sendFaultRecording(start.Add(time.Duration(earlier)*length+lead-offset), offset-lead, offset-lead+length)
+
+		s.gateway.await(3*time.Minute, "the end of a new incident", func() bool {
+			all := s.incidents()
+			return len(all) > earlier && all[0].State == "INCIDENT_STATE_RESOLVED"
+		})
+
+		return s.incidents()[0]
+	}
+
+	s.mustRun("incidents", "correct", awaitFault(0, failingShopOffset).ID, "--service", "Front (retail)", "--type", "errors")
+	require.Equal(t, "store", awaitFault(1, slowStoreOffset).Causes[0].Service)
+}

@@ -16,7 +16,9 @@ import (
 )
 
 func (a updateArgs) submitFeedback(ctx context.Context, out io.Writer, req *diagnosisv1.SubmitFeedbackRequest) error {
-	req.Id, req.Comment = a.ID, a.Comment
+	req.Id = a.ID
+	req.Comment = a.Comment
+	req.Author = a.Author
 
 	resp, err := a.Diagnosis().SubmitFeedback(ctx, connect.NewRequest(req))
 	if err != nil {
@@ -44,19 +46,20 @@ func lessonsOf(f *diagnosisv1.Feedback) (lines []string) {
 
 type confirmIncidentCmd struct{ updateArgs }
 
-// Run confirms the first cause and prints it.
+// Run confirms the displayed cause and prints it.
 func (c confirmIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 	return c.submitFeedback(ctx, out, new(diagnosisv1.SubmitFeedbackRequest))
 }
 
 type correctIncidentCmd struct {
 	updateArgs
-	Service       string   `xor:"entity" help:"Name or ID of the entity at fault. Defaults to that of the first cause. One without telemetry requires --type."`
+	Service       string   `xor:"entity" help:"Name or ID of the entity at fault. Defaults to the displayed cause. One without telemetry requires --type or --allow-unknown."`
 	SecondOpinion bool     `xor:"entity,fact,dependent" help:"Accept the entity that the language model has named."`
 	Remove        bool     `xor:"entity,type,fact,dependent" help:"Remove the confirmation or correction, and what was learned from it."`
 	Type          string   `xor:"type" help:"Fault type, such as cpu or bad_deploy. Defaults to the type diagnosed for the entity."`
 	Fact          []string `xor:"fact" sep:"none" placeholder:"TEXT" help:"A part of the text of a fact to tie to the cause. Repeatable. Defaults to the first notable fact."`
 	Dependent     string   `xor:"dependent" placeholder:"SERVICE" help:"Record that this service uses the entity at fault, although its spans do not show that."`
+	unknownFlag
 }
 
 // Validate rejects an empty correction, which the API would record as a confirmation.
@@ -81,11 +84,13 @@ func (c correctIncidentCmd) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 
-	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: c.Service, FaultType: c.Type, FactKeys: keys, Dependent: c.Dependent})
+	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{
+		Service: c.Service, FaultType: c.Type, FactKeys: keys, Dependent: c.Dependent, AllowUnknown: c.AllowUnknown,
+	})
 }
 
 func (c correctIncidentCmd) remove(ctx context.Context, out io.Writer) error {
-	resp, err := c.Diagnosis().DeleteFeedback(ctx, connect.NewRequest(&diagnosisv1.DeleteFeedbackRequest{Id: c.ID}))
+	resp, err := c.Diagnosis().DeleteFeedback(ctx, connect.NewRequest(&diagnosisv1.DeleteFeedbackRequest{Id: c.ID, Author: c.Author}))
 	if err != nil {
 		return fmt.Errorf("remove feedback: %w", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/pkg/entity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -88,42 +86,25 @@ type linkArguments struct {
 	cli.OutputFlags
 	From string `arg:"" help:"Name or ID of the first entity."`
 	To   string `arg:"" help:"Name or ID of the second entity."`
+	authorFlag
+	unknownFlag
 }
 
 func (c linkArguments) create(ctx context.Context, k *kong.Context, kind diagnosisv1.IdentityLinkKind) error {
-	c.warnOfUnknownNames(ctx, k.Stderr)
+	// Afterward, the table has both names.
+	warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.From)
+	warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.To)
 
 	link := &diagnosisv1.IdentityLink{Kind: kind, From: c.From, To: c.To}
 
-	resp, err := c.Diagnosis().CreateIdentityLink(ctx, connect.NewRequest(&diagnosisv1.CreateIdentityLinkRequest{Link: link}))
+	resp, err := c.Diagnosis().CreateIdentityLink(ctx, connect.NewRequest(&diagnosisv1.CreateIdentityLinkRequest{
+		Link: link, Author: c.Author, AllowUnknown: c.AllowUnknown,
+	}))
 	if err != nil {
 		return fmt.Errorf("create identity link: %w", err)
 	}
 
 	return c.Write(k.Stdout, resp.Msg, formatLinks(resp.Msg.GetLink()))
-}
-
-// warnOfUnknownNames does not reject a name, because its entity may send telemetry later.
-func (c linkArguments) warnOfUnknownNames(ctx context.Context, stderr io.Writer) {
-	resp, err := c.Diagnosis().ListIdentities(ctx, connect.NewRequest(&diagnosisv1.ListIdentitiesRequest{}))
-	if err != nil {
-		return
-	}
-
-	var known []string
-
-	for _, e := range resp.Msg.GetIdentities() {
-		known = append(known, e.GetId())
-		for _, alias := range e.GetAliases() {
-			known = append(known, alias.GetName())
-		}
-	}
-
-	for _, name := range []string{c.From, c.To} {
-		if !slices.ContainsFunc(known, func(id string) bool { return entity.MatchService(name, id) }) {
-			cli.Warn(stderr, fmt.Sprintf("%q matches no entity of the last 15 minutes; run 'triflow services identities' for the names", name))
-		}
-	}
 }
 
 type aliasCmd struct{ linkArguments }

@@ -76,14 +76,6 @@ func (c listIncidentsCmd) Run(ctx context.Context, k *kong.Context) error {
 	return c.Write(k.Stdout, all, cli.Join("\n", FormatIncidents(all.GetIncidents()), gaps.Undetected()))
 }
 
-// warnUnknownService explains an empty result if no retained telemetry matches the service filter.
-func warnUnknownService(ctx context.Context, stderr io.Writer, f cli.ClientFlags, service string) {
-	resp, err := f.Assembly().ListEntities(ctx, connect.NewRequest(&assemblyv1.ListEntitiesRequest{Service: service, PageSize: 1}))
-	if service != "" && err == nil && len(resp.Msg.GetEntities()) == 0 {
-		cli.Warn(stderr, fmt.Sprintf("service %q is unknown; list the services with `triflow services`", service))
-	}
-}
-
 // incidentArgs selects a gateway and an incident.
 type incidentArgs struct {
 	cli.ClientFlags
@@ -135,13 +127,14 @@ type updateArgs struct {
 	incidentArgs
 	cli.OutputFlags
 	Comment string `help:"Note to store with the incident."`
+	authorFlag
 }
 
 type ackIncidentCmd struct{ updateArgs }
 
 // Run acknowledges the incident.
 func (c ackIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	resp, err := c.Diagnosis().AcknowledgeIncident(ctx, connect.NewRequest(&diagnosisv1.AcknowledgeIncidentRequest{Id: c.ID, Comment: c.Comment}))
+	resp, err := c.Diagnosis().AcknowledgeIncident(ctx, connect.NewRequest(&diagnosisv1.AcknowledgeIncidentRequest{Id: c.ID, Comment: c.Comment, Author: c.Author}))
 	if err != nil {
 		return fmt.Errorf("acknowledge incident: %w", err)
 	}
@@ -152,7 +145,7 @@ type resolveIncidentCmd struct{ updateArgs }
 
 // Run resolves the incident.
 func (c resolveIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	resp, err := c.Diagnosis().ResolveIncident(ctx, connect.NewRequest(&diagnosisv1.ResolveIncidentRequest{Id: c.ID, Comment: c.Comment}))
+	resp, err := c.Diagnosis().ResolveIncident(ctx, connect.NewRequest(&diagnosisv1.ResolveIncidentRequest{Id: c.ID, Comment: c.Comment, Author: c.Author}))
 	if err != nil {
 		return fmt.Errorf("resolve incident: %w", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
@@ -141,8 +142,8 @@ func TestIncidentIDPrefix(t *testing.T) {
 
 func TestWarnsAboutUnknownService(t *testing.T) {
 	url := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
-		if r, _ := request.(*assemblyv1.ListEntitiesRequest); r.GetService() == "checkout" {
-			return connect.NewResponse(&assemblyv1.ListEntitiesResponse{Entities: []*assemblyv1.Entity{{Name: "checkout"}}})
+		if r, _ := request.(*gatewayv1.ResolveNameRequest); r.GetText() == "checkout" {
+			return connect.NewResponse(&gatewayv1.ResolveNameResponse{Resolved: "checkout"})
 		}
 		return connect.NewResponse(new(emptypb.Empty))
 	})

@@ -44,6 +44,8 @@ type createMuteCmd struct {
 	For         time.Duration `env:"-" required:"" xor:"end" help:"Duration of the mute, at most 30d."`
 	Until       time.Time     `env:"-" required:"" xor:"end" placeholder:"TIME" help:"End of the mute (RFC 3339 or now+2h)."`
 	Reason      string        `env:"-" required:"" help:"Reason for the mute, which incidents show."`
+	authorFlag
+	unknownFlag
 }
 
 // Run creates the mute and prints it.
@@ -54,7 +56,7 @@ func (c createMuteCmd) Run(ctx context.Context, k *kong.Context) error {
 
 	resp, err := c.Diagnosis().CreateMute(ctx, connect.NewRequest(&diagnosisv1.CreateMuteRequest{
 		Service: c.Service, Namespace: c.Namespace, Environment: c.Environment,
-		Reason: c.Reason, EndTime: cli.TimestampOrNil(c.Until),
+		Reason: c.Reason, EndTime: cli.TimestampOrNil(c.Until), Author: c.Author, AllowUnknown: c.AllowUnknown,
 	}))
 	if err != nil {
 		return fmt.Errorf("create mute: %w", err)

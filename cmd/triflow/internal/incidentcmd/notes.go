@@ -17,11 +17,12 @@ type noteIncidentCmd struct {
 	incidentArgs
 	cli.OutputFlags
 	Text string `arg:"" help:"Text of the note."`
+	authorFlag
 }
 
 // Run adds the note.
 func (c noteIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	resp, err := c.Diagnosis().AddNote(ctx, connect.NewRequest(&diagnosisv1.AddNoteRequest{Id: c.ID, Comment: c.Text}))
+	resp, err := c.Diagnosis().AddNote(ctx, connect.NewRequest(&diagnosisv1.AddNoteRequest{Id: c.ID, Comment: c.Text, Author: c.Author}))
 	if err != nil {
 		return fmt.Errorf("add note: %w", err)
 	}
@@ -45,7 +46,7 @@ func (c markIncidentCmd) Validate() error {
 
 // Run sets or removes the disposition of the incident.
 func (c markIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	req := &diagnosisv1.SetDispositionRequest{Id: c.ID, DuplicateOf: c.DuplicateOf, Comment: c.Comment}
+	req := &diagnosisv1.SetDispositionRequest{Id: c.ID, DuplicateOf: c.DuplicateOf, Comment: c.Comment, Author: c.Author}
 
 	switch {
 	case c.FalseAlarm:

@@ -179,10 +179,13 @@ type switchFlags struct {
 	cli.ClientFlags
 	cli.OutputFlags
 	Reason string `help:"Reason to record in the audit log."`
+	Author string `env:"USER" help:"Name to record if authentication is disabled."`
 }
 
 func (f switchFlags) update(ctx context.Context, out io.Writer, req *remediationv1.UpdateStopSwitchRequest, text string) error {
 	req.Reason = f.Reason
+	req.Author = f.Author
+
 	resp, err := f.Remediation().UpdateStopSwitch(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("update stop switch: %w", err)

@@ -29,8 +29,8 @@ func TestRequests(t *testing.T) {
 		"plans show p1":                   `{"id": "p1"}`,
 		"plans approve p1 --plan-hash ab": `{"id": "p1", "planHash": "ab", "approver": "ada"}`,
 		"plans reject p1 --reason risky":  `{"id": "p1", "reason": "risky", "approver": "ada"}`,
-		"plans stop --reason freeze":      `{"stopped": true, "reason": "freeze"}`,
-		"plans resume":                    `{"stopped": false}`,
+		"plans stop --reason freeze":      `{"stopped": true, "reason": "freeze", "author": "ada"}`,
+		"plans resume":                    `{"stopped": false, "author": "ada"}`,
 		"audit":                           `{"pageSize": 1000}`,
 
 		"plans approve p1 --plan-hash ab --override cooldown,rate_limit --reason outage": `{"id": "p1", "planHash": "ab", "approver": "ada",

@@ -19,8 +19,11 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
-// maxNotes limits the notes of an incident.
-const maxNotes = 100
+const (
+	// maxNotes limits the notes of an incident.
+	maxNotes     = 100
+	maxNoteBytes = 4096
+)
 
 // errUnchanged ends an edit that has already been applied.
 var errUnchanged = errors.New("incident is unchanged")
@@ -64,7 +67,11 @@ func (srv *server) AddNote(ctx context.Context, in *diagnosisv1.AddNoteRequest) 
 		return nil, rpc.InvalidArgument("comment", "is required")
 	}
 
-	i, err := srv.applyUserAction(ctx, in.GetId(), in.GetComment(), addNote)
+	if size := len(in.GetComment()); size > maxNoteBytes {
+		return nil, rpc.InvalidArgument("comment", fmt.Sprintf("must be at most %d bytes, got %d", maxNoteBytes, size))
+	}
+
+	i, err := srv.recordUserAction(ctx, in.GetId(), in.GetComment(), addNote)
 	if err != nil {
 		return nil, err
 	}
@@ -155,6 +162,11 @@ func (srv *server) applyUserAction(ctx context.Context, id, comment string, appl
 		return nil, rpc.InvalidArgument("comment", err.Error())
 	}
 
+	return srv.recordUserAction(ctx, id, comment, apply)
+}
+
+// recordUserAction is like applyUserAction, but does not check the comment.
+func (srv *server) recordUserAction(ctx context.Context, id, comment string, apply func(*diagnosisv1.IncidentRecord, *diagnosisv1.UserAction) error) (*diagnosisv1.Incident, error) {
 	action := &diagnosisv1.UserAction{Actor: auth.Actor(ctx), Time: timestamppb.New(srv.Now()), Comment: comment}
 	if err := srv.edit(ctx, id, func(r *diagnosisv1.IncidentRecord) error { return apply(r, action) }); err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/cause/knowledge"
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/entity/names"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -22,7 +24,7 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
-var errNoTelemetry = errors.New("had no telemetry at the time of the incident; give the fault type to record it nevertheless")
+var errNoTelemetry = errors.New("had no telemetry at the time of the incident")
 
 func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFeedbackRequest) (*diagnosisv1.SubmitFeedbackResponse, error) {
 	kind, err := srv.validateFeedback(in)
@@ -32,23 +34,23 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 
 	var added, replaced *diagnosisv1.IdentityLink
 
-	err = srv.edit(ctx, in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
-		service, err := resolveEntity(r, strings.TrimSpace(in.GetService()))
+	isConfirmation := strings.TrimSpace(in.GetService()+in.GetDependent()) == "" && kind == "" && len(in.GetFactKeys()) == 0
 
-		// A name alone is more likely to be mistyped.
-		isWithoutTelemetry := errors.Is(err, errNoTelemetry) && kind != ""
-		if isWithoutTelemetry {
-			service = strings.TrimSpace(in.GetService())
-		} else if err != nil {
+	err = srv.edit(ctx, in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
+		i := r.GetIncident()
+
+		// The displayed cause is the stated one, so confirming it changes nothing.
+		if stated := i.GetFeedback(); stated != nil && isConfirmation {
+			repeated := &diagnosisv1.UserAction{Actor: auth.Actor(ctx), Time: i.GetUpdateTime(), Comment: in.GetComment()}
+			return keepComment(r, repeated, &diagnosisv1.UserAction{Comment: stated.GetComment()})
+		}
+
+		service, isWithoutTelemetry, err := resolveCause(r, in, kind)
+		if err != nil {
 			return rpc.InvalidArgument("service", err.Error())
 		}
 
-		i := r.GetIncident()
-		kind := kind
-		if kind == "" {
-			kind = diagnosedType(i, service)
-		}
-
+		kind := cmp.Or(kind, diagnosedType(i, service))
 		first := report.FirstCause(i)
 		f := &diagnosisv1.Feedback{
 			Confirmed: first.GetServiceId() == service && first.GetFaultType() == string(kind),
@@ -148,8 +150,6 @@ func dependencyOf(r *diagnosisv1.IncidentRecord, f *diagnosisv1.Feedback, depend
 	id, err := resolveEntity(r, dependent)
 
 	switch {
-	case errors.Is(err, errNoTelemetry):
-		return nil, rpc.InvalidArgument("dependent", fmt.Sprintf("%q had no telemetry at the time of the incident", dependent))
 	case err != nil:
 		return nil, rpc.InvalidArgument("dependent", err.Error())
 	case id == f.GetServiceId():
@@ -213,30 +213,64 @@ func (srv *server) validateFeedback(in *diagnosisv1.SubmitFeedbackRequest) (know
 	return kind, violations.Err()
 }
 
-// resolveEntity returns the ID of the entity with the given name or ID, or that of the first cause.
-func resolveEntity(r *diagnosisv1.IncidentRecord, service string) (string, error) {
-	if service == "" {
-		if first := report.FirstCause(r.GetIncident()); first != nil {
-			return first.GetServiceId(), nil
-		}
-		return "", errors.New("is required, because the incident has no cause to confirm")
+// resolveCause returns the ID of the entity that a request blames. It defaults to the displayed cause.
+func resolveCause(r *diagnosisv1.IncidentRecord, in *diagnosisv1.SubmitFeedbackRequest, kind knowledge.Kind) (id string, isWithoutTelemetry bool, err error) {
+	text := strings.TrimSpace(in.GetService())
+	stated, first := r.GetIncident().GetFeedback(), report.FirstCause(r.GetIncident())
+
+	switch {
+	case stated != nil && (text == "" || text == stated.GetServiceId()):
+		return stated.GetServiceId(), stated.GetWithoutTelemetry(), nil
+	case text == "" && first != nil:
+		return first.GetServiceId(), false, nil
+	case text == "":
+		return "", false, errors.New("is required, because the incident has no cause to confirm")
 	}
+
+	id, err = resolveEntity(r, text)
+	if !errors.Is(err, errNoTelemetry) {
+		return id, false, err
+	}
+
+	if in.GetAllowUnknown() {
+		return text, true, nil
+	}
+
+	if misspelled := entitiesOf(r).CheckSpelling(text); misspelled != nil {
+		return "", false, fmt.Errorf("%w (allow_unknown accepts the name as it is)", misspelled)
+	}
+
+	// A name alone is more likely to be mistyped.
+	if kind == "" || kind == knowledge.Unknown {
+		return "", false, fmt.Errorf("%w; give the fault type to record it nevertheless", err)
+	}
+
+	return text, true, nil
+}
+
+func entitiesOf(r *diagnosisv1.IncidentRecord) *names.Directory {
+	return names.New(slices.Collect(maps.Keys(r.GetSymptoms())), nil)
+}
+
+// resolveEntity returns the ID of the only entity of an incident that a text means.
+func resolveEntity(r *diagnosisv1.IncidentRecord, text string) (string, error) {
+	filter := cmp.Or(entitiesOf(r).Resolve(text), text)
 
 	var ids []string
 	for id := range r.GetSymptoms() {
-		if entity.MatchService(service, id) {
+		if entity.MatchService(filter, id) {
 			ids = append(ids, id)
 		}
 	}
 	slices.Sort(ids)
 
 	switch {
-	case slices.Contains(ids, service):
-		return service, nil
+	case slices.Contains(ids, filter):
+		return filter, nil
 	case len(ids) == 0:
-		return "", fmt.Errorf("%q %w", service, errNoTelemetry)
+		return "", fmt.Errorf("%q %w", text, errNoTelemetry)
 	case len(ids) > 1:
-		return "", fmt.Errorf("%q is ambiguous: use one of the IDs %q", service, ids)
+		return "", fmt.Errorf("%q is ambiguous: use one of the IDs %q", text, ids)
 	}
 	return ids[0], nil
 }

@@ -125,6 +125,11 @@ func matchesEntry(in *diagnosisv1.ListIncidentsRequest, during interval, e store
 		return false
 	}
 
+	// A stated cause need not have had symptoms.
+	if e.Stated != "" && entity.MatchService(in.GetService(), e.Stated) {
+		return true
+	}
+
 	for _, id := range e.Services {
 		if entity.MatchService(in.GetService(), id) {
 			return true

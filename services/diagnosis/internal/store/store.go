@@ -48,11 +48,12 @@ type Entry struct {
 	Dismissed  evidence.Time
 	Services   []string
 	Operations []*diagnosisv1.HarmedOperation
-	Cause      string
-	Severity   diagnosisv1.Severity
-	Live       bool
-	IsChronic  bool
-	Updated    time.Time
+	// Cause is the ID of the first cause, and Stated the ID in the feedback. Either may be empty.
+	Cause, Stated string
+	Severity      diagnosisv1.Severity
+	Live          bool
+	IsChronic     bool
+	Updated       time.Time
 	// IsPaging is true if the messages of the incident say that it is open and above the severity info.
 	IsPaging bool
 	// IsFiring and AlertsUpdated are the fields firing and update_time of diagnosisv1.IncidentRecord_Group.
@@ -166,7 +167,7 @@ func newEntry(r *diagnosisv1.IncidentRecord) Entry {
 	i := r.GetIncident()
 	e := Entry{
 		Fault: report.Fault(i), Ongoing: report.IsOpen(i), Dismissed: evidence.Time(r.GetManualEnd()),
-		ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
+		ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(), Stated: i.GetFeedback().GetServiceId(),
 		Severity: i.GetSeverity(), Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(), Precedent: history.NewPrecedent(r),
 		Operations: r.GetOperations(), IsPaging: dispatch.IsPaging(i), IsChronic: i.GetChronic(),
 		IsFiring: r.GetGroup().GetFiring(), AlertsUpdated: r.GetGroup().GetUpdateTime(),
