@@ -58,6 +58,47 @@ func TestDocumentDiffAndRollback(t *testing.T) {
 	require.Len(t, all.GetDocuments(), 2) // includes the policies document
 }
 
+func TestPolicyKeepsItsTextThroughAFollowerAndARollback(t *testing.T) {
+	t.Parallel()
+
+	const text = "# Errors are rare.\npolicies:\n  - {name: errors, status: {codes: [error]}}\n"
+
+	c := newCluster(t)
+	leader := c.leader(t)
+	documents, follower := c.voters[leader].documents, c.voters[(leader+1)%len(c.voters)].documents
+
+	var initial *samplingv1.GetDocumentResponse
+
+	require.Eventually(t, func() bool {
+		initial, _ = documents.GetDocument(t.Context(), &samplingv1.GetDocumentRequest{Name: "policies"})
+		return initial != nil
+	}, testTimeout, testTick)
+	require.Contains(t, initial.GetDocument().GetSource(), "- name: everything")
+
+	written := update(t, follower, "policies", initial.GetDocument().GetEtag(), text)
+	require.Equal(t, text, written.GetSource())
+	require.JSONEq(t, `{"policies": [{"name": "errors", "status": {"codes": ["STATUS_CODE_ERROR"]}}]}`, written.GetContent())
+
+	dropAll := &samplingv1.UpdateDocumentRequest{Name: "policies", Etag: written.GetEtag(), Content: "policies: []"}
+	_, err := documents.UpdateDocument(t.Context(), dropAll)
+	require.ErrorContains(t, err, "drop every trace")
+
+	dropAll.AllowDropAll = true
+	empty, err := documents.UpdateDocument(t.Context(), dropAll)
+	require.NoError(t, err)
+
+	back, err := documents.RollbackDocument(t.Context(), &samplingv1.RollbackDocumentRequest{
+		Name: "policies", Version: written.GetVersion(), Etag: empty.GetDocument().GetEtag(),
+	})
+	require.NoError(t, err)
+	require.Equal(t, text, back.GetDocument().GetSource())
+
+	_, err = documents.RollbackDocument(t.Context(), &samplingv1.RollbackDocumentRequest{
+		Name: "policies", Version: empty.GetDocument().GetVersion(), Etag: back.GetDocument().GetEtag(),
+	})
+	require.ErrorContains(t, err, "drop every trace")
+}
+
 func TestPolicyVersionRecordsAuthorAndComment(t *testing.T) {
 	v := startSingle(t, t.TempDir(), nil)
 	old, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})

@@ -31,7 +31,7 @@ func TestTenantsAreIsolated(t *testing.T) {
 	initial, err := follower.client.GetPolicySet(red, &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
 
-	dropAll := &samplingv1.UpdatePolicySetRequest{PolicySet: &samplingv1.PolicySet{}, Etag: initial.GetPolicySet().GetEtag()}
+	dropAll := &samplingv1.UpdatePolicySetRequest{PolicySet: &samplingv1.PolicySet{}, Etag: initial.GetPolicySet().GetEtag(), AllowDropAll: true}
 	_, err = follower.client.UpdatePolicySet(red, dropAll)
 	require.NoError(t, err)
 	_, err = follower.client.UpdateShadow(red, &samplingv1.UpdateShadowRequest{PolicySet: halfPolicySet()})

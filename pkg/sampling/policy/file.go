@@ -85,6 +85,8 @@ func visit(n *yaml.Node, desc protoreflect.MessageDescriptor, act func(*yaml.Nod
 		for _, v := range values {
 			var err error
 			switch {
+			case v != value && strictyaml.IsNull(v):
+				err = fmt.Errorf("line %d: %s: has an empty item; fill it in or remove it", v.Line, key.Value)
 			case v.Kind == yaml.ScalarNode && field != nil:
 				err = act(v, field)
 			case field == nil:

@@ -2,6 +2,7 @@
 package samplingcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/sampling/policy"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/sampling/v1/samplingv1connect"
 )
@@ -73,22 +75,23 @@ type getDocumentCmd struct {
 	Version uint64 `help:"Version to print. Defaults to the current version."`
 }
 
-// Run prints the document verbatim.
+// Run prints the document as it was submitted.
 func (c getDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	resp, err := documentsClient(c.ClientFlags).GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: c.Name, Version: c.Version}))
 	if err != nil {
 		return fmt.Errorf("get document %s: %w", c.Name, err)
 	}
 
-	_, err = io.WriteString(out, resp.Msg.GetDocument().GetContent())
+	_, err = io.WriteString(out, cmp.Or(resp.Msg.GetDocument().GetSource(), resp.Msg.GetDocument().GetContent()))
 	return err
 }
 
 // updateFlags is shared by the commands that modify a document.
 type updateFlags struct {
 	cli.ClientFlags
-	Author string `env:"USER" help:"Author of the change."`
-	Etag   string `help:"Fail unless the current version has this ETag."`
+	Author       string `env:"USER" help:"Author of the change."`
+	Etag         string `help:"Fail unless the current version has this ETag."`
+	AllowDropAll bool   `env:"-" help:"Accept active policies that drop every trace."`
 }
 
 // expectedEtag returns --etag if set, and otherwise the current ETag, which is empty for a new
@@ -108,6 +111,28 @@ func (f updateFlags) expectedEtag(ctx context.Context, name string) (string, err
 	return resp.Msg.GetDocument().GetEtag(), nil
 }
 
+// upload stores a file as a new version of a document.
+func (f updateFlags) upload(ctx context.Context, name, path, comment string) (*samplingv1.Document, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+
+	etag, err := f.expectedEtag(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+
+	resp, err := documentsClient(f.ClientFlags).UpdateDocument(ctx, connect.NewRequest(&samplingv1.UpdateDocumentRequest{
+		Name: name, Content: string(text), Etag: etag, Author: f.Author, Comment: comment, AllowDropAll: f.AllowDropAll,
+	}))
+	if err != nil {
+		return nil, err
+	}
+
+	return resp.Msg.GetDocument(), nil
+}
+
 type putDocumentCmd struct {
 	updateFlags
 	Comment string `help:"Reason for the change."`
@@ -117,24 +142,12 @@ type putDocumentCmd struct {
 
 // Run uploads the document and prints its new version number.
 func (c putDocumentCmd) Run(ctx context.Context, out io.Writer) error {
-	text, err := os.ReadFile(c.File)
+	stored, err := c.upload(ctx, c.Name, c.File, c.Comment)
 	if err != nil {
 		return fmt.Errorf("put document %s: %w", c.Name, err)
 	}
 
-	etag, err := c.expectedEtag(ctx, c.Name)
-	if err != nil {
-		return err
-	}
-
-	resp, err := documentsClient(c.ClientFlags).UpdateDocument(ctx, connect.NewRequest(&samplingv1.UpdateDocumentRequest{
-		Name: c.Name, Content: string(text), Etag: etag, Author: c.Author, Comment: c.Comment,
-	}))
-	if err != nil {
-		return fmt.Errorf("put document %s: %w", c.Name, err)
-	}
-
-	_, err = fmt.Fprintf(out, "%s updated to version %d\n", c.Name, resp.Msg.GetDocument().GetVersion())
+	_, err = fmt.Fprintf(out, "%s updated to version %d\n", c.Name, stored.GetVersion())
 	return err
 }
 
@@ -170,7 +183,7 @@ func (c rollbackDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	}
 
 	resp, err := documentsClient(c.ClientFlags).RollbackDocument(ctx, connect.NewRequest(&samplingv1.RollbackDocumentRequest{
-		Name: c.Name, Version: c.Version, Etag: etag, Author: c.Author,
+		Name: c.Name, Version: c.Version, Etag: etag, Author: c.Author, AllowDropAll: c.AllowDropAll,
 	}))
 	if err != nil {
 		return fmt.Errorf("roll back document %s: %w", c.Name, err)
@@ -182,47 +195,53 @@ func (c rollbackDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 
 // applyPoliciesCmd activates policies on a server, or evaluates them in shadow mode.
 type applyPoliciesCmd struct {
-	cli.ClientFlags
+	updateFlags
 	File    string `arg:"" type:"existingfile" help:"Policies in YAML or JSON."`
 	Shadow  bool   `help:"Evaluate the policies on live traffic without affecting decisions. An empty policy set stops shadow evaluation."`
-	Author  string `env:"USER" help:"Author of the change."`
 	Comment string `help:"Reason for the change."`
 }
 
-// Run uploads the policies.
+// Run uploads the policies, with their comments and layout.
 func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 	set, err := readPolicies(c.File)
 	if err != nil {
 		return err
 	}
-	if len(set.GetPolicies()) == 0 && !c.Shadow {
-		return errors.New("an empty policy set would drop every trace; to stop shadow evaluation, add --shadow")
-	}
-	if c.Shadow {
-		if _, err := samplingClient(c.ClientFlags).UpdateShadow(ctx, connect.NewRequest(&samplingv1.UpdateShadowRequest{PolicySet: set, Author: c.Author, Comment: c.Comment})); err != nil {
+
+	count := len(set.GetPolicies())
+
+	switch {
+	case c.Shadow && count == 0:
+		return c.stopShadow(ctx, out)
+	case c.Shadow:
+		if _, err := c.upload(ctx, "shadow", c.File, c.Comment); err != nil {
 			return fmt.Errorf("apply shadow policies: %w", err)
 		}
-		if len(set.GetPolicies()) == 0 {
-			_, err = fmt.Fprintln(out, "shadow evaluation stopped")
-			return err
-		}
 
-		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/trial\n", len(set.GetPolicies()), c.Server)
+		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/trial\n", count, c.Server)
 		return err
+	case policy.DropsAll(set) && !c.AllowDropAll:
+		return errors.New("these policies would drop every trace; add --allow-drop-all to apply them, or --shadow with an empty set to stop shadow evaluation")
 	}
 
-	current, err := samplingClient(c.ClientFlags).GetPolicySet(ctx, connect.NewRequest(&samplingv1.GetPolicySetRequest{}))
+	if _, err := c.upload(ctx, "policies", c.File, c.Comment); err != nil {
+		return fmt.Errorf("apply policies: %w", err)
+	}
+
+	active, err := samplingClient(c.ClientFlags).GetPolicySet(ctx, connect.NewRequest(&samplingv1.GetPolicySetRequest{}))
 	if err != nil {
 		return fmt.Errorf("get active policies: %w", err)
 	}
 
-	resp, err := samplingClient(c.ClientFlags).UpdatePolicySet(ctx, connect.NewRequest(&samplingv1.UpdatePolicySetRequest{
-		PolicySet: set, Etag: current.Msg.GetPolicySet().GetEtag(), Author: c.Author, Comment: c.Comment,
-	}))
-	if err != nil {
-		return fmt.Errorf("apply policies: %w", err)
+	_, err = fmt.Fprintf(out, "%d policies are active, epoch %d\n", count, active.Msg.GetPolicySet().GetEpoch())
+	return err
+}
+
+func (c applyPoliciesCmd) stopShadow(ctx context.Context, out io.Writer) error {
+	if _, err := samplingClient(c.ClientFlags).UpdateShadow(ctx, connect.NewRequest(&samplingv1.UpdateShadowRequest{Author: c.Author})); err != nil {
+		return fmt.Errorf("stop shadow evaluation: %w", err)
 	}
 
-	_, err = fmt.Fprintf(out, "%d policies are active, epoch %d\n", len(set.GetPolicies()), resp.Msg.GetPolicySet().GetEpoch())
+	_, err := fmt.Fprintln(out, "shadow evaluation stopped")
 	return err
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -105,9 +106,12 @@ func (s *BackupServer) RestoreBackup(ctx context.Context, in *remediationv1.Rest
 func (s *BackupServer) restoreDocument(ctx context.Context, d *samplingv1.Document, out *remediationv1.RestoreBackupResponse) error {
 	current, err := s.Documents.GetDocument(ctx, &samplingv1.GetDocumentRequest{Name: d.GetName()})
 	differs := err == nil && current.GetDocument().GetContent() != d.GetContent()
+	differs = differs || err == nil && d.GetSource() != "" && current.GetDocument().GetSource() != d.GetSource()
+
 	if status.Code(err) == codes.NotFound || differs {
 		_, err = s.Documents.UpdateDocument(ctx, &samplingv1.UpdateDocumentRequest{
-			Name: d.GetName(), Content: d.GetContent(), Author: d.GetAuthor(), Comment: d.GetComment(), Etag: current.GetDocument().GetEtag(),
+			Name: d.GetName(), Content: cmp.Or(d.GetSource(), d.GetContent()), Author: d.GetAuthor(), Comment: d.GetComment(),
+			Etag: current.GetDocument().GetEtag(), AllowDropAll: true,
 		})
 	}
 

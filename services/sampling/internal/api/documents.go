@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func (s *Server) DiffDocument(ctx context.Context, in *samplingv1.DiffDocumentRe
 	}
 
 	label := func(d *samplingv1.Document) string { return fmt.Sprintf("%s version %d", in.GetName(), d.GetVersion()) }
-	diff := udiff.Unified(label(from), label(to), from.GetContent(), to.GetContent())
+	diff := udiff.Unified(label(from), label(to), cmp.Or(from.GetSource(), from.GetContent()), cmp.Or(to.GetSource(), to.GetContent()))
 	return &samplingv1.DiffDocumentResponse{Diff: diff}, nil
 }
 
@@ -81,9 +82,24 @@ func (s *Server) UpdateDocument(ctx context.Context, in *samplingv1.UpdateDocume
 		return nil, err
 	}
 
-	in = proto.CloneOf(in)
-	in.Content = content
-	return commitOrForward(ctx, s, in, (*peerClient).UpdateDocument)
+	if err := checkDropsAll(in.GetName(), content, in); err != nil {
+		return nil, err
+	}
+
+	// A follower forwards the submitted text, from which the leader derives the same command.
+	command := proto.CloneOf(in)
+	command.Content = content
+	command.Source = ""
+
+	if hasSource(in.GetName()) && in.GetContent() != content {
+		command.Source = in.GetContent()
+	}
+
+	forwardOriginal := func(peer *peerClient, ctx context.Context, _ *samplingv1.UpdateDocumentRequest, opts ...grpc.CallOption) (*samplingv1.UpdateDocumentResponse, error) {
+		return peer.UpdateDocument(ctx, in, opts...)
+	}
+
+	return commitOrForward(ctx, s, command, forwardOriginal)
 }
 
 // DeleteDocument deletes a document if the etag matches.
@@ -97,6 +113,9 @@ func (s *Server) RollbackDocument(ctx context.Context, in *samplingv1.RollbackDo
 	old, err := readDocuments(ctx, s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(in.GetName(), in.GetVersion()) })
 	if err == nil && !old.GetDeleted() {
 		if _, err := normalizeContent(in.GetName(), old.GetContent()); err != nil {
+			return nil, err
+		}
+		if err := checkDropsAll(in.GetName(), old.GetContent(), in); err != nil {
 			return nil, err
 		}
 	}
@@ -154,7 +173,7 @@ func (s *Server) get(ctx context.Context, name string, version uint64) (*samplin
 	if err != nil {
 		return nil, err
 	}
-	return redact(ctx, d), nil
+	return redact(ctx, withSource(d)), nil
 }
 
 // needsRedaction reports whether a document may contain secrets that the caller must not read. Only

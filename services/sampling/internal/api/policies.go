@@ -39,7 +39,7 @@ func (s *Server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolic
 	}
 
 	committed, err := s.putPolicySet(ctx, in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
-		Name: document.Policies, Etag: in.GetEtag(), Author: in.GetAuthor(), Comment: in.GetComment(),
+		Name: document.Policies, Etag: in.GetEtag(), Author: in.GetAuthor(), Comment: in.GetComment(), AllowDropAll: in.GetAllowDropAll(),
 	})
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, (*peerClient).UpdatePolicySet)
@@ -101,6 +101,9 @@ func (s *Server) putPolicySet(ctx context.Context, set *samplingv1.PolicySet, ch
 		return nil, err
 	}
 	if err := validateChange(change); err != nil {
+		return nil, err
+	}
+	if err := checkDropsAll(change.GetName(), change.GetContent(), change); err != nil {
 		return nil, err
 	}
 

@@ -28,6 +28,7 @@ type version struct {
 	revision uint64
 }
 
+// bytes omits the source, because replicas of older versions discard it and must evict the same versions.
 func (v version) bytes() int { return len(v.GetContent()) + metadataBytes }
 
 // Get returns a version of a document, or ErrNotFound. Number 0 selects the current version.
@@ -121,7 +122,9 @@ func (s *State) update(r *samplingv1.UpdateDocumentRequest) (*samplingv1.Documen
 	if err := last.match(r.GetName(), r.GetEtag()); err != nil && !isNew {
 		return nil, err
 	}
-	return s.append(&samplingv1.Document{Name: r.GetName(), Content: r.GetContent(), Author: r.GetAuthor(), Comment: r.GetComment()})
+	return s.append(&samplingv1.Document{
+		Name: r.GetName(), Content: r.GetContent(), Source: r.GetSource(), Author: r.GetAuthor(), Comment: r.GetComment(),
+	})
 }
 
 func (s *State) remove(r *samplingv1.DeleteDocumentRequest) error {
@@ -151,7 +154,8 @@ func (s *State) rollback(r *samplingv1.RollbackDocumentRequest) (*samplingv1.Doc
 		return nil, err
 	}
 	return s.append(&samplingv1.Document{
-		Name: r.GetName(), Content: old.GetContent(), Author: r.GetAuthor(), Comment: fmt.Sprintf("rollback to version %d", r.GetVersion()),
+		Name: r.GetName(), Content: old.GetContent(), Source: old.GetSource(),
+		Author: r.GetAuthor(), Comment: fmt.Sprintf("rollback to version %d", r.GetVersion()),
 	})
 }
 

@@ -31,6 +31,7 @@ func Validate(request proto.Message) []Violation {
 	case *samplingv1.UpdateDocumentRequest:
 		c.name(r.GetName())
 		c.length("content", r.GetContent(), 0, MaxContentBytes)
+		c.length("content", r.GetSource(), 0, MaxContentBytes)
 		c.length("author", r.GetAuthor(), 0, maxNoteBytes)
 		c.length("comment", r.GetComment(), 0, maxNoteBytes)
 	case *samplingv1.DeleteDocumentRequest:
