@@ -76,6 +76,7 @@ func (n *Notifier) describe(ctx context.Context, r receiver.Receiver) *remediati
 	}
 	if s.err != nil {
 		out.Error = s.err.Error()
+		out.UndeliveredIncidentIds = o.undelivered(r)
 	}
 	return out
 }
