@@ -394,6 +394,10 @@ export function shopHandlers(): Handlers {
         reason: i < 2 ? "Latency increased." : "",
       })),
     }),
+    "NameService/ResolveName": (request) => {
+      const { text } = request as unknown as { text: string };
+      return { resolved: text, suggestions: names.filter((id) => id.includes(text)).map((id) => ({ id, label: id })) };
+    },
     "AlertService/ListAlerts": () => ({
       alerts: [
         {

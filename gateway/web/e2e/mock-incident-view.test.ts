@@ -47,7 +47,7 @@ test("shows the impact, the cause, the step, the chart and the path on the first
     Impact: /48% of requests to frontend fail.*Status 502.*customer.id=acme.*0 of 100.*96 of 200/s,
     Cause: /Likely cause.*Version 2.0 of cart since.*<b>currency<\/b>.*cart.js:12.*began with.*Missing: No replica/s,
     "Next step": /Roll back cart to 1.9/,
-    "Requests to frontend": /Succeeded.*Slow.*Failed.*cart Version 2.0.*Paged at.*Before.*Now/s,
+    "Requests to frontend": /Succeeded.*Slow.*Failed.*cart Version 2.0.*Page at.*Before.*Now/s,
     "Path to the cause": /Clients.*96 of 200 requests fail.*frontend.*ads works.*calls fail.*cart Likely cause/s,
   };
 
@@ -82,7 +82,7 @@ test("unfolds the routes, the effects, a message and the full error", async () =
   await page.getByRole("link", { name: /^POST \/cart/ }).waitFor();
   await page.getByRole("button", { name: "2 facts frontend fails." }).click();
   await page.getByRole("link", { name: /^cart-db Locks before 1 now 38/ }).waitFor();
-  await page.getByText("Paged as warning").click();
+  await page.getByText("Raised a page as warning").click();
   await page.getByText("Text of the page").waitFor();
 
   for (const summary of await page.locator(".fold > summary").all()) await summary.click();

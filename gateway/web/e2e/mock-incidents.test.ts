@@ -144,10 +144,10 @@ test("previews, adds and removes a rule", async () => {
   const page = await open("/incidents/i1");
   const dialog = page.getByRole("dialog");
   await selectAction(page, "Add rule");
-  const service = await dialog.getByLabel("Service").inputValue();
+  const service = await dialog.getByRole("combobox", { name: "Service" }).inputValue();
   expect(service).not.toBe("");
 
-  await dialog.getByRole("combobox").selectOption("low");
+  await dialog.getByLabel("Importance").selectOption("low");
   await dialog.getByText("Would not page: info instead of critical.").waitFor();
   await dialog.getByRole("button", { name: "Save rule" }).click();
   await dialog.waitFor({ state: "hidden" });

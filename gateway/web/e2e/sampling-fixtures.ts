@@ -93,6 +93,12 @@ export function samplingHandlers(decided: string): Handlers {
         comment: "Lower the default rate",
       })),
     }),
+    "DocumentService/GetDocument": () => ({
+      document: {
+        source: "policies:\n  - name: errors\n    status: {codes: [error]}\n  - name: rest\n    always: {}\n",
+        etag: `e${version}`,
+      },
+    }),
     "DocumentService/DiffDocument": () => ({ diff: '--- 1\n+++ 2\n@@ -1 +1 @@\n-"ratio": 1\n+"ratio": 0.5\n' }),
     "DocumentService/RollbackDocument": () => {
       version++;

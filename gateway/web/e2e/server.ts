@@ -20,6 +20,7 @@ import {
   WatchResponseSchema,
 } from "../src/gen/triflow/gateway/v1/gateway_pb";
 import { MemoryService } from "../src/gen/triflow/gateway/v1/memory_pb";
+import { NameService } from "../src/gen/triflow/gateway/v1/names_pb";
 import { IngestionService } from "../src/gen/triflow/ingestion/v1/ingestion_pb";
 import { LogsService } from "../src/gen/triflow/logs/v1/logs_pb";
 import { NotificationService } from "../src/gen/triflow/remediation/v1/notification_pb";
@@ -42,6 +43,7 @@ const services: DescService[] = [
   LogsService,
   DiskService,
   MemoryService,
+  NameService,
   NotificationService,
   RemediationService,
   SamplingService,

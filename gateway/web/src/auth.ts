@@ -2,6 +2,7 @@
 // is kept in the URL, so that links can be shared, and applies only without authentication.
 
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
+import { discardDrafts } from "./draft";
 import type { GetCallerResponse } from "./gen/triflow/gateway/v1/gateway_pb";
 import { createStore } from "./store";
 
@@ -27,8 +28,13 @@ function otherTabs(): BroadcastChannel {
 
 /** Reloads to discard the data of another user. If the user is the same, unsaved input is kept. */
 function switchUser(next: string): void {
-  if (next !== identity) location.reload();
-  else if (next) authError.set("");
+  if (next === identity) {
+    if (next) authError.set("");
+    return;
+  }
+
+  discardDrafts();
+  location.reload();
 }
 
 /** Returns the header that selects the tenant, if one is selected. */
@@ -90,6 +96,7 @@ export async function signInWithToken(token: string): Promise<void> {
 export async function signOut(): Promise<void> {
   await request("/auth/session", { method: "DELETE" });
   otherTabs().postMessage("");
+  discardDrafts();
   location.reload();
 }
 

@@ -3,10 +3,12 @@ import { useState } from "preact/hooks";
 import { caller, ingestion } from "../api";
 import { authError, setTenant, signInLink, signInOptions, signInWithToken, signOut } from "../auth";
 import { storedName } from "../author";
+import type { GetCallerResponse } from "../gen/triflow/gateway/v1/gateway_pb";
 import { useQuery } from "../query";
 import { useStore } from "../store";
 import { Dialog } from "./dialog";
 import { FormDialog } from "./form-dialog";
+import { TextField } from "./text-field";
 import "./auth.css";
 
 /** Opens the sign-in dialog after an authentication failure. */
@@ -95,16 +97,23 @@ export function AuthorField() {
   if (useCaller()?.name !== "") return null;
 
   return (
-    <label class="field">
-      Your name (optional, recorded as unverified)
-      <input name="author" maxLength={128} defaultValue={storedName()} />
-    </label>
+    <TextField
+      label="Your name (optional, recorded as unverified)"
+      name="author"
+      defaultValue={storedName()}
+      maxBytes={128}
+    />
   );
 }
 
+/** The latest answer. The page reloads when the user or the tenant changes. */
+let knownCaller: GetCallerResponse | undefined;
+
 /** Returns the caller's identity, tenant and cluster access, or undefined until they are known. */
 export function useCaller() {
-  return useQuery("caller", (signal) => caller.getCaller({}, { signal })).data;
+  // A component that appears later must not show the controls of another role while it asks again.
+  knownCaller = useQuery("caller", (signal) => caller.getCaller({}, { signal })).data ?? knownCaller;
+  return knownCaller;
 }
 
 /** Reports whether the caller is known to lack the operate role. Pages then hide controls that make changes. */

@@ -1,6 +1,20 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { submittedAuthor } from "../author";
+import { AuthorField } from "./auth";
 import { FormDialog, formText } from "./form-dialog";
+import { TextField } from "./text-field";
+
+/** A comment, and the name that its author has entered. Either may be empty. */
+export interface SignedComment {
+  comment: string;
+  author: string;
+}
+
+/** Returns the values of CommentFields. */
+export function submittedComment(form: FormData): SignedComment {
+  return { comment: formText(form, "comment"), author: submittedAuthor(form) };
+}
 
 /** A button that asks for confirmation and an optional comment. children describe the effect. */
 export function CommentButton({
@@ -13,7 +27,7 @@ export function CommentButton({
   label: string;
   title: string;
   small?: boolean;
-  onSubmit: (comment: string) => Promise<void>;
+  onSubmit: (signed: SignedComment) => Promise<void>;
   children: ComponentChildren;
 }) {
   const [open, setOpen] = useState(false);
@@ -42,24 +56,24 @@ export function CommentDialog({
 }: {
   label: string;
   title: string;
-  onSubmit: (comment: string) => Promise<void>;
+  onSubmit: (signed: SignedComment) => Promise<void>;
   onClose: () => void;
   children: ComponentChildren;
 }) {
   return (
-    <FormDialog title={title} label={label} onSubmit={(form) => onSubmit(formText(form, "comment"))} onClose={onClose}>
+    <FormDialog title={title} label={label} onSubmit={(form) => onSubmit(submittedComment(form))} onClose={onClose}>
       <p>{children}</p>
-      <CommentField />
+      <CommentFields />
     </FormDialog>
   );
 }
 
-/** The optional form field "comment". */
-export function CommentField() {
+/** The optional fields for a comment and its author. */
+export function CommentFields({ defaultValue }: { defaultValue?: string }) {
   return (
-    <label class="field">
-      Comment (optional)
-      <textarea name="comment" maxLength={1024} />
-    </label>
+    <>
+      <TextField label="Comment (optional)" name="comment" defaultValue={defaultValue} multiline />
+      <AuthorField />
+    </>
   );
 }

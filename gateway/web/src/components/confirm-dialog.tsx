@@ -14,12 +14,18 @@ export function ConfirmDialog({
   title: string;
   /** Label of the submit button. */
   label: string;
-  onConfirm: (name: string) => Promise<void>;
+  /** As onSubmit of FormDialog. */
+  onConfirm: (author: string, form: FormData) => Promise<unknown>;
   onClose: () => void;
   children: ComponentChildren;
 }) {
   return (
-    <FormDialog title={title} label={label} onSubmit={(form) => onConfirm(submittedAuthor(form))} onClose={onClose}>
+    <FormDialog
+      title={title}
+      label={label}
+      onSubmit={(form) => onConfirm(submittedAuthor(form), form)}
+      onClose={onClose}
+    >
       {children}
       <AuthorField />
     </FormDialog>

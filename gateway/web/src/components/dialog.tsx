@@ -2,7 +2,10 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef } from "preact/hooks";
 import { Icon } from "./icons";
 
-/** A native modal dialog. The browser traps focus and restores it on close. */
+/**
+ * A native modal dialog. The browser traps focus and restores it on close. It closes on a click that both begins and
+ * ends outside, so the end of a text selection does not close it.
+ */
 export function Dialog({
   title,
   onClose,
@@ -23,16 +26,7 @@ export function Dialog({
   }, []);
 
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents: Escape is the keyboard equivalent of a backdrop click
-    <dialog
-      ref={ref}
-      class={wide ? "dialog is-wide" : "dialog"}
-      aria-labelledby={id}
-      onClose={onClose}
-      onClick={(e) => {
-        if (e.target === ref.current) ref.current?.close();
-      }}
-    >
+    <dialog ref={ref} class={wide ? "dialog is-wide" : "dialog"} aria-labelledby={id} closedby="any" onClose={onClose}>
       <div class="dialog-head">
         <h2 id={id}>{title}</h2>
         <button type="button" class="icon-button" aria-label="Close" onClick={() => ref.current?.close()}>

@@ -1,10 +1,20 @@
-import { useMemo, useState } from "preact/hooks";
-import { diagnosis } from "../api";
+import { createClient } from "@connectrpc/connect";
+import { useMemo, useRef } from "preact/hooks";
+import { transport } from "../api";
+import { useDraft } from "../draft";
+import { NameService, type ResolveNameResponse } from "../gen/triflow/gateway/v1/names_pb";
+import { formatCount } from "../model/number";
 import { serviceLabel } from "../model/service";
 import { useQuery } from "../query";
+import { setQuery } from "../router";
 import { Combobox } from "./combobox";
 
-const maxOptions = 8;
+const names = createClient(NameService, transport);
+
+/** Returns what the server makes of a name, or undefined until it has answered. */
+export function useResolvedName(text: string): ResolveNameResponse | undefined {
+  return useQuery(`name ${text}`, (signal) => names.resolveName({ text }, { signal })).data;
+}
 
 /** A form field for a service or dependency. Its value is the ID of the selected entity, or else the typed text. */
 export function EntityPicker({
@@ -13,6 +23,8 @@ export function EntityPicker({
   defaultValue = "",
   placeholder,
   required,
+  confirmsUnknown = false,
+  onInput,
   onChange,
 }: {
   label?: string;
@@ -20,37 +32,92 @@ export function EntityPicker({
   defaultValue?: string;
   placeholder?: string;
   required?: boolean;
+  /** Requires the user to confirm a name that no telemetry has. Read the answer with allowsUnknown. */
+  confirmsUnknown?: boolean;
+  /** Called on every keystroke. */
+  onInput?: (text: string) => void;
   /** Called when the user selects an entity, presses Enter or empties the field. */
   onChange?: (value: string) => void;
 }) {
-  const [value, setValue] = useState(defaultValue);
-  const known = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal })).data;
+  const [value, setValue] = useDraft(name, defaultValue);
+  const initial = useRef(value).current;
+  const answer = useResolvedName(value);
 
-  const options = useMemo(() => {
-    const all = known?.states.map((s) => ({ value: s.serviceId, label: serviceLabel(s.serviceId) })) ?? [];
-    const text = serviceLabel(value).toLowerCase();
-    return all.filter((option) => option.label.toLowerCase().includes(text)).slice(0, maxOptions);
-  }, [known, value]);
+  // The previous suggestions stay until the next arrive, so that the list does not flicker.
+  const shown = useRef(answer);
+  shown.current = answer ?? shown.current;
+  const { suggestions, omittedSuggestions = 0 } = shown.current ?? {};
+
+  const options = useMemo(
+    () => suggestions?.map((s) => ({ value: s.id, label: s.label, detail: s.alias && `alias ${s.alias}` })) ?? [],
+    [suggestions],
+  );
+
+  const isUnknown = value !== "" && answer?.resolved === "";
 
   return (
     <>
       <Combobox
         label={label}
         options={options}
-        defaultText={serviceLabel(defaultValue)}
+        defaultText={serviceLabel(initial)}
         placeholder={placeholder}
         required={required}
+        note={omittedSuggestions > 0 && `${formatCount(omittedSuggestions)} more. Type to narrow the list.`}
         onInput={(text) => {
           setValue(text.trim());
+          onInput?.(text);
           if (text === "") onChange?.("");
         }}
         onSelect={(option) => {
           setValue(option.value);
           onChange?.(option.value);
         }}
-        onCommit={() => onChange?.(value)}
+        onCommit={(text) => onChange?.(text === serviceLabel(value) ? value : text.trim())}
       />
       <input type="hidden" name={name} value={value} />
+      {confirmsUnknown && isUnknown && (
+        <label key={value} class="check unknown-name">
+          <input type="checkbox" name="allowUnknown" required />
+          <span class="name">No telemetry has the name “{value}”. Use it anyway.</span>
+        </label>
+      )}
     </>
+  );
+}
+
+/** Reports whether the user has confirmed the unknown names of a form. */
+export function allowsUnknown(form: FormData): boolean {
+  return form.has("allowUnknown");
+}
+
+/** An EntityPicker that sets the query parameter "service". */
+export function ServiceFilter({ value }: { value: string }) {
+  // A link or the history replaces the field. Its own changes do not, because it would lose the focus.
+  const field = useRef({ value, key: 0 });
+  if (field.current.value !== value) field.current = { value, key: field.current.key + 1 };
+
+  const select = (service: string) => {
+    field.current.value = service;
+    setQuery({ service });
+  };
+
+  return <EntityPicker key={field.current.key} defaultValue={value} placeholder="All services" onChange={select} />;
+}
+
+/** Explains an empty result if the service filter of the page names nothing, and offers the closest names. */
+export function UnknownService({ name }: { name: string }) {
+  const answer = useResolvedName(name);
+  if (!name || answer?.resolved !== "") return null;
+
+  return (
+    <p class="unknown-service name" role="status">
+      No telemetry has the name “{name}”. {answer.suggestions.length > 0 && "Did you mean:"}
+      {answer.suggestions.slice(0, 3).map(({ id, label }) => (
+        <button key={id} type="button" class="text-action" onClick={() => setQuery({ service: id })}>
+          {label}
+        </button>
+      ))}
+    </p>
   );
 }

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { ApiError } from "../api";
+import { describeError } from "../model/error";
 import type { QueryResult } from "../query";
 import { Icon } from "./icons";
 import { StatusIcon } from "./status";
@@ -25,24 +26,20 @@ export function Empty({ title, children }: { title: string; children?: Component
   );
 }
 
-/** Shows an error code with its field violations, or with its message if there are none. */
+/** Shows the problems of an error as sentences, and what to do about them. */
 export function ErrorAlert({ error, onRetry }: { error: ApiError; onRetry?: () => void }) {
+  const { problems, advice } = describeError(error);
+
   return (
     <div class="error-alert" role="alert">
       <StatusIcon tone="bad" />
       <div class="error-text">
-        <p>
-          <strong>{error.code}</strong> {error.fields.length === 0 && error.message}
-        </p>
-        {error.fields.length > 0 && (
-          <ul>
-            {error.fields.map((f) => (
-              <li key={f.field}>
-                <code>{f.field}</code> {f.description}
-              </li>
-            ))}
-          </ul>
-        )}
+        {problems.map((problem) => (
+          <p key={problem} class="strong">
+            {problem}
+          </p>
+        ))}
+        {advice && <p>{advice}</p>}
       </div>
       {onRetry && (
         <button type="button" class="button" onClick={onRetry}>

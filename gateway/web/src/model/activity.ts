@@ -46,8 +46,9 @@ export function activityOf({ timeline, messages, notes, live }: Incident): Activ
 
 const severityName = ({ severity }: IncidentMessage) => incidentSeverityLabels[severity][1].toLowerCase();
 
+/** A message says nothing about its delivery, which depends on the receivers. */
 function describePage(message: IncidentMessage, isLive: boolean): string {
-  return `${isLive ? "Paged" : "Would have paged"} as ${severityName(message)}`;
+  return `${isLive ? "Raised a page" : "Would have paged"} as ${severityName(message)}`;
 }
 
 function describeMessage(message: IncidentMessage, isLive: boolean): string {

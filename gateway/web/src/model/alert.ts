@@ -24,6 +24,25 @@ export function alertName({ name }: Alert): string {
   return name || "Unnamed alert";
 }
 
+/** Returns, by the ID of each alert, the labels that tell it from the other alerts of its name: "instance=db-1". */
+export function distinguishingLabels(alerts: Alert[]): Map<string, string[]> {
+  const byName = new Map<string, Alert[]>();
+  for (const alert of alerts) byName.set(alert.name, [...(byName.get(alert.name) ?? []), alert]);
+
+  const found = new Map<string, string[]>();
+
+  for (const { id, name, labels } of alerts) {
+    const differs = ([label, value]: [string, string]) =>
+      byName.get(name)!.some((other) => other.labels[label] !== value);
+
+    // The severity has a column.
+    const own = Object.entries(labels).filter((pair) => pair[0] !== "severity" && differs(pair));
+    found.set(id, own.map((pair) => pair.join("=")).sort());
+  }
+
+  return found;
+}
+
 /** Reports whether a report has a cause or a notable fact. Otherwise its title says why it has neither. */
 export function hasFindings(report: Incident): boolean {
   const facts = [...viewOf(report).groups.flatMap((group) => group.facts), ...(report.difference?.facts ?? [])];

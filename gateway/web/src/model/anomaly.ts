@@ -4,7 +4,7 @@ import { type Anomaly, AnomalyKind } from "../gen/triflow/anomaly/v1/anomaly_pb"
 import { entityNames, formatValue, seriesAttributes } from "./series";
 import { serviceLabel } from "./service";
 
-export const kindLabels: Record<AnomalyKind, string> = {
+const kindLabels: Record<AnomalyKind, string> = {
   [AnomalyKind.UNSPECIFIED]: "Deviation",
   [AnomalyKind.SPIKE]: "Spike",
   [AnomalyKind.LEVEL_SHIFT]: "Level shift",
@@ -18,6 +18,11 @@ export const kindLabels: Record<AnomalyKind, string> = {
   [AnomalyKind.MISSING_SUCCESSOR]: "Missing successor",
   [AnomalyKind.MULTIVARIATE]: "Multivariate",
 };
+
+/** Names the kind of an anomaly. The API calls a short deviation in either direction a spike. */
+export function kindLabel({ kind, value, expected }: Anomaly): string {
+  return kind === AnomalyKind.SPIKE && value < expected ? "Dip" : kindLabels[kind];
+}
 
 export function anomalyHref({ id }: Anomaly): string {
   return `/anomalies/${encodeURIComponent(id)}`;

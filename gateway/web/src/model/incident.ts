@@ -17,7 +17,7 @@ import type { Link } from "./graph";
 import { causeLabels } from "./labels";
 import { formatPercent } from "./number";
 import type { Bounds } from "./range";
-import { serviceLabel } from "./service";
+import { parseServiceId, serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
 
 /** Returns the label of a built-in fault type, or the name of a user-defined one. */
@@ -100,8 +100,13 @@ export function compareUrl(change: Change): string {
 export type MuteScope = Pick<Mute, "service" | "namespace" | "environment">;
 
 /** Returns the scopes of the mutes that would match an incident, narrowest first. */
-export function muteScopes({ causes, serviceIds, namespace, environment }: Incident): MuteScope[] {
-  const service = causes[0]?.serviceId ?? (serviceIds.length === 1 ? serviceIds[0]! : "");
+export function muteScopes(incident: Incident): MuteScope[] {
+  const { feedback, causes, serviceIds } = incident;
+  const diagnosed = causes[0]?.serviceId ?? (serviceIds.length === 1 ? serviceIds[0]! : "");
+  const service = feedback?.serviceId ?? diagnosed;
+
+  // The location of the incident belongs to the diagnosed cause.
+  const { namespace, environment } = service === diagnosed ? incident : parseServiceId(service);
 
   return [
     { service, namespace: "", environment: "" },

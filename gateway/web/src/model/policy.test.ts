@@ -1,8 +1,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { parse } from "yaml";
 import { PolicySchema, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
-import { adaptiveRates, describePolicy, describeRate, policyYaml, thresholdProbability } from "./policy";
+import { adaptiveRates, describePolicy, describeRate, thresholdProbability } from "./policy";
 import { duration } from "./time";
 
 type Rule = MessageInitShape<typeof PolicySchema>["rule"];
@@ -94,64 +93,4 @@ test("converts thresholds to probabilities in ascending order", () => {
     1 / 256,
     Number.NaN,
   ]);
-});
-
-test("YAML omits output-only fields", () => {
-  expect(policyYaml(set)).toBe(`policies:
-  - name: errors
-    status: {codes: [error]}
-    service: cart
-    otherwise: true
-  - name: some
-    probabilistic: {ratio: 0.1}
-  - name: rest
-    always: {}
-    budget: everyday
-    key_fields: [service]
-  - name: probes
-    always: {}
-    drop: true
-budgets:
-  - name: everyday
-    traces_per_second: 50
-`);
-});
-
-test("YAML shortens enum names but not attribute values", () => {
-  const attribute = { key: "code", values: ["SCOPE_SPAN"], source: 4 };
-
-  const conditions = [
-    { rule: { case: "latency" as const, value: { min: duration(2000), measure: 3 } } },
-    { rule: { case: "attribute" as const, value: attribute } },
-  ];
-
-  const policies = [{ name: "a", rule: { case: "allOf" as const, value: { scope: 2, conditions } } }];
-  expect(policyYaml(create(PolicySetSchema, { policies }))).toBe(`policies:
-  - name: a
-    all_of:
-      conditions:
-        - latency: {measure: critical_path, min: 2s}
-        - attribute: {key: code, values: [SCOPE_SPAN], source: event}
-      scope: span
-`);
-});
-
-const yamlWithValues = (values: string[]) =>
-  policyYaml(create(PolicySetSchema, { policies: [{ rule: { case: "attribute", value: { values } } }] }));
-
-test.each(["", "true", "No", "12", "1.5", "a: b", "a #b", "- a", "2026-01-01", "~", "*x", "\u0085", 'a "b"\n'])(
-  "YAML preserves the string %j",
-  (value) => {
-    for (const version of ["1.1", "1.2"] as const)
-      expect(parse(yamlWithValues([value]), { version }).policies[0].attribute.values).toEqual([value]);
-  },
-);
-
-test("YAML escapes Unicode line breaks", () => {
-  expect(yamlWithValues(["\u0085", "a\u2028b"])).toContain('["\\u0085", "a\\u2028b"]');
-});
-
-test("YAML puts each item of a long list on its own line", () => {
-  const values = Array.from({ length: 30 }, (_, i) => `value-${i}`);
-  expect(yamlWithValues(values).match(/^ +- value-/gm)).toHaveLength(30);
 });

@@ -1,7 +1,5 @@
-// Descriptions and YAML serialization of sampling policies.
+// Descriptions of sampling policies.
 
-import { toJson } from "@bufbuild/protobuf";
-import { Document, isScalar, isSeq, visit } from "yaml";
 import {
   type AttributeRule,
   AttributeSource,
@@ -12,7 +10,6 @@ import {
   type LatencyRule,
   type Policy,
   type PolicySet,
-  PolicySetSchema,
   Scope,
   StatusCode,
 } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -178,41 +175,4 @@ export function adaptiveRates(set: PolicySet): AdaptiveRate[] {
 export function thresholdProbability(threshold: string): number {
   if (!/^[0-9a-f]{1,14}$/.test(threshold)) return Number.NaN;
   return 1 - Number.parseInt(threshold.padEnd(14, "0"), 16) / 2 ** 56;
-}
-
-// The server's YAML parser rejects these characters or treats them as line breaks unless escaped.
-const needsEscape = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
-
-/** Serializes a policy set as YAML, omitting output-only fields. */
-export function policyYaml(set: PolicySet): string {
-  const json = toJson(PolicySetSchema, set, { useProtoFieldName: true }) as Record<string, unknown>;
-  const { policies = [], budgets, upgrade_late_errors } = json;
-  const editable = JSON.parse(JSON.stringify({ policies, budgets, upgrade_late_errors }), shortenEnums);
-  // Also quote strings such as "no" that a YAML 1.1 parser would read as another type.
-  const document = new Document(editable, { compat: "yaml-1.1" });
-  const isScalarList = (node: unknown) => isSeq(node) && node.items.every(isScalar);
-  const isFlat = (node: unknown) => isScalar(node) || isScalarList(node);
-  // Keep short, flat values on one line.
-  visit(document, {
-    Collection(key, node) {
-      const flat = isSeq(node) ? isFlat(node) : node.items.every((pair) => isFlat(pair.value));
-      node.flow = key === "value" && flat && JSON.stringify(node).length < 100;
-    },
-    Scalar(_, node) {
-      // Parsers disagree on punctuation such as "?" in unquoted flow scalars.
-      if (typeof node.value === "string" && /[^\w./-]/.test(node.value)) node.type = "QUOTE_DOUBLE";
-    },
-  });
-
-  return document
-    .toString({ flowCollectionPadding: false, lineWidth: 0 })
-    .replace(needsEscape, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
-
-/** A JSON reviver that shortens enum names: STATUS_CODE_ERROR becomes error. */
-function shortenEnums(field: string, value: unknown): unknown {
-  const prefix = /^(?:STATUS_CODE|SCOPE|LATENCY_MEASURE|ATTRIBUTE_SOURCE|ATTRIBUTE_TYPE)_/;
-  const short = (v: unknown) => (typeof v === "string" ? v.replace(prefix, "").toLowerCase() : v);
-  if (field === "codes" && Array.isArray(value)) return value.map(short);
-  return ["scope", "measure", "source", "read_as"].includes(field) ? short(value) : value;
 }

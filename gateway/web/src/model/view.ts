@@ -108,7 +108,7 @@ export function chartMarkers({ view, messages, timeline, live }: Incident): Mark
   const page = messages.find((m) => m.severity > Severity.INFO);
   if (page) {
     const time = millis(page.createTime ?? page.time);
-    pages.push({ time, kind: "page", title: "", text: `${live ? "Paged" : "Would page"} at ${formatTime(time)}` });
+    pages.push({ time, kind: "page", title: "", text: `${live ? "Page" : "Would page"} at ${formatTime(time)}` });
   }
 
   const fixes = timeline

@@ -1,4 +1,5 @@
 import { anomaly } from "../api";
+import { ServiceFilter, UnknownService } from "../components/entity-picker";
 import { DateTime, Page, Section } from "../components/page";
 import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
@@ -13,16 +14,16 @@ import {
   formatChange,
   groupByEntity,
   hasMeasurement,
-  kindLabels,
+  kindLabel,
   qualifier,
 } from "../model/anomaly";
 import { allTime } from "../model/range";
 import { seriesTitle } from "../model/series";
+import { serviceLabel } from "../model/service";
 import { formatDuration, millis } from "../model/time";
 import { useTimeRange } from "../range";
 import { setQuery, useRoute } from "../router";
 import { SeriesChart } from "./anomaly-chart";
-import { FilterChip } from "./filters";
 
 /** The number of entities with a chart, each of which takes a request. */
 const chartedEntities = 8;
@@ -46,10 +47,7 @@ export function AnomaliesPage() {
   return (
     <Page title="Anomalies" actions={<TimeRangePicker range={range} />}>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
-        <label class="field">
-          Service
-          <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} data-search />
-        </label>
+        <ServiceFilter value={service} />
         <label class="field">
           State
           <select value={active ? "yes" : ""} onChange={(e) => setQuery({ active: e.currentTarget.value })}>
@@ -57,13 +55,15 @@ export function AnomaliesPage() {
             <option value="yes">Ongoing</option>
           </select>
         </label>
-        {service && <FilterChip name="service" value={service} query="service" />}
       </form>
+      <UnknownService name={service} />
       <QueryView query={pages} rows={8}>
         {(data) =>
           data.first.rows.length === 0 ? (
-            <Empty title={range.selected ? "No anomalies in this time range" : "No anomalies"}>
-              Detection starts once a series has enough history for a baseline.
+            <Empty
+              title={`No ${active ? "ongoing " : ""}anomalies${service && ` of ${serviceLabel(service)}`}${range.selected ? " in this time range" : ""}`}
+            >
+              {!service && !active && "Detection starts once a series has enough history for a baseline."}
             </Empty>
           ) : (
             <Paged {...data}>
@@ -119,7 +119,7 @@ export function AnomalyTable({ rows, entity }: { rows: Anomaly[]; entity?: strin
             </>
           ),
         },
-        { title: "Kind", width: "150px", hideSmall: true, cell: (a) => kindLabels[a.kind] },
+        { title: "Kind", width: "150px", hideSmall: true, cell: (a) => kindLabel(a) },
         { title: "Value", width: "22%", cell: (a) => (hasMeasurement(a) ? formatChange(a) : "–") },
         { title: "Score", alignRight: true, width: "76px", hideMedium: true, cell: (a) => a.score.toFixed(1) },
         { title: "Duration", width: "115px", hideSmall: true, cell: (a) => <AnomalyDuration detected={a} /> },

@@ -3,7 +3,7 @@ import { Page, Section, Stat, TimeOfDay } from "../components/page";
 import { QueryView } from "../components/states";
 import { Table } from "../components/table";
 import type { Anomaly, ChartPoint } from "../gen/triflow/anomaly/v1/anomaly_pb";
-import { entityLabel, formatChange, hasMeasurement, kindLabels, qualifier } from "../model/anomaly";
+import { entityLabel, formatChange, hasMeasurement, kindLabel, qualifier } from "../model/anomaly";
 import { formatPercent } from "../model/number";
 import { formatValue, seriesAttributes, seriesTitle } from "../model/series";
 import { serviceHref } from "../model/service";
@@ -44,7 +44,7 @@ function Details({ detected: a, points }: { detected: Anomaly; points: ChartPoin
         {qualifier(a) && ` · ${qualifier(a)}`}
       </p>
       <dl class="stats">
-        <Stat label="Kind">{kindLabels[a.kind]}</Stat>
+        <Stat label="Kind">{kindLabel(a)}</Stat>
         {hasMeasurement(a) && (
           <Stat label="Value" note={`expected ${format(a.expected)}`}>
             {format(a.value)}

@@ -67,11 +67,13 @@ async function fetchReported(service: string, times: SearchTimes, signal: AbortS
 
 /** Returns the changes near each incident. They include restarts, scaling and feature flags. */
 async function fetchDiagnosed(id: string, times: SearchTimes, bounds: Bounds, signal: AbortSignal): Promise<Loaded[]> {
-  const { incidents } = await diagnosis.listIncidents({ ...times, pageSize }, { signal });
+  const { incidents, nextPageToken } = await diagnosis.listIncidents({ ...times, pageSize }, { signal });
 
   const isInRange = (c: Change) => millis(c.time) >= bounds.from && millis(c.time) < bounds.to;
   const isSelected = (c: Change) => isInRange(c) && (!id || isChangeOf(c, id));
-  return incidents.map((i) => ({ changes: i.changes.filter(isSelected) }));
+  const cut = { changes: [], warning: `Only the changes near the latest ${pageSize} incidents are listed.` };
+
+  return [...incidents.map((i) => ({ changes: i.changes.filter(isSelected) })), ...(nextPageToken ? [cut] : [])];
 }
 
 async function fetchEdits(id: string, times: SearchTimes, signal: AbortSignal): Promise<Loaded> {

@@ -1,7 +1,9 @@
-import { useId, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { diagnosis } from "../api";
 import { useReadOnly } from "../components/auth";
-import { FormDialog } from "../components/form-dialog";
+import { ConfirmDialog } from "../components/confirm-dialog";
+import { allowsUnknown, EntityPicker } from "../components/entity-picker";
+import { FormDialog, formText } from "../components/form-dialog";
 import { Page, Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
@@ -10,6 +12,7 @@ import { type Column, Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
 import { type Identity, type IdentityLink, IdentityLinkKind, type Relation } from "../gen/triflow/diagnosis/v1/diff_pb";
 import { last, searchTimes } from "../model/range";
+import { serviceLabel } from "../model/service";
 import { useQuery } from "../query";
 import { useTimeRange } from "../range";
 
@@ -32,7 +35,7 @@ export function IdentitiesPage() {
       <QueryView query={result}>
         {({ identities, links }) => (
           <>
-            <Links links={links} identities={identities} onChange={result.reload} />
+            <Links links={links} onChange={result.reload} />
             <Entities identities={identities} />
           </>
         )}
@@ -45,7 +48,7 @@ function Entities({ identities }: { identities: Identity[] }) {
   const [filter, setFilter] = useState("");
 
   const matching = identities.filter(({ id, aliases, replicas }) => {
-    const names = [id, ...replicas, ...aliases.map((a) => a.name)];
+    const names = [id, ...replicas, ...aliases.map((a) => a.name)].flatMap((name) => [name, serviceLabel(name)]);
     return names.some((name) => name.toLowerCase().includes(filter.trim().toLowerCase()));
   });
 
@@ -112,21 +115,13 @@ function Relations({ relations }: { relations: Relation[] }) {
 function LinkText({ link }: { link: IdentityLink }) {
   return (
     <p class="name">
-      <strong>{link.from}</strong> {linkLabels[link.kind]} <strong>{link.to}</strong>
+      <strong>{serviceLabel(link.from)}</strong> {linkLabels[link.kind]} <strong>{serviceLabel(link.to)}</strong>
       <span class="secondary">{link.evidence}</span>
     </p>
   );
 }
 
-function Links({
-  links,
-  identities,
-  onChange,
-}: {
-  links: IdentityLink[];
-  identities: Identity[];
-  onChange: () => void;
-}) {
+function Links({ links, onChange }: { links: IdentityLink[]; onChange: () => void }) {
   const readOnly = useReadOnly();
   const [adding, setAdding] = useState(false);
   const [removing, setRemoving] = useState<IdentityLink>();
@@ -162,7 +157,7 @@ function Links({
           {(rows) => <Table label="Stored links" rows={rows} id={(link) => link.id} columns={columns} />}
         </IncrementalList>
       )}
-      {adding && <AddDialog identities={identities} onAdded={onChange} onClose={() => setAdding(false)} />}
+      {adding && <AddDialog onAdded={onChange} onClose={() => setAdding(false)} />}
       {removing && (
         <FormDialog
           title="Remove link"
@@ -177,29 +172,17 @@ function Links({
   );
 }
 
-function AddDialog({
-  identities,
-  onAdded,
-  onClose,
-}: {
-  identities: Identity[];
-  onAdded: () => void;
-  onClose: () => void;
-}) {
-  const list = useId();
+function AddDialog({ onAdded, onClose }: { onAdded: () => void; onClose: () => void }) {
+  const submit = async (author: string, form: FormData) => {
+    const link = { kind: Number(formText(form, "kind")), from: formText(form, "from"), to: formText(form, "to") };
 
-  const submit = async (form: FormData) => {
-    const text = (name: string) => String(form.get(name)).trim();
-    await diagnosis.createIdentityLink({ link: { kind: Number(text("kind")), from: text("from"), to: text("to") } });
+    await diagnosis.createIdentityLink({ link, author, allowUnknown: allowsUnknown(form) });
     onAdded();
   };
 
   return (
-    <FormDialog title="Add link" label="Add" onSubmit={submit} onClose={onClose}>
-      <label class="field">
-        Entity
-        <input name="from" list={list} autocomplete="off" required />
-      </label>
+    <ConfirmDialog title="Add link" label="Add" onConfirm={submit} onClose={onClose}>
+      <EntityPicker label="Entity" name="from" required confirmsUnknown />
       <label class="field">
         Relation
         <select name="kind">
@@ -210,15 +193,7 @@ function AddDialog({
           ))}
         </select>
       </label>
-      <label class="field">
-        Other entity
-        <input name="to" list={list} autocomplete="off" required />
-      </label>
-      <datalist id={list}>
-        {identities.map(({ id }) => (
-          <option key={id} value={id} />
-        ))}
-      </datalist>
-    </FormDialog>
+      <EntityPicker label="Other entity" name="to" required confirmsUnknown />
+    </ConfirmDialog>
   );
 }

@@ -1,12 +1,14 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../api";
-import { useReadOnly } from "../components/auth";
-import { EntityPicker } from "../components/entity-picker";
-import { FormDialog } from "../components/form-dialog";
+import { submittedAuthor } from "../author";
+import { AuthorField, useReadOnly } from "../components/auth";
+import { allowsUnknown, EntityPicker, useResolvedName } from "../components/entity-picker";
+import { FormDialog, formText } from "../components/form-dialog";
 import { Page, RelativeTime, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
+import { TextField } from "../components/text-field";
 import { type Incident, IncidentState, type Mute } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../live";
@@ -33,12 +35,16 @@ function MuteButton() {
 /** Creates a mute for one of the scopes or, without any, for a scope that the user enters. */
 export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => void }) {
   const submit = async (form: FormData) => {
-    const field = (name: string) => String(form.get(name) ?? "").trim();
+    const field = (name: string) => formText(form, name);
     const entered = { service: field("service"), namespace: field("namespace"), environment: field("environment") };
+
     await diagnosis.createMute({
       ...(scopes[Number(field("scope"))] ?? entered),
       reason: field("reason"),
       endTime: timestamp(Date.now() + Number(field("hours")) * 3_600_000),
+      author: submittedAuthor(form),
+      // The incident shows that its scope exists.
+      allowUnknown: scopes.length > 0 || allowsUnknown(form),
     });
     notifyChange(ChangeKind.INCIDENT, "");
   };
@@ -59,15 +65,10 @@ export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: 
         </label>
       ) : (
         <>
-          <EntityPicker placeholder="All services" />
-          <label class="field">
-            Namespace
-            <input name="namespace" autocomplete="off" placeholder="All namespaces" />
-          </label>
-          <label class="field">
-            Environment
-            <input name="environment" autocomplete="off" placeholder="All environments" />
-          </label>
+          <p class="muted">Enter at least one of service, namespace and environment. All that you enter must match.</p>
+          <EntityPicker confirmsUnknown />
+          <TextField label="Namespace" name="namespace" />
+          <TextField label="Environment" name="environment" />
         </>
       )}
       <label class="field">
@@ -80,10 +81,8 @@ export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: 
           ))}
         </select>
       </label>
-      <label class="field">
-        Reason
-        <textarea name="reason" maxLength={1024} required />
-      </label>
+      <TextField label="Reason" name="reason" required multiline />
+      <AuthorField />
     </FormDialog>
   );
 }
@@ -121,7 +120,7 @@ export function MuteNote({ incident: { mute, state } }: { incident: Incident }) 
       <Status tone="off" soft>
         Muted
       </Status>
-      <span role="status">
+      <span class="user-text" role="status">
         {muteLabel(mute)}, by {mute.actor}: {mute.reason}
       </span>
       {active && (
@@ -165,12 +164,28 @@ function MuteTable({ rows }: { rows: Mute[] }) {
       rows={rows}
       id={(m) => m.id}
       columns={[
-        { title: "Scope", cell: (m) => <strong class="name">{muteLabel(m)}</strong> },
-        { title: "Reason", cell: (m) => <span class="name">{m.reason}</span> },
-        { title: "Created by", width: "180px", hideSmall: true, cell: (m) => m.actor },
-        { title: "Ends", width: "110px", cell: (m) => <RelativeTime ms={millis(m.endTime)} /> },
+        { title: "Mute", cell: (m) => <Description mute={m} /> },
+        { title: "Created by", width: "180px", hideSmall: true, cell: (m) => <span class="name">{m.actor}</span> },
+        { title: "Ends", width: "110px", hideSmall: true, cell: (m) => <RelativeTime ms={millis(m.endTime)} /> },
         { title: "Action", width: "110px", cell: (m) => <EndMuteButton mute={m} /> },
       ]}
     />
+  );
+}
+
+/** The scope and the reason share a column, so that each has room on a phone. */
+function Description({ mute }: { mute: Mute }) {
+  const resolved = useResolvedName(mute.service)?.resolved;
+  const matchesNothing = resolved !== undefined && resolved !== mute.service;
+
+  return (
+    <>
+      <strong class="name">{muteLabel(mute)}</strong>
+      {matchesNothing && <p class="tone-warn name">No telemetry has this name, so nothing is muted now.</p>}
+      <p class="user-text">{mute.reason}</p>
+      <p class="muted name narrow-only">
+        By {mute.actor}, ends <RelativeTime ms={millis(mute.endTime)} />
+      </p>
+    </>
   );
 }

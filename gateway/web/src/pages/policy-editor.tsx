@@ -1,16 +1,24 @@
-import { useState } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
 import { type ApiError, toApiError } from "../api";
 import { submittedAuthor } from "../author";
 import { AuthorField } from "../components/auth";
+import { formText } from "../components/form-dialog";
 import { Section } from "../components/page";
 import { ErrorAlert } from "../components/states";
+import { TextField } from "../components/text-field";
+import { DraftScope, discardDrafts } from "../draft";
 import type { PolicySet } from "../gen/triflow/sampling/v1/sampling_pb";
-import { policyYaml } from "../model/policy";
 import { errorsByLine } from "../model/sampling";
 import { navigate } from "../router";
 import { documents } from "../sampling";
 import { useScrollIntoView } from "../scroll";
-import type { Draft } from "./sampling";
+import { useDropAllGuard } from "./drop-all";
+
+/** Unsaved policy text and the etag of the version it is based on. */
+export interface Draft {
+  text: string;
+  etag: string;
+}
 
 /**
  * Edits policies and saves them as the active or shadow set. An etag prevents overwriting concurrent
@@ -20,22 +28,32 @@ export function PolicyEditor({
   activeSet,
   draft,
   onDraft,
+  onDiscard,
   onChange,
 }: {
   activeSet: PolicySet;
   draft: Draft;
   onDraft: (draft: Draft | undefined) => void;
+  /** Replaces the draft with the active policies. */
+  onDiscard: () => void;
   onChange: () => void;
 }) {
   const ref = useScrollIntoView();
-  const [comment, setComment] = useState("");
+  const scope = useContext(DraftScope);
+  const dropAll = useDropAllGuard();
   const [error, setError] = useState<ApiError>();
   const [busy, setBusy] = useState(false);
   const conflict = activeSet.etag !== draft.etag;
 
+  const close = () => {
+    onDraft(undefined);
+    discardDrafts(scope);
+  };
+
   const save = async (e: SubmitEvent) => {
     e.preventDefault();
-    const author = submittedAuthor(new FormData(e.currentTarget as HTMLFormElement));
+    const form = new FormData(e.currentTarget as HTMLFormElement);
+    const change = { content: draft.text, author: submittedAuthor(form), comment: formText(form, "comment") };
     const isShadow = (e.submitter as HTMLButtonElement | null)?.value === "shadow";
 
     const target = isShadow
@@ -45,8 +63,11 @@ export function PolicyEditor({
     setError(undefined);
     setBusy(true);
     try {
-      await documents.updateDocument({ ...target, content: draft.text, author, comment });
-      onDraft(undefined);
+      const isSaved = await dropAll.guard(form, (allowDropAll) =>
+        documents.updateDocument({ ...target, ...change, allowDropAll }),
+      );
+
+      if (isSaved) close();
       if (isShadow) navigate("/sampling?view=shadow");
     } catch (caught) {
       setError(toApiError(caught));
@@ -59,13 +80,14 @@ export function PolicyEditor({
   return (
     <div ref={ref}>
       <Section title="Edit policies" note="YAML or JSON. Saving replaces the entire policy set.">
-        <form class="form-stack" onSubmit={save}>
+        <form class="form-stack" onSubmit={save} onKeyDown={ignoreEnter}>
           <CodeInput
             value={draft.text}
             errors={errorsByLine(error)}
             onInput={(text) => {
               onDraft({ ...draft, text });
               setError(undefined);
+              dropAll.reset();
             }}
           />
           {conflict && (
@@ -74,23 +96,19 @@ export function PolicyEditor({
               <button type="button" class="button" onClick={() => onDraft({ ...draft, etag: activeSet.etag })}>
                 Keep my changes
               </button>
-              <button
-                type="button"
-                class="button"
-                onClick={() => onDraft({ text: policyYaml(activeSet), etag: activeSet.etag })}
-              >
+              <button type="button" class="button" onClick={onDiscard}>
                 Discard my changes
               </button>
             </div>
           )}
           {error && !conflict && <ErrorAlert error={error} />}
+          {dropAll.checkbox}
           <div class="filters">
             <AuthorField />
-            <label class="field editor-comment">
-              Comment
-              <input maxLength={128} value={comment} onInput={(e) => setComment(e.currentTarget.value)} />
-            </label>
-            <button type="button" class="button" onClick={() => onDraft(undefined)}>
+            <div class="editor-comment">
+              <TextField label="Comment" name="comment" maxBytes={256} />
+            </div>
+            <button type="button" class="button" onClick={close}>
               Cancel
             </button>
             <button type="submit" class="button" value="shadow" disabled={busy}>
@@ -104,6 +122,11 @@ export function PolicyEditor({
       </Section>
     </div>
   );
+}
+
+/** Keeps Enter in a field from submitting the form, because the user must choose between two buttons. */
+function ignoreEnter(e: KeyboardEvent): void {
+  if (e.key === "Enter" && e.target instanceof HTMLInputElement) e.preventDefault();
 }
 
 /** A text area with line numbers and inline validation errors. */

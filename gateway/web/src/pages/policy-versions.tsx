@@ -11,6 +11,7 @@ import { useQuery } from "../query";
 import { setQuery, useRoute, withQuery } from "../router";
 import { documents } from "../sampling";
 import { useScrollIntoView } from "../scroll";
+import { useDropAllGuard } from "./drop-all";
 
 const name = "policies";
 
@@ -21,7 +22,15 @@ export function Versions({ versions, onChange }: { versions: Document[]; onChang
 
   return (
     <>
-      <Section title="Version history" flush note="Newest first">
+      <Section
+        title="Version history"
+        flush
+        note={
+          Number(versions[0]?.version) > versions.length
+            ? `The latest ${versions.length} versions are kept`
+            : "Newest first"
+        }
+      >
         {versions.length === 0 ? <Empty title="No versions" /> : <VersionTable rows={versions} />}
       </Section>
       {version && <Version key={selected} version={version} activeSet={versions[0]!} onChange={onChange} />}
@@ -60,11 +69,14 @@ function Version({
   const [confirming, setConfirming] = useState(false);
   const readOnly = useReadOnly();
 
-  const rollback = async (author: string) => {
-    await documents.rollbackDocument({ name, version: v.version, etag: activeSet.etag, author });
-    setQuery({ version: undefined }, "replace");
-    onChange();
-  };
+  const dropAll = useDropAllGuard();
+
+  const rollback = (author: string, form: FormData) =>
+    dropAll.guard(form, async (allowDropAll) => {
+      await documents.rollbackDocument({ name, version: v.version, etag: activeSet.etag, author, allowDropAll });
+      setQuery({ version: undefined }, "replace");
+      onChange();
+    });
 
   return (
     <div ref={ref}>
@@ -94,6 +106,7 @@ function Version({
           >
             <p>The following changes will be applied. The current version remains in the history.</p>
             <Diff from={activeSet.version} to={v.version} />
+            {dropAll.checkbox}
           </ConfirmDialog>
         )}
       </Section>

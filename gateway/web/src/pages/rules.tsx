@@ -1,12 +1,15 @@
 import { create } from "@bufbuild/protobuf";
+import { Fragment } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { diagnosis } from "../api";
 import { useReadOnly } from "../components/auth";
+import { EntityPicker } from "../components/entity-picker";
 import { FormDialog } from "../components/form-dialog";
 import { RelativeTime, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { StatusIcon } from "../components/status";
 import { Table } from "../components/table";
+import { useDraft } from "../draft";
 import { type GetRulesResponse, type Incident, type Rule, RuleSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../live";
@@ -68,19 +71,14 @@ function AddRuleButton() {
 
 /** Adds a rule before all others. With an incident, the rule initially matches it. */
 export function AddRuleDialog({ incident, onClose }: { incident?: Incident; onClose: () => void }) {
-  const [initial] = useState(() => ruleFor(incident));
-  const [rule, setRule] = useState(initial);
+  const [rule, setRule] = useState(() => ruleFor(incident));
   const current = useQuery("rules", (signal) => diagnosis.getRules({}, { signal }));
   const proposed = [rule, ...(current.data?.rules ?? [])];
 
-  const edit = (name: keyof Rule) => (e: { currentTarget: { value: string } }) => {
-    const value = e.currentTarget.value.trim();
-    setRule((old) => ({ ...old, [name]: value }));
-  };
-
   const submit = async () => {
     try {
-      await save(proposed, current.data?.etag ?? "");
+      const { rules, etag } = current.data ?? (await diagnosis.getRules({}));
+      await save([rule, ...rules], etag);
     } catch (error) {
       current.reload(); // after a conflict, the preview and the next attempt use the new list
       throw error;
@@ -92,33 +90,7 @@ export function AddRuleDialog({ incident, onClose }: { incident?: Incident; onCl
       <p>
         The rule precedes the <a href="/settings">existing rules</a>. In a pattern, * matches any text.
       </p>
-      <div class="rule-fields">
-        {patterns.map(([name, label]) => (
-          <label key={name} class="field">
-            {label}
-            <input
-              autocomplete="off"
-              placeholder={name === "log" ? "Not set" : "All"}
-              defaultValue={initial[name]}
-              onInput={edit(name)}
-            />
-          </label>
-        ))}
-        <label class="field">
-          Importance
-          <select required={!rule.team} onChange={edit("importance")}>
-            {Object.entries(importances).map(([value, label]) => (
-              <option key={value} value={value}>
-                {label}
-              </option>
-            ))}
-          </select>
-        </label>
-        <label class="field">
-          Team
-          <input autocomplete="off" placeholder="Not set" onInput={edit("team")} />
-        </label>
-      </div>
+      <RuleFields initial={rule} onChange={setRule} />
       <QueryView query={current} rows={1}>
         {() =>
           effectLabel(rule) ? (
@@ -129,6 +101,68 @@ export function AddRuleDialog({ incident, onClose }: { incident?: Incident; onCl
         }
       </QueryView>
     </FormDialog>
+  );
+}
+
+function RuleFields({ initial, onChange }: { initial: Rule; onChange: (rule: Rule) => void }) {
+  const [rule, setRule] = useDraft("rule", initial);
+  useEffect(() => onChange(rule), [rule, onChange]);
+
+  const edit = (name: keyof Rule, text: string) => setRule({ ...rule, [name]: text.trim() });
+
+  const input = (name: "environment" | "namespace" | "route" | "log" | "team", label: string, placeholder: string) => (
+    <label class="field">
+      {label}
+      <input
+        autocomplete="off"
+        placeholder={placeholder}
+        defaultValue={rule[name]}
+        onInput={(e) => edit(name, e.currentTarget.value)}
+      />
+    </label>
+  );
+
+  // A rule has patterns for the parts of an ID, so a selected entity fills in all three.
+  const [selections, setSelections] = useState(0);
+
+  const select = (id: string) => {
+    const { name, namespace, environment } = parseServiceId(id);
+    if (!namespace && !environment) return edit("service", name);
+
+    setRule({ ...rule, service: name, namespace, environment });
+    setSelections(selections + 1);
+  };
+
+  return (
+    <div class="rule-fields">
+      <EntityPicker
+        defaultValue={rule.service}
+        placeholder="All"
+        onInput={(text) => edit("service", text)}
+        onChange={select}
+      />
+      <Fragment key={`location ${selections}`}>
+        {input("namespace", "Namespace", "All")}
+        {input("environment", "Environment", "All")}
+      </Fragment>
+      {input("route", "Route", "All")}
+      {input("log", "New error log", "Not set")}
+      <label class="field">
+        Importance
+        <select
+          required={!rule.team}
+          value={rule.importance}
+          onChange={(e) => edit("importance", e.currentTarget.value)}
+        >
+          {Object.entries(importances).map(([value, label]) => (
+            <option key={value} value={value}>
+              {label}
+            </option>
+          ))}
+        </select>
+      </label>
+      {input("team", "Team", "Not set")}
+    </div>
   );
 }
 

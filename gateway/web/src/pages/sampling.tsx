@@ -1,17 +1,18 @@
 import { create } from "@bufbuild/protobuf";
 import { useState } from "preact/hooks";
+import { type ApiError, toApiError } from "../api";
 import { useReadOnly } from "../components/auth";
 import { Page, Tabs } from "../components/page";
-import { QueryView } from "../components/states";
+import { ErrorAlert, QueryView } from "../components/states";
+import { DraftScope, draftScope, useDraft } from "../draft";
 import { type PolicySet, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
-import { policyYaml } from "../model/policy";
 import { useQuery } from "../query";
 import { href, navigate, useRoute } from "../router";
 import { documents, sampling } from "../sampling";
 import { Agents } from "./agents";
 import { DecisionLookup } from "./decision-lookup";
 import { ActivePolicies } from "./policies";
-import { PolicyEditor } from "./policy-editor";
+import { type Draft, PolicyEditor } from "./policy-editor";
 import { Versions } from "./policy-versions";
 import { ShadowPolicies } from "./shadow";
 import "./sampling.css";
@@ -22,34 +23,24 @@ const tabs = ["policies", "shadow", "agents"].map((id) => ({
   href: href("/sampling", { view: id === "policies" ? "" : id }),
 }));
 
-/** Unsaved policy text and the etag of the version it is based on. */
-export interface Draft {
-  text: string;
-  etag: string;
-}
-
 /** Sampling decisions, active and shadow policies, and agents. */
 export function SamplingPage() {
   const requested = useRoute().query.get("view");
   const view = tabs.find((t) => t.id === requested)?.id ?? "policies";
-  const [draft, setDraft] = useState<Draft>();
 
   return (
     <Page title="Sampling" actions={<Tabs label="View" current={view} items={tabs} />}>
-      {view === "agents" ? <Agents /> : <Policies view={view} draft={draft} onDraft={setDraft} />}
+      <DraftScope.Provider value={draftScope("policies")}>
+        {view === "agents" ? <Agents /> : <Policies view={view} />}
+      </DraftScope.Provider>
     </Page>
   );
 }
 
-function Policies({
-  view,
-  draft,
-  onDraft,
-}: {
-  view: string;
-  draft: Draft | undefined;
-  onDraft: (draft: Draft | undefined) => void;
-}) {
+function Policies({ view }: { view: string }) {
+  const [draft, setDraft] = useDraft<Draft | undefined>("text", undefined);
+  const [editError, setEditError] = useState<ApiError>();
+
   const result = useQuery(
     "policies",
     async (signal) => (await sampling.getPolicySet({}, { signal })).policySet ?? create(PolicySetSchema),
@@ -63,25 +54,45 @@ function Policies({
     documents.listDocumentVersions({ name: "policies" }, { signal }),
   );
 
-  const edit = (from: PolicySet, activeSet: PolicySet) => {
-    onDraft({ text: policyYaml(from), etag: activeSet.etag });
-    if (view === "shadow") navigate("/sampling");
+  const edit = async (name: "policies" | "shadow", activeSet: PolicySet) => {
+    try {
+      const { source, etag } = (await documents.getDocument({ name })).document!;
+
+      setDraft({ text: source, etag: name === "policies" ? etag : activeSet.etag });
+      setEditError(undefined);
+      if (view === "shadow") navigate("/sampling");
+    } catch (caught) {
+      setEditError(toApiError(caught));
+    }
   };
+
+  // An unsaved draft is continued, and never replaced.
+  const editFromShadowView = (name: "policies" | "shadow", activeSet: PolicySet) =>
+    draft ? navigate("/sampling") : edit(name, activeSet);
 
   return (
     <>
       {view === "policies" && <DecisionLookup />}
+      {editError && <ErrorAlert error={editError} />}
       <QueryView query={result}>
         {(set) =>
           view === "shadow" ? (
-            <ShadowPolicies activeSet={set} onEdit={(shadow) => edit(shadow, set)} onChange={result.reload} />
+            <ShadowPolicies activeSet={set} onEdit={(name) => editFromShadowView(name, set)} onChange={result.reload} />
           ) : (
             <>
-              {draft && <PolicyEditor activeSet={set} draft={draft} onDraft={onDraft} onChange={result.reload} />}
+              {draft && (
+                <PolicyEditor
+                  activeSet={set}
+                  draft={draft}
+                  onDraft={setDraft}
+                  onDiscard={() => edit("policies", set)}
+                  onChange={result.reload}
+                />
+              )}
               <ActivePolicies
                 set={set}
                 version={versions.data?.versions[0]}
-                onEdit={draft || readOnly ? undefined : () => edit(set, set)}
+                onEdit={draft || readOnly ? undefined : () => edit("policies", set)}
               />
               <QueryView query={versions} rows={3}>
                 {(data) => <Versions versions={data.versions} onChange={result.reload} />}

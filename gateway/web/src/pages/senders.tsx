@@ -1,4 +1,5 @@
 import { ingestion } from "../api";
+import { ServiceFilter } from "../components/entity-picker";
 import { OptionalNumber, RelativeTime, Section } from "../components/page";
 import { Paged } from "../components/paged";
 import { ServiceName } from "../components/service";
@@ -18,7 +19,6 @@ import {
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { href, setQuery, useRoute } from "../router";
-import { FilterChip } from "./filters";
 import { GettingStarted } from "./getting-started";
 
 /** Lists senders, one row per service, signal, SDK and address. */
@@ -89,11 +89,7 @@ function Filters() {
         </select>
       </label>
 
-      <label class="field">
-        Service
-        <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} data-search />
-      </label>
-      {service && <FilterChip name="service" value={service} query="service" />}
+      <ServiceFilter value={service ?? ""} />
     </form>
   );
 }

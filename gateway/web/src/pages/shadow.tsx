@@ -2,19 +2,22 @@ import { useState } from "preact/hooks";
 import { type ApiError, isNotFound, toApiError } from "../api";
 import { useReadOnly } from "../components/auth";
 import { ConfirmDialog } from "../components/confirm-dialog";
+import { formText } from "../components/form-dialog";
 import { RelativeTime, Section, Stat } from "../components/page";
 import { Empty, ErrorAlert, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
+import { TextField } from "../components/text-field";
+import type { Document } from "../gen/triflow/sampling/v1/document_pb";
 import type { GetShadowResponse, PolicySet, ShadowCount, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
 import { formatCount, formatPercent } from "../model/number";
-import { policyYaml } from "../model/policy";
 import { verdictLabels } from "../model/sampling";
 import { changedFirst, summarizeShadow } from "../model/shadow";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { navigate } from "../router";
 import { documents, sampling } from "../sampling";
+import { useDropAllGuard } from "./drop-all";
 import { PolicyTable } from "./policies";
 
 /** Compares shadow policies with the active policies on live traffic. */
@@ -24,7 +27,7 @@ export function ShadowPolicies({
   onChange,
 }: {
   activeSet: PolicySet;
-  onEdit: (from: PolicySet) => void;
+  onEdit: (document: "policies" | "shadow") => void;
   onChange: () => void;
 }) {
   const result = useQuery(`shadow ${activeSet.shadow?.etag}`, (signal) => sampling.getShadow({}, { signal }), {
@@ -38,7 +41,7 @@ export function ShadowPolicies({
       <Empty title="No shadow policies">
         Shadow policies are evaluated on live traffic without affecting sampling decisions.
         {!readOnly && (
-          <button type="button" class="button" onClick={() => onEdit(activeSet)}>
+          <button type="button" class="button" onClick={() => onEdit("policies")}>
             Create shadow policies
           </button>
         )}
@@ -51,13 +54,7 @@ export function ShadowPolicies({
       {(shadow) =>
         shadow.policySet && (
           <>
-            <ShadowResults
-              shadow={shadow}
-              set={shadow.policySet}
-              activeSet={activeSet}
-              onEdit={onEdit}
-              onChange={onChange}
-            />
+            <ShadowResults shadow={shadow} activeSet={activeSet} onEdit={onEdit} onChange={onChange} />
             <Section title="Shadow policies" flush>
               <PolicyTable set={shadow.policySet} />
             </Section>
@@ -70,18 +67,17 @@ export function ShadowPolicies({
 
 function ShadowResults({
   shadow,
-  set,
   activeSet,
   onEdit,
   onChange,
 }: {
   shadow: GetShadowResponse;
-  set: PolicySet;
   activeSet: PolicySet;
-  onEdit: (from: PolicySet) => void;
+  onEdit: (document: "policies" | "shadow") => void;
   onChange: () => void;
 }) {
-  const [confirming, setConfirming] = useState<{ etag: string }>();
+  // The dialog keeps the versions that the user saw.
+  const [promotion, setPromotion] = useState<{ shadow: Document; etag: string }>();
   const [error, setError] = useState<ApiError>();
   const readOnly = useReadOnly();
   const summary = summarizeShadow(shadow.counts);
@@ -91,18 +87,12 @@ function ShadowResults({
     onChange();
   };
 
-  const promote = async (author: string) => {
-    const { etag = "" } = confirming ?? {};
-    await documents.updateDocument({
-      name: "policies",
-      etag,
-      content: policyYaml(set),
-      author,
-      comment: "Promoted from shadow mode",
-    });
-    await end();
-    navigate("/sampling");
+  const beginPromotion = async () => {
+    const { document } = await documents.getDocument({ name: "shadow" });
+    setPromotion({ shadow: document!, etag: activeSet.etag });
   };
+
+  const showError = (caught: unknown) => setError(toApiError(caught));
 
   return (
     <>
@@ -113,13 +103,13 @@ function ShadowResults({
         </p>
         {!readOnly && (
           <>
-            <button type="button" class="button" onClick={() => end().catch((caught) => setError(toApiError(caught)))}>
+            <button type="button" class="button" onClick={() => end().catch(showError)}>
               Stop evaluation
             </button>
-            <button type="button" class="button" onClick={() => onEdit(set)}>
+            <button type="button" class="button" onClick={() => onEdit("shadow")}>
               Edit
             </button>
-            <button type="button" class="button is-primary" onClick={() => setConfirming({ etag: activeSet.etag })}>
+            <button type="button" class="button is-primary" onClick={() => beginPromotion().catch(showError)}>
               Promote to active
             </button>
           </>
@@ -147,19 +137,45 @@ function ShadowResults({
           <CountTable rows={changedFirst(shadow.counts)} />
         )}
       </Section>
-      {confirming && (
-        <ConfirmDialog
-          title="Promote the shadow policies?"
-          label="Apply"
-          onConfirm={promote}
-          onClose={() => setConfirming(undefined)}
-        >
-          <p>
-            This replaces all active policies and stops the evaluation. The previous version remains in the history.
-          </p>
-        </ConfirmDialog>
-      )}
+      {promotion && <PromoteDialog {...promotion} onPromoted={end} onClose={() => setPromotion(undefined)} />}
     </>
+  );
+}
+
+/** Activates the text of the shadow policies, with the comment that they were saved with. */
+function PromoteDialog({
+  shadow,
+  etag,
+  onPromoted,
+  onClose,
+}: {
+  shadow: Document;
+  etag: string;
+  onPromoted: () => Promise<void>;
+  onClose: () => void;
+}) {
+  const dropAll = useDropAllGuard();
+
+  const promote = (author: string, form: FormData) =>
+    dropAll.guard(form, async (allowDropAll) => {
+      const comment = formText(form, "comment");
+
+      await documents.updateDocument({ name: "policies", etag, content: shadow.source, author, comment, allowDropAll });
+      await onPromoted();
+      navigate("/sampling");
+    });
+
+  return (
+    <ConfirmDialog title="Promote the shadow policies?" label="Apply" onConfirm={promote} onClose={onClose}>
+      <p>This replaces all active policies and stops the evaluation. The previous version remains in the history.</p>
+      <TextField
+        label="Comment"
+        name="comment"
+        defaultValue={shadow.comment || "Promoted from shadow mode"}
+        maxBytes={256}
+      />
+      {dropAll.checkbox}
+    </ConfirmDialog>
   );
 }
 

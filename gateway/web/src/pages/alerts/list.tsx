@@ -1,5 +1,6 @@
 import { createClient } from "@connectrpc/connect";
 import { transport } from "../../api";
+import { UnknownService } from "../../components/entity-picker";
 import { StoredFacts } from "../../components/facts";
 import { DateTime, Page, Section } from "../../components/page";
 import { Paged } from "../../components/paged";
@@ -9,7 +10,7 @@ import { Status } from "../../components/status";
 import { Table } from "../../components/table";
 import { type Alert, AlertService, AlertState } from "../../gen/triflow/diagnosis/v1/alert_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
-import { alertName, alertStatus } from "../../model/alert";
+import { alertName, alertStatus, distinguishingLabels } from "../../model/alert";
 import { millis } from "../../model/time";
 import { impactOf, viewOf } from "../../model/view";
 import { useQuery } from "../../query";
@@ -43,6 +44,7 @@ export function AlertsPage() {
   return (
     <Page title="Alerts">
       <FilterForm key={key} filters={filters} />
+      <UnknownService name={filters.service} />
       <QueryView query={query} rows={8}>
         {(first) =>
           first.rows.length === 0 ? (
@@ -71,6 +73,8 @@ function NoAlerts({ filters }: { filters: Filters }) {
 }
 
 function AlertTable({ rows }: { rows: Alert[] }) {
+  const labels = distinguishingLabels(rows);
+
   return (
     <Table
       label="Alerts"
@@ -79,7 +83,7 @@ function AlertTable({ rows }: { rows: Alert[] }) {
       href={alertHref}
       renderDetails={(a) => a.difference && <StoredFacts difference={a.difference} />}
       columns={[
-        { title: "Alert", width: "24%", cell: (a) => <Name alert={a} /> },
+        { title: "Alert", width: "24%", cell: (a) => <Name alert={a} labels={labels.get(a.id)!} /> },
         { title: "Severity", width: "100px", hideSmall: true, cell: (a) => <AlertSeverity alert={a} /> },
         {
           title: "Entity",
@@ -101,12 +105,13 @@ function AlertTable({ rows }: { rows: Alert[] }) {
 }
 
 /** On a phone, the severity and state follow the name instead of having columns. */
-function Name({ alert }: { alert: Alert }) {
+function Name({ alert, labels }: { alert: Alert; labels: string[] }) {
   return (
     <>
       <strong class="alert-name" title={alert.summary}>
         {alertName(alert)}
       </strong>
+      {labels.length > 0 && <span class="secondary name">{labels.join(", ")}</span>}
       <span class="alert-row-state">
         <AlertSeverity alert={alert} /> <State alert={alert} />
       </span>

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
-import { EntityPicker } from "../../components/entity-picker";
+import { EntityPicker, UnknownService } from "../../components/entity-picker";
 import { FactList } from "../../components/facts";
 import { Page, Section } from "../../components/page";
 import { PromptButton } from "../../components/prompt";
@@ -68,6 +68,7 @@ export function DiffPage() {
           Compare
         </button>
       </form>
+      <UnknownService name={scope.service ?? ""} />
       {result.error && <ErrorAlert error={result.error} onRetry={result.reload} />}
       <Section title="Period" note="Drag over a chart to select another period">
         {result.loading ? (

@@ -72,7 +72,7 @@ export function useActions(incident: Incident): { actions: Actions; dialog: Comp
     confirm: causes.map((cause, i) =>
       open(<ConfirmDialog id={id} cause={cause} title={candidates[i]!.title} onClose={onClose} />),
     ),
-    correct: open(<CorrectDialog id={id} facts={difference?.facts ?? []} onClose={onClose} />),
+    correct: open(<CorrectDialog incident={incident} onClose={onClose} />),
     falseAlarm: openIf(!disposition, <FalseAlarmDialog id={id} onClose={onClose} />),
     duplicate: openIf(!disposition, <DuplicateDialog id={id} onClose={onClose} />),
     rule: open(<AddRuleDialog incident={incident} onClose={onClose} />),

@@ -33,7 +33,7 @@ export function Activity({ incident, onAddNote }: { incident: Incident; onAddNot
                 <p class="message-text">{message}</p>
               </details>
             ) : (
-              <span>{text}</span>
+              <span class="user-text">{text}</span>
             )}
           </li>
         ))}

@@ -1,5 +1,5 @@
 import { diagnosis } from "../../api";
-import { EntityPicker } from "../../components/entity-picker";
+import { EntityPicker, UnknownService } from "../../components/entity-picker";
 import { Page, Section } from "../../components/page";
 import { Empty, QueryView } from "../../components/states";
 import { Warnings } from "../../components/status";
@@ -48,6 +48,7 @@ export function DiagnosePage() {
         </button>
       </form>
       <p class="muted">The range is compared with the data before it, and defaults to the last 5 minutes of data.</p>
+      <UnknownService name={service} />
       <QueryView query={result}>
         {(data) => (
           <>

@@ -1,9 +1,11 @@
 // The dialogs that change the state of an incident or add a note to it.
 
 import { diagnosis } from "../../api";
-import { CommentDialog, CommentField } from "../../components/comment-button";
+import { AuthorField } from "../../components/auth";
+import { CommentDialog, CommentFields, type SignedComment, submittedComment } from "../../components/comment-button";
 import { FormDialog, formText } from "../../components/form-dialog";
 import { QueryView } from "../../components/states";
+import { TextField } from "../../components/text-field";
 import { DispositionKind } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
@@ -18,8 +20,8 @@ interface Props {
 }
 
 export function AcknowledgeDialog({ id, onClose }: Props) {
-  const submit = async (comment: string) => {
-    await diagnosis.acknowledgeIncident({ id, comment });
+  const submit = async (signed: SignedComment) => {
+    await diagnosis.acknowledgeIncident({ id, ...signed });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
@@ -31,8 +33,8 @@ export function AcknowledgeDialog({ id, onClose }: Props) {
 }
 
 export function ResolveDialog({ id, onClose }: Props) {
-  const submit = async (comment: string) => {
-    await diagnosis.resolveIncident({ id, comment });
+  const submit = async (signed: SignedComment) => {
+    await diagnosis.resolveIncident({ id, ...signed });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
@@ -44,8 +46,8 @@ export function ResolveDialog({ id, onClose }: Props) {
 }
 
 export function FalseAlarmDialog({ id, onClose }: Props) {
-  const submit = async (comment: string) => {
-    await diagnosis.setDisposition({ id, kind: DispositionKind.FALSE_ALARM, comment });
+  const submit = async (signed: SignedComment) => {
+    await diagnosis.setDisposition({ id, kind: DispositionKind.FALSE_ALARM, ...signed });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
@@ -59,16 +61,14 @@ export function FalseAlarmDialog({ id, onClose }: Props) {
 
 export function NoteDialog({ id, onClose }: Props) {
   const submit = async (form: FormData) => {
-    await diagnosis.addNote({ id, comment: formText(form, "comment") });
+    await diagnosis.addNote({ id, ...submittedComment(form) });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
   return (
     <FormDialog title="Add a note" label="Save" onSubmit={submit} onClose={onClose}>
-      <label class="field">
-        Note
-        <textarea name="comment" required maxLength={1024} />
-      </label>
+      <TextField label="Note" name="comment" required multiline maxBytes={4096} />
+      <AuthorField />
       <p class="muted">Later incidents with this cause show the note.</p>
     </FormDialog>
   );
@@ -80,7 +80,7 @@ export function DuplicateDialog({ id, onClose }: Props) {
       id,
       kind: DispositionKind.DUPLICATE,
       duplicateOf: formText(form, "other"),
-      comment: formText(form, "comment"),
+      ...submittedComment(form),
     });
     notifyChange(ChangeKind.INCIDENT, id);
   };
@@ -89,7 +89,7 @@ export function DuplicateDialog({ id, onClose }: Props) {
     <FormDialog title="Mark as a duplicate?" label="Save" onSubmit={submit} onClose={onClose}>
       <p>This resolves the incident. It reopens if its impact grows.</p>
       <OtherIncidentField id={id} />
-      <CommentField />
+      <CommentFields />
     </FormDialog>
   );
 }
@@ -99,9 +99,9 @@ function OtherIncidentField({ id }: { id: string }) {
 
   return (
     <QueryView query={latest} rows={1}>
-      {({ incidents }) => (
+      {({ incidents, nextPageToken }) => (
         <label class="field">
-          Incident that covers the same fault
+          Incident that covers the same fault{nextPageToken && `, among the latest ${incidents.length}`}
           <select name="other" required>
             {incidents
               .filter((i) => i.id !== id && i.disposition?.kind !== DispositionKind.DUPLICATE)

@@ -1,11 +1,12 @@
 // The dialogs that confirm or correct the cause of an incident.
 
-import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
-import { CommentDialog, CommentField } from "../../components/comment-button";
-import { EntityPicker } from "../../components/entity-picker";
+import { CommentDialog, CommentFields, type SignedComment, submittedComment } from "../../components/comment-button";
+import { allowsUnknown, EntityPicker } from "../../components/entity-picker";
 import { FormDialog, formText } from "../../components/form-dialog";
-import { type Cause, CauseKind } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { TextField } from "../../components/text-field";
+import { useDraft } from "../../draft";
+import { type Cause, CauseKind, type Feedback, type Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { Fact } from "../../gen/triflow/diagnosis/v1/diff_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
@@ -24,8 +25,8 @@ export function ConfirmDialog({
   title: string;
   onClose: () => void;
 }) {
-  const submit = async (comment: string) => {
-    await diagnosis.submitFeedback({ id, service: cause.serviceId, faultType: cause.faultType, comment });
+  const submit = async (signed: SignedComment) => {
+    await diagnosis.submitFeedback({ id, service: cause.serviceId, faultType: cause.faultType, ...signed });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
@@ -36,19 +37,29 @@ export function ConfirmDialog({
   );
 }
 
-export function CorrectDialog({ id, facts, onClose }: { id: string; facts: Fact[]; onClose: () => void }) {
+/** Corrects the cause. An earlier correction fills in the form. */
+export function CorrectDialog({ incident, onClose }: { incident: Incident; onClose: () => void }) {
+  const { id, feedback, difference } = incident;
+
   const submit = async (form: FormData) => {
     const type = form.has("type") ? { faultType: formText(form, "type") } : { kind: Number(formText(form, "kind")) };
     const service = formText(form, "service");
 
-    await diagnosis.submitFeedback({ id, service, ...type, ...tieOf(form), comment: formText(form, "comment") });
+    await diagnosis.submitFeedback({
+      id,
+      service,
+      ...type,
+      ...tieOf(form),
+      ...submittedComment(form),
+      allowUnknown: allowsUnknown(form),
+    });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
   return (
     <FormDialog title="Correct the cause" label="Save" onSubmit={submit} onClose={onClose}>
-      <CauseFields facts={facts} />
-      <CommentField />
+      <CauseFields facts={difference?.facts ?? []} earlier={feedback?.confirmed ? undefined : feedback} />
+      <CommentFields defaultValue={feedback?.comment} />
       <p class="muted">{effect}</p>
     </FormDialog>
   );
@@ -64,13 +75,18 @@ function tieOf(form: FormData) {
   return { ...(key && { factKeys: [key] }), ...(dependent && { dependent }) };
 }
 
-function CauseFields({ facts }: { facts: Fact[] }) {
-  const [kind, setKind] = useState(CauseKind.UNKNOWN);
+function CauseFields({ facts, earlier }: { facts: Fact[]; earlier: Feedback | undefined }) {
+  const [kind, setKind] = useDraft("kind", earlier?.kind ?? CauseKind.UNKNOWN);
   const choices = facts.filter((fact) => fact.key);
 
   return (
     <>
-      <EntityPicker required placeholder="Service or dependency at fault" />
+      <EntityPicker
+        required
+        confirmsUnknown
+        defaultValue={earlier?.serviceId}
+        placeholder="Service or dependency at fault"
+      />
       <label class="field">
         Fault type
         <select name="kind" value={kind} onChange={(e) => setKind(Number(e.currentTarget.value))}>
@@ -82,27 +98,26 @@ function CauseFields({ facts }: { facts: Fact[] }) {
         </select>
       </label>
       {kind === CauseKind.CUSTOM && (
-        <label class="field">
-          Name in the knowledge base
-          <input name="type" required />
-        </label>
+        <TextField label="Name in the knowledge base" name="type" defaultValue={earlier?.faultType} required />
       )}
       {choices.length > 0 && (
         <label class="field">
           Later incidents with this fact have this cause
           <select name="fact" class="feedback-fact">
             {choices.map(({ key, text }) => (
-              <option key={key} value={key}>
+              <option key={key} value={key} selected={key === earlier?.facts[0]?.key}>
                 {text}
               </option>
             ))}
           </select>
         </label>
       )}
-      <label class="field">
-        Used without spans by (optional)
-        <input name="dependent" placeholder="Name of the affected service" />
-      </label>
+      <EntityPicker
+        label="Used without spans by (optional)"
+        name="dependent"
+        defaultValue={earlier?.dependency?.from}
+        placeholder="The affected service"
+      />
     </>
   );
 }

@@ -56,7 +56,7 @@ function Earlier({ earlier }: { earlier: SimilarIncident }) {
           </p>
         )}
         {notes.map((note, i) => (
-          <p key={i}>
+          <p key={i} class="user-text">
             <strong>{note.actor}:</strong> {note.comment}
           </p>
         ))}

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
 import { useReadOnly } from "../../components/auth";
-import { CommentButton } from "../../components/comment-button";
-import { FormDialog } from "../../components/form-dialog";
+import { CommentButton, type SignedComment } from "../../components/comment-button";
+import { ConfirmDialog } from "../../components/confirm-dialog";
 import { RelativeTime } from "../../components/page";
 import { Status, Warnings } from "../../components/status";
 import type { Incident, UserAction } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -10,9 +10,10 @@ import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { notifyChange } from "../../live";
 import { causeLabel, dispositionLabel } from "../../model/incident";
 import { incidentSeverityLabels } from "../../model/labels";
+import { serviceLabel } from "../../model/service";
 import { millis } from "../../model/time";
 import { MuteNote } from "../mutes";
-import { UnroutedNote } from "../remediation/receivers";
+import { DeliveryNote } from "../remediation/receivers";
 import { incidentHref } from "./links";
 
 /** What a reader must know before acting: who handles the incident, what holds its messages, and missing data. */
@@ -23,7 +24,7 @@ export function Notes({ incident }: { incident: Incident }) {
       <UserActionNote verb="Resolved" action={incident.manualResolution} />
       <ReviewNotes incident={incident} />
       <MuteNote incident={incident} />
-      {incident.live && <UnroutedNote id={incident.id} />}
+      {incident.live && <DeliveryNote id={incident.id} />}
       <Warnings warnings={incident.warnings} />
     </>
   );
@@ -42,7 +43,7 @@ function ReviewNotes({ incident }: { incident: Incident }) {
           </Status>
           <strong>{causeLabel(feedback)}</strong>
           {feedback.withoutTelemetry && <span class="muted">sent no telemetry</span>}
-          {feedback.comment}
+          {feedback.comment && <span class="user-text">{feedback.comment}</span>}
           <RemoveFeedback id={id} />
           {feedback.facts.map(({ key, text }) => (
             <span key={key} class="muted feedback-tie">
@@ -51,7 +52,7 @@ function ReviewNotes({ incident }: { incident: Incident }) {
           ))}
           {feedback.dependency && (
             <span class="muted feedback-tie">
-              Recorded: {feedback.dependency.from} depends on {feedback.dependency.to}.
+              Recorded: {serviceLabel(feedback.dependency.from)} depends on {serviceLabel(feedback.dependency.to)}.
             </span>
           )}
         </div>
@@ -62,7 +63,7 @@ function ReviewNotes({ incident }: { incident: Incident }) {
             {`${dispositionLabel(disposition)}, marked by ${disposition.action?.actor}`}
           </Status>
           {disposition.duplicateOf && <a href={incidentHref(disposition.duplicateOf)}>Open the other incident</a>}
-          {disposition.action?.comment}
+          {disposition.action?.comment && <span class="user-text">{disposition.action.comment}</span>}
           <RemoveMark id={id} viewedId={id} label="Remove mark" />
         </div>
       )}
@@ -95,8 +96,8 @@ function RemoveFeedback({ id }: { id: string }) {
   const [open, setOpen] = useState(false);
   if (useReadOnly()) return null;
 
-  const submit = async () => {
-    await diagnosis.deleteFeedback({ id });
+  const submit = async (author: string) => {
+    await diagnosis.deleteFeedback({ id, author });
     notifyChange(ChangeKind.INCIDENT, id);
   };
 
@@ -106,9 +107,9 @@ function RemoveFeedback({ id }: { id: string }) {
         Remove feedback
       </button>
       {open && (
-        <FormDialog title="Remove the feedback?" label="Remove" onSubmit={submit} onClose={() => setOpen(false)}>
+        <ConfirmDialog title="Remove the feedback?" label="Remove" onConfirm={submit} onClose={() => setOpen(false)}>
           <p>Later incidents no longer learn from it. A dependency that it has recorded is removed too.</p>
-        </FormDialog>
+        </ConfirmDialog>
       )}
     </>
   );
@@ -118,8 +119,8 @@ function RemoveFeedback({ id }: { id: string }) {
 function RemoveMark({ id, viewedId, label }: { id: string; viewedId: string; label: string }) {
   if (useReadOnly()) return null;
 
-  const submit = async (comment: string) => {
-    await diagnosis.setDisposition({ id, comment });
+  const submit = async (signed: SignedComment) => {
+    await diagnosis.setDisposition({ id, ...signed });
     notifyChange(ChangeKind.INCIDENT, viewedId);
   };
 
@@ -135,7 +136,7 @@ function UserActionNote({ verb, action }: { verb: string; action: UserAction | u
   if (!action) return null;
 
   return (
-    <p class="name" role="status">
+    <p class="user-text" role="status">
       <strong>
         {verb} by {action.actor}
       </strong>{" "}

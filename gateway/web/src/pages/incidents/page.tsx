@@ -1,4 +1,5 @@
 import { diagnosis } from "../../api";
+import { ServiceFilter, UnknownService } from "../../components/entity-picker";
 import { Page } from "../../components/page";
 import { Paged, usePages } from "../../components/paged";
 import { Empty, QueryView } from "../../components/states";
@@ -8,10 +9,8 @@ import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import { isPaging } from "../../model/incident";
 import { allTime, last } from "../../model/range";
 import { serviceLabel } from "../../model/service";
-import { useQuery } from "../../query";
 import { type PageRange, useTimeRange } from "../../range";
 import { setQuery, useRoute } from "../../router";
-import { ServiceSelect } from "../filters";
 import { Undetected } from "../gaps";
 import { IncidentList } from "./list";
 import { Timeline } from "./timeline";
@@ -36,9 +35,6 @@ export function IncidentsPage() {
     { refreshOn: ChangeKind.INCIDENT },
   );
 
-  const health = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }));
-  const known = health.data?.states.map((s) => s.serviceId) ?? [];
-
   const actions = (
     <>
       <a class="button is-quiet" href="/diagnose">
@@ -52,13 +48,14 @@ export function IncidentsPage() {
           <option value="resolved">Resolved</option>
         </select>
       </label>
-      <ServiceSelect value={service} options={known} onChange={(id) => setQuery({ service: id })} />
+      <ServiceFilter value={service} />
       <TimeRangePicker range={range} />
     </>
   );
 
   return (
     <Page title="Incidents" actions={actions}>
+      <UnknownService name={service} />
       <QueryView query={pages} rows={6}>
         {(data) =>
           data.first.rows.length === 0 ? (

@@ -15,6 +15,7 @@ import { millis } from "../../model/time";
 import { useQuery } from "../../query";
 import { alertHref } from "../alerts/links";
 import { incidentHref } from "../incident/links";
+import "./plan.css";
 
 const notifications = createClient(NotificationService, transport);
 
@@ -75,15 +76,27 @@ function useReceivers() {
   return useQuery("receivers", (signal) => notifications.listReceivers({}, { signal }), { intervalMillis: 10_000 });
 }
 
-/** Warns if no receiver selects an incident that pages. */
-export function UnroutedNote({ id }: { id: string }) {
-  if (!useReceivers().data?.unroutedIncidentIds.includes(id)) return null;
+/** Warns if the messages of an incident have not reached a receiver. */
+export function DeliveryNote({ id }: { id: string }) {
+  const { receivers = [], unroutedIncidentIds = [] } = useReceivers().data ?? {};
 
-  return (
-    <p>
-      <StatusIcon tone="warn" /> Nobody was notified, because no <a href="/settings">receiver</a> selects this incident.
-    </p>
-  );
+  if (unroutedIncidentIds.includes(id)) {
+    return (
+      <p>
+        <StatusIcon tone="warn" /> Nobody was notified, because no <a href="/settings">receiver</a> selects this
+        incident.
+      </p>
+    );
+  }
+
+  return receivers
+    .filter((r) => r.undeliveredIncidentIds.includes(id))
+    .map((r) => (
+      <p key={r.name} class="name" role="status">
+        <StatusIcon tone="warn" /> Messages of this incident have not reached <a href="/settings">{r.name}</a>:{" "}
+        {r.error}. Triflow keeps trying.
+      </p>
+    ));
 }
 
 /** The notification receivers, with a button that sends a test to each. */
@@ -111,8 +124,12 @@ export function Receivers() {
         {({ receivers }) =>
           receivers.length === 0 ? (
             <Empty title="No receivers">
-              Configure Alertmanager, Slack or a webhook to be notified of incidents. With a token for Slack or
-              PagerDuty, Triflow also adds its facts to the pages of your own alerts.
+              <p class="flag-list">
+                Nobody is notified of incidents. Start Triflow with a URL for <code>--notify-alertmanager</code>,{" "}
+                <code>--notify-slack</code> or <code>--notify-webhook</code>. With <code>--notify-slack-channel</code>{" "}
+                or <code>--notify-pagerduty</code>, Triflow also adds its facts to the pages of{" "}
+                <a href="/alerts">your own alerts</a>.
+              </p>
             </Empty>
           ) : (
             <Table label="Receivers" rows={receivers} id={(r) => r.name} columns={statusColumns} />

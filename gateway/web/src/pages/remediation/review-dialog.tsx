@@ -1,7 +1,8 @@
 import { remediation } from "../../api";
 import { submittedAuthor } from "../../author";
 import { AuthorField } from "../../components/auth";
-import { FormDialog } from "../../components/form-dialog";
+import { FormDialog, formText } from "../../components/form-dialog";
+import { TextField } from "../../components/text-field";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import type { Remediation } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { notifyChange } from "../../live";
@@ -23,7 +24,7 @@ export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () =
 
   const submit = async (form: FormData) => {
     const approver = submittedAuthor(form);
-    const reason = String(form.get("reason") ?? "");
+    const reason = formText(form, "reason");
     const override = { overrideGuards: overridden.map((g) => g.name), overrideReason: reason };
     try {
       if (approving)
@@ -46,18 +47,10 @@ export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () =
       {overridden.length > 0 && (
         <>
           <GuardList guards={overridden} />
-          <label class="field">
-            Reason for overriding these guards
-            <textarea name="reason" maxLength={1024} required />
-          </label>
+          <TextField label="Reason for overriding these guards" name="reason" required multiline />
         </>
       )}
-      {!approving && (
-        <label class="field">
-          Reason (optional)
-          <textarea name="reason" maxLength={1024} />
-        </label>
-      )}
+      {!approving && <TextField label="Reason (optional)" name="reason" multiline />}
       <AuthorField />
     </FormDialog>
   );

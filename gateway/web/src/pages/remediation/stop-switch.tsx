@@ -1,6 +1,6 @@
 import { remediation } from "../../api";
 import { useCaller, useReadOnly } from "../../components/auth";
-import { CommentButton } from "../../components/comment-button";
+import { CommentButton, type SignedComment } from "../../components/comment-button";
 import { RelativeTime } from "../../components/page";
 import { Status } from "../../components/status";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
@@ -41,10 +41,12 @@ export function StopButton() {
   const readOnly = useReadOnly();
   if (!useCaller()?.clusterAccess || readOnly) return null;
 
-  const update = (stopped: boolean) => async (reason: string) => {
-    await remediation.updateStopSwitch({ stopped, reason });
-    notifyChange(ChangeKind.REMEDIATION, "");
-  };
+  const update =
+    (stopped: boolean) =>
+    async ({ comment, author }: SignedComment) => {
+      await remediation.updateStopSwitch({ stopped, reason: comment, author });
+      notifyChange(ChangeKind.REMEDIATION, "");
+    };
 
   // The keys close an open dialog if another user sets the switch, instead of reversing its effect.
   return stop?.stopped ? (

@@ -2,6 +2,7 @@ import { RelativeTime } from "../../components/page";
 import { ErrorAlert } from "../../components/states";
 import { Status, Warnings } from "../../components/status";
 import { type Remediation, RemediationState, StepState } from "../../gen/triflow/remediation/v1/remediation_pb";
+import { sentence } from "../../model/error";
 import { awaitsApproval, describeRisk, isPending, planLabel, stepLabels } from "../../model/plan";
 import { durationMillis, millis } from "../../model/time";
 import { GuardList } from "./checks";
@@ -15,7 +16,7 @@ export function PlanSummary({ listed }: { listed: Remediation }) {
   const plan = result.data?.remediation ?? listed;
   const [tone, label] = planLabel(plan);
   const failedGuards = plan.guards.filter((g) => !g.passed);
-  const reason = plan.reason && `${plan.reason.replace(/\.$/, "")}.`;
+  const reason = plan.reason && sentence(plan.reason);
   const sentences = [decisionNote(plan), isPending(plan) && describeRisk(plan), reason].filter(Boolean);
 
   return (
