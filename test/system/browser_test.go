@@ -87,12 +87,51 @@ func openBrowser(t *testing.T) browser {
 // run runs an npm script against the web UI at url. Vitest enforces the timeouts.
 func (b browser) run(url, script string, args ...string) {
 	b.t.Helper()
+	b.start(url, script, args...).wait()
+}
+
+// script is a running npm script.
+type script struct {
+	t      *testing.T
+	exited chan struct{}
+	// out and err are valid once exited is closed.
+	out []byte
+	err error
+}
+
+// start is like run, but does not wait.
+func (b browser) start(url, name string, args ...string) *script {
 	// At normal priority, browsers delay the demo shops of parallel tests enough to raise incidents.
-	cmd := exec.CommandContext(b.t.Context(), "nice", append([]string{"-n", "10", "npm", "run", script, "--"}, args...)...)
+	cmd := exec.CommandContext(b.t.Context(), "nice", append([]string{"-n", "10", "npm", "run", name, "--"}, args...)...)
 	cmd.Dir, cmd.Env = b.web, append(os.Environ(), "TRIFLOW_URL="+url)
-	out, err := cmd.CombinedOutput()
-	require.NoError(b.t, err, "%s", out)
+
+	s := &script{t: b.t, exited: make(chan struct{})}
+
+	go func() {
+		defer close(s.exited)
+
+		s.out, s.err = cmd.CombinedOutput()
+	}()
+
+	return s
+}
+
+func (s *script) hasExited() bool {
+	select {
+	case <-s.exited:
+		return true
+	default:
+		return false
+	}
+}
+
+// wait requires the tests of the script to pass.
+func (s *script) wait() {
+	s.t.Helper()
+	<-s.exited
+
+	require.NoError(s.t, s.err, "%s", s.out)
 	// Vitest also succeeds if a name filter matches nothing.
-	require.Regexp(b.t, `Tests.*\d+ passed`, string(out))
-	b.t.Logf("%s", out)
+	require.Regexp(s.t, `Tests.*\d+ passed`, string(s.out))
+	s.t.Logf("%s", s.out)
 }
