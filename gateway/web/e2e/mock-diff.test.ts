@@ -175,9 +175,9 @@ test("declares and removes a link of the identity table", async () => {
     .waitFor();
 
   await page.getByRole("button", { name: "Add link" }).click();
-  await page.getByLabel("Entity", { exact: true }).fill("cart");
+  await page.getByRole("combobox", { name: "Entity", exact: true }).fill("cart");
   await page.getByLabel("Relation").selectOption("depends on");
-  await page.getByLabel("Other entity").fill("ldap");
+  await page.getByRole("combobox", { name: "Other entity", exact: true }).fill("ldap");
   await page.getByRole("button", { name: "Add", exact: true }).click();
 
   await page.getByRole("row", { name: "cart depends on ldap" }).getByRole("button", { name: "Remove" }).click();

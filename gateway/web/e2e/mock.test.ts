@@ -357,7 +357,7 @@ test("highlights the paths through a focused data flow node", async () => {
   const highlighted = page.locator(".flow .flow-box.is-highlighted");
   await expect.poll(() => highlighted.count()).toBe(3);
   await page.getByRole("link", { name: /^cart, producer/ }).press("Enter");
-  await page.getByRole("button", { name: /service cart/ }).waitFor();
+  await expect.poll(() => page.getByRole("combobox", { name: "Service" }).inputValue()).toBe("cart");
 });
 
 test("looks up sampling decisions", async () => {
