@@ -82,7 +82,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	defer func() { err = errors.Join(err, p.close()) }()
 
 	c.setDemoDefaults(k)
-	otlp, err := c.addServices(p)
+	services, err := c.addServices(p)
 	if err != nil {
 		return err
 	}
@@ -95,11 +95,11 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	if err := p.serveAdmin(c.Admin); err != nil {
 		return err
 	}
-	if err := c.addAttestationServer(p, otlp); err != nil {
+	if err := c.addAttestationServer(p, services.ingestion); err != nil {
 		return err
 	}
 
-	grpcAddr, httpAddr := otlp.Addrs()
+	grpcAddr, httpAddr := services.ingestion.Addrs()
 	return p.run(ctx, func(context.Context) {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", buildVersion())
 
@@ -139,8 +139,16 @@ func localAddress(listener net.Addr) net.Addr {
 	return listener
 }
 
+// telemetryServices holds the services that receive and store telemetry.
+type telemetryServices struct {
+	ingestion *ingestion.Service
+	assembly  *assembly.Service
+	logs      *logs.Service
+	anomaly   *anomaly.Service
+}
+
 // addServices creates all services except the gateway and connects them in-process.
-func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
+func (c *allCmd) addServices(p *process) (*telemetryServices, error) {
 	// These messages are large or frequent, and are built for each call.
 	local := rpc.NewLocal(p.interceptors, rpcTimeout,
 		&evidencev1.ReadSeriesResponse{}, &evidencev1.SampleTracesResponse{}, &anomalyv1.ReportProgressRequest{}, &assemblyv1.GetTraceResponse{})
@@ -199,7 +207,7 @@ func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
 	for _, s := range []rpcService{samplingSvc, anomalySvc, assemblySvc, logsSvc, diagnosisSvc, remediationSvc, ingestionSvc} {
 		s.Register(local)
 	}
-	return ingestionSvc, nil
+	return &telemetryServices{ingestion: ingestionSvc, assembly: assemblySvc, logs: logsSvc, anomaly: anomalySvc}, nil
 }
 
 // addAttestationServer adds a gRPC server for attestation peers, if any are configured.

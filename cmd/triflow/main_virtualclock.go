@@ -23,6 +23,7 @@ import (
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/diagnosecmd"
+	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/config/settings"
 )
 
@@ -67,8 +68,8 @@ func (c stdioCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error
 
 	all := settings.Defaults[allCmd]()
 
-	return runInMemory(ctx, all, inputEnd, k.Stderr, func(_ context.Context, client *http.Client) error {
-		return serveStream(bufio.NewReader(os.Stdin), out, client.Transport)
+	return runInMemory(ctx, all, inputEnd, k.Stderr, func(_ context.Context, services offline.Services) error {
+		return serveStream(bufio.NewReader(os.Stdin), out, services.Client.Transport)
 	})
 }
 

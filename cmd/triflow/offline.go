@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"net/http"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/config/settings"
@@ -13,17 +13,17 @@ import (
 
 // runOffline is runInMemory for a finite input. Only diagnosis is configurable, so the settings of a
 // server cannot forward telemetry or run playbooks.
-func runOffline(ctx context.Context, cfg diagnosis.Config, inputEnd <-chan struct{}, stderr io.Writer, use func(context.Context, *http.Client) error) error {
+func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use func(context.Context, offline.Services) error) error {
 	all := settings.Defaults[allCmd]()
 	all.Diagnosis = cfg
 	all.Assembly.TraceMaxWait = all.Assembly.TraceIdleTimeout // a root that the input lacks will not arrive
 
-	return runInMemory(ctx, all, inputEnd, stderr, use)
+	return runInMemory(ctx, all, make(chan struct{}), stderr, use)
 }
 
 // runInMemory calls use while all services run on a temporary directory and an in-memory network.
-// Unless inputEnd is nil, the analysis begins after it is closed.
-func runInMemory(ctx context.Context, all allCmd, inputEnd <-chan struct{}, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
+// Unless inputEnd is nil, the analysis waits for Services.StartAnalysis, which closes it.
+func runInMemory(ctx context.Context, all allCmd, inputEnd chan struct{}, stderr io.Writer, use func(context.Context, offline.Services) error) (err error) {
 	all.LogLevel = "error"
 	all.Ingestion.Durability = "none"
 	all.Ingestion.HTTP, all.Gateway.Listen = offline.OTLPAddress, offline.GatewayAddress
@@ -39,7 +39,9 @@ func runInMemory(ctx context.Context, all allCmd, inputEnd <-chan struct{}, stde
 	p.listen = network.Listen
 	p.inputEnd = inputEnd
 	p.memory.IsShortLived = inputEnd != nil
-	if _, err := all.addServices(p); err != nil {
+
+	services, err := all.addServices(p)
+	if err != nil {
 		return err
 	}
 	if _, err := p.gateway(all.Gateway, nil); err != nil {
@@ -56,7 +58,24 @@ func runInMemory(ctx context.Context, all allCmd, inputEnd <-chan struct{}, stde
 		client := network.Client()
 		defer client.CloseIdleConnections()
 
-		result = use(ctx, client)
+		startAnalysis := func(ctx context.Context) error {
+			defer close(inputEnd)
+			return services.anomaly.EndInput(ctx)
+		}
+
+		result = use(ctx, offline.Services{Client: client, Flush: services.flush, StartAnalysis: startAnalysis})
 	})
 	return errors.Join(err, result)
+}
+
+// flush implements offline.Services.Flush.
+func (s *telemetryServices) flush(ctx context.Context) error {
+	if err := s.assembly.EndInput(ctx); err != nil {
+		return fmt.Errorf("count spans: %w", err)
+	}
+	if err := s.logs.Flush(ctx); err != nil {
+		return fmt.Errorf("count logs: %w", err)
+	}
+
+	return nil
 }

@@ -83,6 +83,8 @@ type Service struct {
 	remote    *remote.Storage // nil if not configured
 	closers   []func() error  // in opening order
 	stopped   atomic.Bool
+
+	evaluateMu sync.Mutex // serializes evaluate
 }
 
 // New opens the stores in deps.Dir and restores the baselines. Only store maintenance starts before
@@ -289,7 +291,16 @@ func (s *Service) reportProgress(ctx context.Context) {
 	}
 }
 
+// EndInput evaluates all series up to the end of a finite input, all of which must be stored.
+func (s *Service) EndInput(ctx context.Context) error {
+	s.monitor.EndInput()
+	return s.evaluate(ctx)
+}
+
 func (s *Service) evaluate(ctx context.Context) (err error) {
+	s.evaluateMu.Lock()
+	defer s.evaluateMu.Unlock()
+
 	for more := true; more && err == nil && ctx.Err() == nil; {
 		more, err = s.monitor.Evaluate(ctx)
 	}

@@ -161,6 +161,15 @@ func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 	return s.live.Push(ctx, hb)
 }
 
+// EndInput stores all open traces without waiting for their timeouts, and publishes their metrics. Push must
+// have returned for the last batch of a finite input. Traces that cannot be stored yet remain pending in the ledger.
+func (s *Service) EndInput(ctx context.Context) error {
+	s.live.EndInput()
+	s.flushOnce(ctx)
+
+	return s.spanMetrics.Flush(ctx)
+}
+
 // Run flushes traces and publishes metrics until ctx is done, then flushes once more and closes the
 // store. Traces that are still open are unacknowledged, so ingestion replays them.
 func (s *Service) Run(ctx context.Context) error {

@@ -43,8 +43,8 @@ type Deps struct {
 	// OnChange, if set, is called when an incident is stored or deleted.
 	// It must not block.
 	OnChange func(tenant, id string)
-	// InputEnd, if set, is closed when a finite input has been ingested. The analysis waits for that, so that its
-	// result does not depend on the speed of ingestion.
+	// InputEnd, if set, is closed when a finite input is stored with its counts. The analysis waits for that, so that
+	// its result does not depend on the speed of ingestion.
 	InputEnd <-chan struct{}
 }
 
@@ -130,7 +130,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 
 	follower, err := follow.New(follow.Deps{
-		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Loops: deps.Stores.Loops, Series: deps.Stores.Series, Anomaly: deps.Anomaly,
+		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Loops: deps.Stores.Loops, Anomaly: deps.Anomaly,
 		Explainer: explainer, Facts: reader, Store: db, Knowledge: base, Files: files, InputEnd: deps.InputEnd,
 	})
 	if err != nil {

@@ -130,6 +130,9 @@ func (s *Service) records(ctx context.Context, name string) (logstore.Reader, er
 // Push implements handoff.Consumer. It blocks while the write queue is full.
 func (s *Service) Push(ctx context.Context, b handoff.Batch) error { return s.ingester.Push(ctx, b) }
 
+// Flush sends the counts and the anomalies of all acknowledged batches to the anomaly service.
+func (s *Service) Flush(ctx context.Context) error { return s.ingester.Flush(ctx) }
+
 // Ready returns nil while the service accepts batches and its storage is available.
 func (s *Service) Ready() error { return s.ingester.Ready() }
 

@@ -31,9 +31,9 @@ import (
 	"github.com/triflow/triflow/services/diagnosis"
 )
 
-// RunServices calls use with a client of services that run in this process, on temporary storage. The analysis begins
-// after inputEnd is closed. The program binds an implementation, which Kong passes to the commands.
-type RunServices func(ctx context.Context, cfg diagnosis.Config, inputEnd <-chan struct{}, stderr io.Writer, use func(context.Context, *http.Client) error) error
+// RunServices calls use with services that run in this process, on temporary storage. The program binds an
+// implementation, which Kong passes to the commands.
+type RunServices func(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use func(context.Context, offline.Services) error) error
 
 // diagnoseRange is unexported so that Kong does not validate it when embedded. With files, an invalid
 // TRIFLOW_SERVER is irrelevant.
@@ -187,16 +187,16 @@ func (c *Diagnose) Run(ctx context.Context, k *kong.Context, out io.Writer, runS
 		return err
 	}
 
-	inputEnd := make(chan struct{})
-	err = runServices(ctx, c.Diagnosis, inputEnd, k.Stderr, func(ctx context.Context, client *http.Client) error {
-		warnings, err := offline.Send(ctx, client, in, progress)
+	err = runServices(ctx, c.Diagnosis, k.Stderr, func(ctx context.Context, services offline.Services) error {
+		client := services.Client
+
+		warnings, err := offline.Send(ctx, services, in, progress)
 		if err != nil {
 			return err
 		}
 		cli.Warn(k.Stderr, warnings...)
-		close(inputEnd)
 
-		if err := offline.AwaitAnalysis(ctx, client, progress); err != nil {
+		if err := offline.Analyze(ctx, services, progress); err != nil {
 			return err
 		}
 

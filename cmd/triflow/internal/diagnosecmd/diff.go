@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 
 	"github.com/alecthomas/kong"
 
@@ -99,21 +98,15 @@ func (c *Diff) compareFiles(ctx context.Context, stderr io.Writer, runServices R
 		return result, fmt.Errorf("%s is an evidence bundle, which has no raw telemetry", in.BundlePath)
 	}
 
-	// The input never ends, so that no time is spent on finding incidents.
-	inputEnd := make(chan struct{})
-
-	err = runServices(ctx, settings.Defaults[diagnosis.Config](), inputEnd, stderr, func(ctx context.Context, client *http.Client) error {
-		warnings, err := offline.Send(ctx, client, in, progress)
+	err = runServices(ctx, settings.Defaults[diagnosis.Config](), stderr, func(ctx context.Context, services offline.Services) error {
+		warnings, err := offline.Send(ctx, services, in, progress)
 		if err != nil {
 			return err
 		}
 
 		cli.Warn(stderr, warnings...)
-		if err := offline.AwaitCounts(ctx, client); err != nil {
-			return err
-		}
 
-		result, err = c.Compare(ctx, diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL))
+		result, err = c.Compare(ctx, diagnosisv1connect.NewDiagnosisServiceClient(services.Client, offline.GatewayURL))
 
 		return err
 	})

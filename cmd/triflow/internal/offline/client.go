@@ -28,16 +28,27 @@ const (
 	GatewayURL     = "http://" + GatewayAddress
 )
 
+// Services gives access to the services that run in this process on a finite input.
+type Services struct {
+	// Client reaches OTLPAddress and GatewayAddress.
+	Client *http.Client
+	// Flush stores the open traces, and the counts of all spans and logs, without waiting for timers. All spans must
+	// have been delivered, and all logs acknowledged.
+	Flush func(context.Context) error
+	// StartAnalysis begins the search for incidents. It may be called once, after Flush.
+	StartAnalysis func(context.Context) error
+}
+
 // checkpointInterval is the event time after which Send waits for the requests before the previous checkpoint.
 // No signal is then more than two intervals ahead of another, so none counts as late.
 const checkpointInterval = eventtime.MaxLateness / 2
 
-// Send exports the requests of in, sorted by time, and waits until they are stored. It returns warnings about
-// items that the services did not keep.
-func Send(ctx context.Context, client *http.Client, in *Input, progress *Progress) (warnings []string, err error) {
+// Send exports the requests of in, sorted by time, and waits until they are stored and counted. It returns
+// warnings about items that the services did not keep.
+func Send(ctx context.Context, services Services, in *Input, progress *Progress) (warnings []string, err error) {
 	defer progress.clear()
 
-	s := sender{client: client, ingestion: ingestionv1connect.NewIngestionServiceClient(client, GatewayURL)}
+	s := sender{client: services.Client, ingestion: ingestionv1connect.NewIngestionServiceClient(services.Client, GatewayURL)}
 	sent := 0
 
 	err = in.requests.merge(func(r otlpfile.Request) error {
@@ -57,7 +68,14 @@ func Send(ctx context.Context, client *http.Client, in *Input, progress *Progres
 		return nil, err
 	}
 
-	ledger, err := s.awaitLedger(ctx, func(_ int, signal *ingestionv1.SignalLedger) bool { return !inProgress(signal) })
+	if _, err := s.awaitLedger(ctx, isDelivered); err != nil {
+		return nil, fmt.Errorf("store telemetry: %w", err)
+	}
+	if err := services.Flush(ctx); err != nil {
+		return nil, err
+	}
+
+	ledger, err := s.awaitLedger(ctx, isStored)
 	if err != nil {
 		return nil, fmt.Errorf("store telemetry: %w", err)
 	}
@@ -86,8 +104,8 @@ func (s *sender) send(ctx context.Context, r otlpfile.Request, at time.Time) err
 // checkpoint waits until the services have received the items before the previous checkpoint. The later ones
 // keep the services busy meanwhile.
 func (s *sender) checkpoint(ctx context.Context, at time.Time) error {
-	ledger, err := s.awaitLedger(ctx, func(i int, signal *ingestionv1.SignalLedger) bool {
-		return signal.GetOutcomes().GetReceived() >= s.accepted[i]
+	ledger, err := s.awaitLedger(ctx, func(signal otlp.Signal, l *ingestionv1.SignalLedger) bool {
+		return l.GetOutcomes().GetReceived() >= s.accepted[signal]
 	})
 	if err != nil {
 		return err
@@ -102,7 +120,7 @@ func (s *sender) checkpoint(ctx context.Context, at time.Time) error {
 }
 
 // awaitLedger returns the first ledger in which all signals satisfy a condition.
-func (s *sender) awaitLedger(ctx context.Context, isDone func(int, *ingestionv1.SignalLedger) bool) (ledger *ingestionv1.GetLedgerResponse, err error) {
+func (s *sender) awaitLedger(ctx context.Context, isDone func(otlp.Signal, *ingestionv1.SignalLedger) bool) (ledger *ingestionv1.GetLedgerResponse, err error) {
 	err = s.wait(ctx, func() (bool, error) {
 		ledger, err = s.ledger(ctx)
 		if err != nil {
@@ -110,7 +128,7 @@ func (s *sender) awaitLedger(ctx context.Context, isDone func(int, *ingestionv1.
 		}
 
 		for i, signal := range ledger.GetSignals() {
-			if !isDone(i, signal) {
+			if !isDone(otlp.Signal(i), signal) {
 				return false, nil
 			}
 		}
@@ -163,8 +181,17 @@ func export(ctx context.Context, client *http.Client, r otlpfile.Request) (accep
 	return false, fmt.Errorf("%s: %s", resp.Status, reason.GetMessage())
 }
 
-func inProgress(s *ingestionv1.SignalLedger) bool {
-	return s.GetOutcomes().GetReceived() < s.GetAccepted() || s.GetOutcomes().GetPending() > 0
+// isDelivered reports whether a signal is ready for Services.Flush. Spans are acknowledged only afterward.
+func isDelivered(signal otlp.Signal, l *ingestionv1.SignalLedger) bool {
+	if signal == otlp.SignalTraces {
+		return l.GetBacklog() == 0
+	}
+
+	return l.GetDone() >= l.GetAccepted()
+}
+
+func isStored(_ otlp.Signal, l *ingestionv1.SignalLedger) bool {
+	return l.GetOutcomes().GetReceived() >= l.GetAccepted() && l.GetOutcomes().GetPending() == 0
 }
 
 func losses(ledger *ingestionv1.GetLedgerResponse) (warnings []string) {

@@ -2,6 +2,7 @@ package offline
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -34,7 +35,7 @@ func (s *slowServices) RoundTrip(r *http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 	}
 
-	logs := &ingestionv1.SignalLedger{Accepted: s.accepted, Outcomes: &ingestionv1.Outcomes{Received: s.received()}}
+	logs := &ingestionv1.SignalLedger{Accepted: s.accepted, Done: s.received(), Outcomes: &ingestionv1.Outcomes{Received: s.received()}}
 	body, err := proto.Marshal(&ingestionv1.GetLedgerResponse{Signals: []*ingestionv1.SignalLedger{{}, logs, {}}})
 	header := http.Header{"Content-Type": {"application/proto"}}
 
@@ -51,7 +52,12 @@ func sendMinutes(t *testing.T, services *slowServices, terminal io.Writer) error
 	in, err := readDir(t, map[string]string{"logs.jsonl": file.String()})
 	require.NoError(t, err)
 
-	_, err = Send(t.Context(), &http.Client{Transport: services}, in, &Progress{out: terminal})
+	flush := func(context.Context) error {
+		require.EqualValues(t, 25, services.received(), "Flush must follow the last acknowledgment")
+		return nil
+	}
+
+	_, err = Send(t.Context(), Services{Client: &http.Client{Transport: services}, Flush: flush}, in, &Progress{out: terminal})
 	return err
 }
 

@@ -3,7 +3,6 @@ package offline
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,16 +13,16 @@ import (
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
-// publishDelay allows for the series derived from spans and logs, which are written to the metric
-// store about every second.
-const publishDelay = 3 * time.Second
-
-// AwaitAnalysis waits until the incidents reflect all telemetry that is stored when it is called.
-func AwaitAnalysis(ctx context.Context, client *http.Client, progress *Progress) error {
+// Analyze waits until the incidents reflect all telemetry. It must follow Send.
+func Analyze(ctx context.Context, services Services, progress *Progress) error {
 	defer progress.clear()
 
-	diagnosis := diagnosisv1connect.NewDiagnosisServiceClient(client, GatewayURL)
+	diagnosis := diagnosisv1connect.NewDiagnosisServiceClient(services.Client, GatewayURL)
 	start := time.Now()
+
+	if err := services.StartAnalysis(ctx); err != nil {
+		return fmt.Errorf("evaluate series: %w", err)
+	}
 
 	// reached is the latest position of the analysis in event time. It is zero until there is one.
 	var reached time.Time
@@ -39,7 +38,7 @@ func AwaitAnalysis(ctx context.Context, client *http.Client, progress *Progress)
 			reached = until.AsTime()
 			progress.analyzing(reached, time.Since(start))
 		}
-		return page.Msg.GetAnalyzedTime().AsTime().After(start.Add(publishDelay)), nil
+		return page.Msg.GetAnalyzedTime() != nil, nil
 	}
 
 	if err := wait(ctx, isDone, func() (int64, error) { return reached.UnixMilli(), nil }); err != nil {

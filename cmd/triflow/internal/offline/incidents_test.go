@@ -2,6 +2,7 @@ package offline
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -36,19 +37,21 @@ func (s slowAnalysis) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(bytes.NewReader(body))}, err
 }
 
-func TestAwaitAnalysisShowsThePosition(t *testing.T) {
+func doNothing(context.Context) error { return nil }
+
+func TestAnalyzeShowsThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var terminal strings.Builder
 
 		client := &http.Client{Transport: slowAnalysis{start: time.Now(), limitHours: 25}}
-		require.NoError(t, AwaitAnalysis(t.Context(), client, &Progress{out: &terminal}))
+		require.NoError(t, Analyze(t.Context(), Services{Client: client, StartAnalysis: doNothing}, &Progress{out: &terminal}))
 		require.Contains(t, terminal.String(), "Analyzing: 1970-01-01T11:00:00Z (11m30s elapsed)")
 	})
 }
 
-func TestAwaitAnalysisFailsIfThePositionStalls(t *testing.T) {
+func TestAnalyzeFailsIfThePositionStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := &http.Client{Transport: slowAnalysis{start: time.Now(), limitHours: 3}}
-		require.EqualError(t, AwaitAnalysis(t.Context(), client, nil), "wait for analysis: no progress for 10m0s")
+		require.EqualError(t, Analyze(t.Context(), Services{Client: client, StartAnalysis: doNothing}, nil), "wait for analysis: no progress for 10m0s")
 	})
 }

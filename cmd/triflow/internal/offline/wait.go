@@ -3,15 +3,9 @@ package offline
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/triflow/triflow/internal/ctxtime"
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 )
 
 const (
@@ -52,30 +46,6 @@ func wait(ctx context.Context, isDone func() (bool, error), workDone func() (int
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(interval):
-		}
-	}
-}
-
-// AwaitCounts waits until the counts of the stored spans and logs have reached the metric store. Their writers
-// publish about every second while they have any, so it waits until the times of the entities stop changing.
-func AwaitCounts(ctx context.Context, client *http.Client) error {
-	assembly := assemblyv1connect.NewAssemblyServiceClient(client, GatewayURL)
-	req := &assemblyv1.ListEntitiesRequest{}
-
-	var previous *assemblyv1.ListEntitiesResponse
-
-	for {
-		resp, err := assembly.ListEntities(ctx, connect.NewRequest(req))
-		if err != nil {
-			return fmt.Errorf("wait for counts: %w", err)
-		}
-		if proto.Equal(resp.Msg, previous) {
-			return nil
-		}
-
-		previous = resp.Msg
-		if err := ctxtime.Sleep(ctx, publishDelay); err != nil {
-			return err
 		}
 	}
 }

@@ -169,6 +169,12 @@ func (m *Monitor) ReportMetricProgress() {
 	m.watermarks.AddProgress(m.now(), m.metricProgress.ReportChanges("anomaly", metrics))
 }
 
+// EndInput lets Evaluate reach the end of a finite input, all of which must be stored.
+func (m *Monitor) EndInput() {
+	m.ReportMetricProgress()
+	m.watermarks.EndInput()
+}
+
 // WindowCompleted receives a value when a report of progress has completed a window of a signal. The
 // watermark of a tenant then waits for ReportMetricProgress.
 func (m *Monitor) WindowCompleted() <-chan struct{} { return m.completed }

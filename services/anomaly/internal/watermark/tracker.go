@@ -48,6 +48,8 @@ type Tracker struct {
 	services  map[Key]*service
 	ingesting int64
 	outages   [][2]int64
+
+	hasInputEnded bool
 }
 
 // New returns a Tracker that continues from a checkpoint, which may be empty.
@@ -140,6 +142,15 @@ func (t *Tracker) add(key Key, instance string, r Report) {
 	s.byInstance[instance] = added
 }
 
+// EndInput records that all batches of a finite input have been processed and reported. The watermarks
+// then include the latest telemetry of each sender without waiting for Grace.
+func (t *Tracker) EndInput() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.hasInputEnded = true
+}
+
 // Frontier returns the receive time up to which all signals have been stored, or 0 if it is unknown.
 // It ignores the data queued for a consumer that has been down for longer than hold.
 func (t *Tracker) Frontier(now int64, hold time.Duration) int64 {
@@ -180,6 +191,13 @@ func (t *Tracker) ComputeTenants(now int64) Watermarks {
 // computeTenants also returns the frontier of each signal, and the lowest frontier.
 func (t *Tracker) computeTenants(now int64) (w Watermarks, frontiers map[handoffv1.Signal]int64, lowest int64) {
 	frontiers, lowest = t.queues.frontiers(now, maxHold)
+	if t.hasInputEnded {
+		lowest = now + Grace
+		for signal := range frontiers {
+			frontiers[signal] = lowest
+		}
+	}
+
 	// Whether a log template is new depends on when the other signals of its service began.
 	frontiers[handoffv1.Signal_SIGNAL_LOGS] = min(frontiers[handoffv1.Signal_SIGNAL_LOGS], lowest)
 
@@ -189,7 +207,7 @@ func (t *Tracker) computeTenants(now int64) (w Watermarks, frontiers map[handoff
 			frontier = t.queues.started
 		}
 
-		w.Backlogs[signal] = time.Duration(now - frontier)
+		w.Backlogs[signal] = time.Duration(max(0, now-frontier))
 	}
 	return w, frontiers, lowest
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -61,6 +62,8 @@ type Buffer struct {
 	pacer    pacer
 	warning  rate.Sometimes // about memory pressure
 
+	hasInputEnded atomic.Bool
+
 	waitingMu sync.Mutex // guards writes to waiting, and reads outside the flushing goroutine
 	waiting   []*Trace   // oldest first
 }
@@ -74,6 +77,9 @@ func New(limits Limits, deps Deps) *Buffer {
 	}
 }
 
+// EndInput makes all traces due, because no more spans will arrive.
+func (buf *Buffer) EndInput() { buf.hasInputEnded.Store(true) }
+
 // CloseDue moves due traces to the waiting list, shard by shard starting at from, until at least
 // target have closed. It returns their number and the shard at which to continue.
 //
@@ -81,6 +87,10 @@ func New(limits Limits, deps Deps) *Buffer {
 // memory pressure, CloseDue therefore visits all remaining shards and orders their traces by arrival.
 func (buf *Buffer) CloseDue(from, target int) (closed, next int) {
 	now, before := buf.deps.Now().UnixNano(), len(buf.waiting)
+	if buf.hasInputEnded.Load() {
+		now += int64(buf.limits.TraceMaxWait + Tick)
+	}
+
 	used, p := buf.memory.usage()
 	if buf.delayed(now) && used <= buf.limits.MaxPendingBytes/2 && p == pressureNone {
 		return 0, len(buf.shards)

@@ -33,6 +33,7 @@ const (
 
 // publisher holds the state of delivery.
 type publisher struct {
+	sendMu  sync.Mutex // serializes Publish
 	sender  increments.Sender
 	tracker progress.Tracker
 	failing atomic.Bool // the last attempt to send failed
@@ -83,6 +84,10 @@ func (p *publisher) report(sent uint64) *anomalyv1.ReportProgressRequest {
 // error, the next call sends the remaining increments.
 func (rec *Recorder) Publish(ctx context.Context) (err error) {
 	p, s := &rec.publisher, rec.store
+
+	p.sendMu.Lock()
+	defer p.sendMu.Unlock()
+
 	for deadline := rec.cfg.Now().Add(maxSendTime); s.sent.Load() < s.committed.Load(); {
 		err = p.sender.Send(ctx, s.sent.Load()+entriesPerSend)
 		if p.failing.Store(err != nil && ctx.Err() == nil); err != nil || rec.cfg.Now().After(deadline) {
@@ -100,4 +105,18 @@ func (rec *Recorder) Publish(ctx context.Context) (err error) {
 
 	_, reportErr := rec.cfg.Anomaly.ReportProgress(ctx, report)
 	return errors.Join(err, reportErr)
+}
+
+// Flush commits all recorded batches and sends all increments.
+func (rec *Recorder) Flush(ctx context.Context) error {
+	if err := rec.Commit(); err != nil {
+		return err
+	}
+
+	for {
+		err := rec.Publish(ctx)
+		if err != nil || rec.store.sent.Load() >= rec.store.committed.Load() {
+			return err
+		}
+	}
 }

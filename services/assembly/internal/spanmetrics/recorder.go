@@ -56,8 +56,7 @@ type Config struct {
 	Memory  *membudget.Budget // may be nil
 }
 
-// Recorder counts spans and publishes their metrics. It is safe for concurrent use, except that only
-// one goroutine may call Publish.
+// Recorder counts spans and publishes their metrics. It is safe for concurrent use.
 type Recorder struct {
 	cfg       Config
 	store     *store

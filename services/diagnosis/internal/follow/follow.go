@@ -36,8 +36,6 @@ const (
 	pollTimeout = 5 * time.Second
 	// readTimeout limits one call of ReadAlerts. The loop finishes its windows even if the call is canceled.
 	readTimeout = time.Minute
-	// inputQuietTime is the time without writes after which a finite input is complete. Summaries are written every second.
-	inputQuietTime = 2 * time.Second
 )
 
 // Explainer is implemented by explain.Explainer.
@@ -58,7 +56,6 @@ type Deps struct {
 	Meter     metric.Meter
 	Now       func() time.Time
 	Loops     evidencev1.AlertEvidenceServiceClient
-	Series    evidencev1.SeriesEvidenceServiceClient
 	Anomaly   anomalies.Client
 	Explainer Explainer
 	Facts     FactReader
@@ -66,7 +63,7 @@ type Deps struct {
 	// Knowledge includes Files.
 	Knowledge *knowledge.Base
 	Files     []knowledge.File
-	// InputEnd, if set, delays all reads until it is closed and the writes have ended.
+	// InputEnd, if set, is closed when a finite input is stored. Run waits for it.
 	InputEnd <-chan struct{}
 }
 
@@ -79,7 +76,6 @@ type Follower struct {
 	transitions metric.Int64Counter
 	duration    metric.Float64Histogram
 
-	input    input
 	warnedAt time.Time // zero unless detection is behind
 	// undosChecked has the time of the last call of Explainer.Edits for each tenant.
 	undosChecked map[string]time.Time
@@ -88,14 +84,6 @@ type Follower struct {
 	tenants map[string]*tenantState
 	polled  time.Time // the start of the last successful poll
 	pollErr error
-}
-
-// input is the progress of a finite input.
-type input struct {
-	// revision is the latest write, which was first seen at the wall-clock time seen.
-	revision uint64
-	seen     time.Time
-	isStored bool
 }
 
 // New returns a Follower that resumes from the positions in deps.Store.
@@ -112,6 +100,13 @@ func New(deps Deps) (*Follower, error) {
 
 // Run follows the alert loops until ctx is canceled.
 func (f *Follower) Run(ctx context.Context) {
+	if f.deps.InputEnd != nil {
+		select {
+		case <-f.deps.InputEnd:
+		case <-ctx.Done():
+		}
+	}
+
 	for ctx.Err() == nil {
 		if f.Step(ctx) {
 			continue
@@ -158,54 +153,20 @@ func (f *Follower) Step(ctx context.Context) (hasAdvanced bool) {
 	return hasAdvanced
 }
 
-// poll returns the positions of all loops, or none while a finite input is incomplete.
+// poll returns the positions of all loops.
 func (f *Follower) poll(ctx context.Context) ([]*evidencev1.LoopPosition, error) {
 	callCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 
 	started := f.deps.Now()
 
-	if f.deps.InputEnd != nil && !f.isInputStored(callCtx) {
-		return nil, nil
-	}
-
-	out, err := f.deps.Loops.ListLoops(callCtx, &evidencev1.ListLoopsRequest{InputEnded: f.input.isStored})
+	out, err := f.deps.Loops.ListLoops(callCtx, &evidencev1.ListLoopsRequest{InputEnded: f.deps.InputEnd != nil})
 
 	if wasFailing := f.notePoll(started, out.GetLoops(), err); err != nil {
 		f.reportFailure(ctx, wasFailing, fmt.Errorf("list alert loops: %w", err))
 	}
 
 	return out.GetLoops(), err
-}
-
-// isInputStored reports whether a finite input has ended, and nothing has been written for inputQuietTime since.
-func (f *Follower) isInputStored(ctx context.Context) bool {
-	select {
-	case <-f.deps.InputEnd:
-	default:
-		return false
-	}
-
-	if f.input.isStored {
-		return true
-	}
-
-	now := f.deps.Now()
-
-	out, err := f.deps.Series.ListUpdates(ctx, &evidencev1.ListUpdatesRequest{AfterRevision: f.input.revision, AllTenants: true})
-	if err != nil || f.input.seen.IsZero() {
-		f.input.seen = now
-	}
-
-	for _, u := range out.GetUpdates() {
-		if u.GetRevision() > f.input.revision {
-			f.input = input{revision: u.GetRevision(), seen: now}
-		}
-	}
-
-	f.input.isStored = now.Sub(f.input.seen) >= inputQuietTime
-
-	return f.input.isStored
 }
 
 // follow applies the next updates of the context's tenant. It reports whether its position has moved.
@@ -240,7 +201,7 @@ func (f *Follower) follow(ctx context.Context, loop *evidencev1.LoopPosition) (h
 
 // read returns the updates of the context's tenant that follow a position.
 func (f *Follower) read(ctx context.Context, p store.Position) (*evidencev1.ReadAlertsResponse, error) {
-	req := &evidencev1.ReadAlertsRequest{After: p.Applied, AfterBackfill: p.Backfilled, InputEnded: f.input.isStored}
+	req := &evidencev1.ReadAlertsRequest{After: p.Applied, AfterBackfill: p.Backfilled, InputEnded: f.deps.InputEnd != nil}
 
 	for _, file := range f.deps.Files {
 		req.Knowledge = append(req.Knowledge, &evidencev1.ReadAlertsRequest_File{Name: file.Name, Text: file.Text})

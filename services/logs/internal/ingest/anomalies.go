@@ -27,8 +27,11 @@ func (in *Ingester) anomalyLoop(ctx context.Context) {
 	}
 }
 
-// reportAnomalies must not be called concurrently.
+// reportAnomalies reports the new templates of all tenants.
 func (in *Ingester) reportAnomalies(ctx context.Context) error {
+	in.anomalyMu.Lock()
+	defer in.anomalyMu.Unlock()
+
 	tenants := in.allTenants()
 	// Another replica may have deleted logs. One query checks all tenants, most of which can be idle.
 	var epochs map[string]uint64

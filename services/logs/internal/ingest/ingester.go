@@ -75,6 +75,8 @@ type Ingester struct {
 	// unavailable is the reason why shared storage cannot be written, or nil.
 	unavailable atomic.Pointer[error]
 
+	reportMu, anomalyMu sync.Mutex // serialize report and reportAnomalies
+
 	openMu sync.Mutex // serializes opening and closing stores; acquired before mu
 	closed bool
 

@@ -33,8 +33,20 @@ func (in *Ingester) reportLoop(ctx context.Context) {
 	}
 }
 
+// Flush reports the counts and the anomalies of all committed batches.
+func (in *Ingester) Flush(ctx context.Context) error {
+	if err := in.report(ctx); err != nil {
+		return err
+	}
+
+	return in.reportAnomalies(ctx)
+}
+
 // report sends the committed counts of all tenants and, once they are stored, the progress.
 func (in *Ingester) report(ctx context.Context) error {
+	in.reportMu.Lock()
+	defer in.reportMu.Unlock()
+
 	var g errgroup.Group
 	g.SetLimit(maxConcurrency)
 
