@@ -16,8 +16,8 @@ import (
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
-// Open opens or creates the database in dir. It sets the file system, logger and event listener in
-// o, and reduces the memtable size, which is also the size of each WAL file, on a small volume.
+// Open opens or creates the database in dir. It sets the file system, logger, event listener and compaction
+// scheduler in o, and reduces the memtable size, which is also the size of each WAL file, on a small volume.
 func Open(fs vfs.FS, dir string, o *pebble.Options) (*pebble.DB, error) {
 	return OpenOrdered(fs, dir, o, func() error { return nil })
 }
@@ -32,6 +32,11 @@ func OpenOrdered(fs vfs.FS, dir string, o *pebble.Options, beforeWrite func() er
 		time.Sleep(retryInterval)                                     // Pebble repeats a failed compaction without a delay
 	}}
 	o.MemTableSize = uint64(diskspace.Stat(fs.PathDir(dir)).LimitFileBytes(int64(o.MemTableSize)))
+
+	// The default scheduler wakes ten times a second to see whether more compactions may run at once. One runs at a time
+	// here, and its end starts the next. The timers of all databases were most of the CPU time of an idle process.
+	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+
 	return pebble.Open(dir, o)
 }
 
