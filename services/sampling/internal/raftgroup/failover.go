@@ -24,7 +24,12 @@ const minLeaderSilence = electionTimeout * 2 / 5
 // refused connections. This lets electionTimeout be long enough for a busy machine without slowing
 // the common failover. It runs until ctx ends.
 func (r *Replica) watchLeader(ctx context.Context, node *raft.Raft, campaign func()) {
-	for ctxtime.Sleep(ctx, pollInterval) == nil {
+	for wait := pollInterval; ctxtime.Sleep(ctx, wait) == nil; {
+		wait = pollInterval
+		if node.State() == raft.Leader && r.soleVoter() {
+			wait = membershipCheckInterval
+		}
+
 		leader, id := node.LeaderWithID()
 		if id == "" || string(id) == r.cfg.Node {
 			continue

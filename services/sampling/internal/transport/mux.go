@@ -171,12 +171,31 @@ func (s *Stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 
+	if address == s.self.Address() {
+		return s.open.track(s.dialSelf(ctx))
+	}
+
 	to := ParseMember(address)
 	c, err := s.mux.Dial(ctx, to.Raft, s.group, to.Incarnation)
 	if other := s.fallback[to.Name]; err != nil && other != "" && other != to.Raft {
 		c, err = s.mux.Dial(ctx, other, s.group, to.Incarnation)
 	}
 	return s.open.track(c, err)
+}
+
+// dialSelf connects to Accept in memory. A replica starts an election with a request to itself, which must not
+// depend on whether its own address is reachable.
+func (s *Stream) dialSelf(ctx context.Context) (net.Conn, error) {
+	client, server := net.Pipe()
+
+	select {
+	case s.incoming <- server:
+		return client, nil
+	case <-s.done:
+		return nil, net.ErrClosed
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // Close also closes established connections, which Raft leaves open. It always returns nil.
