@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/maphash"
+	"iter"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -18,6 +19,9 @@ import (
 // a dictionary of all distinct values, or a sketch with their ranges and trigrams. The encoding is:
 //
 //	version | whether columns were omitted | per column: ID (4 bytes), length, form, content
+//
+// The last column may have the form formCommon. It holds the locations of each other column, followed by the
+// common values; see commonValue.
 type Statistics []byte
 
 // statisticsVersion must change with the encoding, and when hasColumn gains an intrinsic.
@@ -27,6 +31,7 @@ const statisticsVersion = 1
 const (
 	formDictionary = iota
 	formSketch
+	formCommon
 )
 
 const (
@@ -47,42 +52,167 @@ func hasColumn(i Intrinsic) bool {
 // which only makes it less selective.
 func columnID(name []byte) uint32 { return uint32(xxhash.Sum64(name)) }
 
+// commonColumnName gives the column of formCommon an ID that versions without that form do not look up.
+const commonColumnName = "\x00common"
+
+func (f Field) columnName() string {
+	if f.Intrinsic != "" {
+		return string(f.Intrinsic)
+	}
+
+	return f.Key
+}
+
+func (s Statistics) isKnown() bool { return len(s) >= 2 && s[0] == statisticsVersion }
+
+// omitsColumns reports whether a field without a column may have values.
+func (s Statistics) omitsColumns() bool { return s[1] != 0 }
+
+// columns yields the ID of each column, and its form and content.
+func (s Statistics) columns() iter.Seq2[uint32, []byte] {
+	return func(yield func(uint32, []byte) bool) {
+		for r := (codec.Reader{Buf: s[2:]}); len(r.Buf) > 0; {
+			id := r.Next(4)
+			content := r.Bytes()
+
+			if len(content) == 0 || !yield(binary.LittleEndian.Uint32(id), content) {
+				return
+			}
+		}
+	}
+}
+
+// column returns the position of a column, and its form and content. The content is nil if there is no such column.
+func (s Statistics) column(name string) (position int, content []byte) {
+	wanted := columnID([]byte(name))
+
+	for id, content := range s.columns() {
+		if id == wanted && content[0] != formCommon {
+			return position, content
+		}
+
+		position++
+	}
+
+	return position, nil
+}
+
+// commonColumn returns the two parts of the column of formCommon, which are empty if there is none.
+func (s Statistics) commonColumn() (locations, values []byte) {
+	for _, content := range s.columns() {
+		if content[0] == formCommon {
+			r := codec.Reader{Buf: content[1:]}
+			locations = r.Bytes()
+
+			return locations, r.Buf
+		}
+	}
+
+	return nil, nil
+}
+
+// locationsOf returns the locations in which an attribute may occur.
+func (s Statistics) locationsOf(key string) location {
+	position, _ := s.column(key)
+	if locations, _ := s.commonColumn(); position < len(locations) {
+		return location(locations[position])
+	}
+
+	return onSpan | onResource | onEvent
+}
+
 // MayMatch returns false only if none of the spans satisfies e. It returns true if s is empty or has
 // an unknown version. The caller must have verified the integrity of s.
 func (s Statistics) MayMatch(e Expr) bool {
-	if len(s) < 2 || s[0] != statisticsVersion {
+	if !s.isKnown() {
 		return true
 	}
 
-	return match(e, false, func(f Field, condition Expr, negated bool) bool {
-		// The statistics do not show whether every span satisfies a condition.
-		return !negated && s.maySatisfy(f, condition)
+	mayMatchEach := match(e, false, func(f Field, condition Expr, negated bool) bool {
+		if negated {
+			inEverySpan, _ := s.prove(f, condition)
+			return inEverySpan
+		}
+
+		return s.maySatisfy(f, condition)
 	})
+
+	return mayMatchEach && s.mayMatchIntervals(Conjuncts(e))
 }
 
 // maySatisfy reports whether a value of f may satisfy a condition.
 func (s Statistics) maySatisfy(f Field, condition Expr) bool {
-	name := f.Key
-	if f.Intrinsic != "" {
-		if !hasColumn(f.Intrinsic) {
+	if f.Intrinsic != "" && !hasColumn(f.Intrinsic) {
+		return true
+	}
+
+	_, content := s.column(f.columnName())
+	if content == nil {
+		return s.omitsColumns()
+	}
+
+	return columnMaySatisfy(content, condition)
+}
+
+// mayMatchIntervals reports whether one value may satisfy all comparisons of an attribute, as in a > 1 && a < 5.
+func (s Statistics) mayMatchIntervals(conjuncts []Expr) bool {
+	for i, conjunct := range conjuncts {
+		first, isComparison := conjunct.(Comparison)
+		if !isComparison || first.Field.Intrinsic != "" {
+			continue
+		}
+
+		interval := []Expr{conjunct}
+
+		for _, later := range conjuncts[i+1:] {
+			if c, ok := later.(Comparison); ok && c.Field == first.Field {
+				interval = append(interval, later)
+			}
+		}
+
+		if len(interval) > 1 && s.isSingleValued(first.Field) && !s.maySatisfyAll(first.Field.Key, interval) {
+			return false
+		}
+	}
+
+	return true
+}
+
+// isSingleValued returns true only if no span has an attribute more than once. Events, links and nested maps can repeat a key.
+func (s Statistics) isSingleValued(f Field) bool {
+	isOnEvent := f.Scope == ScopeEvent || f.Scope == Unscoped && s.locationsOf(f.Key)&onEvent != 0
+	if isOnEvent || f.Scope == ScopeLink || s.omitsColumns() {
+		return false
+	}
+
+	for i := range len(f.Key) {
+		if f.Key[i] != '.' {
+			continue
+		}
+
+		if _, outer := s.column(f.Key[:i]); outer != nil {
+			return false
+		}
+	}
+
+	return true
+}
+
+// maySatisfyAll reports whether one value of an attribute may satisfy all conditions.
+func (s Statistics) maySatisfyAll(key string, conditions []Expr) bool {
+	_, content := s.column(key)
+	if content == nil || content[0] != formDictionary {
+		return true
+	}
+
+	for r := (codec.Reader{Buf: content[1:]}); len(r.Buf) > 0; {
+		v := attributeValue(otlp.ValueOf(r.Bytes()))
+		if !slices.ContainsFunc(conditions, func(c Expr) bool { return !v.satisfies(c) }) {
 			return true
 		}
-
-		name = string(f.Intrinsic)
 	}
 
-	wanted := columnID([]byte(name))
-	r := codec.Reader{Buf: s[1:]}
-	omitsColumns := r.Bool()
-
-	for len(r.Buf) > 0 {
-		id := r.Next(4)
-		content := r.Bytes()
-		if !r.Failed && binary.LittleEndian.Uint32(id) == wanted {
-			return columnMaySatisfy(content, condition)
-		}
-	}
-	return omitsColumns || r.Failed
+	return false
 }
 
 func columnMaySatisfy(content []byte, condition Expr) bool {
@@ -102,7 +232,8 @@ func columnMaySatisfy(content []byte, condition Expr) bool {
 
 // column collects the values of one field.
 type column struct {
-	id uint32
+	id        uint32
+	locations location
 	// dictionary holds the distinct encoded values, each with its length, until isSketch is set.
 	dictionary []byte
 	isSketch   bool
@@ -161,6 +292,7 @@ type StatisticsBuilder struct {
 	columns      []column
 	indexes      map[uint32]int // of columns, by ID
 	omitsColumns bool
+	common       commonValues
 
 	// recent is a direct-mapped cache of the hashes of attributes and resources, most of which repeat.
 	// The seed is secret, so that no input can be crafted to collide.
@@ -181,6 +313,7 @@ func NewStatisticsBuilder(onAttribute func(key []byte, v otlp.Value)) *Statistic
 func (b *StatisticsBuilder) Reset() {
 	b.columns = b.columns[:0]
 	b.omitsColumns = false
+	b.common.reset()
 	clear(b.indexes)
 	clear(b.recent[:])
 }
@@ -188,6 +321,17 @@ func (b *StatisticsBuilder) Reset() {
 // AddSpans adds all spans of t. service returns the value of the Service intrinsic for a resource. It
 // must depend only on the resource and its first scope.
 func (b *StatisticsBuilder) AddSpans(t *otlp.Traces, service func(resource int32) string) {
+	b.addGroup(&spanGroup{Traces: t, service: service})
+}
+
+// AddTrace is like AddSpans for all spans of one trace; see Statistics.EveryTraceMatches.
+func (b *StatisticsBuilder) AddTrace(t *otlp.Traces, service func(resource int32) string) {
+	b.addGroup(&spanGroup{Traces: t, service: service, isTrace: true})
+}
+
+func (b *StatisticsBuilder) addGroup(g *spanGroup) {
+	t := g.Traces
+
 	for i := range int32(len(t.Scopes)) {
 		scope := &t.Scopes[i]
 		isFirstOfResource := i == 0 || t.Scopes[i-1].Parent != scope.Parent
@@ -197,21 +341,29 @@ func (b *StatisticsBuilder) AddSpans(t *otlp.Traces, service func(resource int32
 				continue
 			}
 
-			b.addIntrinsic(Service, []byte(service(scope.Parent)))
+			b.addIntrinsic(Service, []byte(g.service(scope.Parent)))
 
 			for key, v := range t.ResourceAttrs(scope.Parent) {
-				b.addAttribute(key, v)
+				b.addAttribute(onResource, key, v)
 			}
 		}
 
 		for key, v := range t.ScopeAttrs(i) {
-			b.addAttribute(key, v)
+			b.addAttribute(onResource, key, v)
 		}
 	}
 
 	for i := range t.Spans {
-		b.addSpan(t, &t.Spans[i])
+		s := &t.Spans[i]
+		b.addSpan(t, s)
+
+		if i == 0 || t.Spans[i-1].Resource != s.Resource {
+			isNew := !b.isRepeated(tagResourceOfSpan, t.BytesOf(t.Resources[s.Resource].Self), nil)
+			g.hasNewResource = g.hasNewResource || isNew
+		}
 	}
+
+	b.common.add(g)
 }
 
 func (b *StatisticsBuilder) addSpan(t *otlp.Traces, s *otlp.Span) {
@@ -219,7 +371,7 @@ func (b *StatisticsBuilder) addSpan(t *otlp.Traces, s *otlp.Span) {
 	b.addIntrinsic(StatusMessage, t.StatusMessageBytes(s))
 
 	for key, v := range t.SpanAttrs(s) {
-		b.addAttribute(key, v)
+		b.addAttribute(onSpan, key, v)
 	}
 
 	if s.Events > 0 {
@@ -238,7 +390,7 @@ func (b *StatisticsBuilder) addSpan(t *otlp.Traces, s *otlp.Span) {
 
 func (b *StatisticsBuilder) addEventOrLink(t *otlp.Traces, e otlp.EventOrLink) {
 	for key, v := range t.EventOrLinkAttrs(e) {
-		b.addAttribute(key, v)
+		b.addAttribute(onEvent, key, v)
 	}
 }
 
@@ -254,31 +406,32 @@ func (b *StatisticsBuilder) addIntrinsic(i Intrinsic, text []byte) {
 	}
 
 	b.buf = codec.AppendBytes(append(b.buf[:0], stringValueTag), text)
-	b.addValue([]byte(i), otlp.ValueOf(b.buf))
+	b.addValue(onIntrinsic, []byte(i), otlp.ValueOf(b.buf))
 
 	if cap(b.buf) > maxIdleBufferBytes {
 		b.buf = nil
 	}
 }
 
-func (b *StatisticsBuilder) addAttribute(key []byte, v otlp.Value) {
-	if b.isRepeated(tagAttribute, key, v.Encoded()) {
+func (b *StatisticsBuilder) addAttribute(at location, key []byte, v otlp.Value) {
+	if b.isRepeated(tagAttribute+uint64(at), key, v.Encoded()) {
 		return
 	}
 
 	b.onAttribute(key, v)
-	b.addValue(key, v)
+	b.addValue(at, key, v)
 
 	if kind := v.Kind(); kind == otlp.ValueMap || kind == otlp.ValueArray {
-		Nested(key, v, b.addValue)
+		Nested(key, v, func(path []byte, v otlp.Value) { b.addValue(at, path, v) })
 	}
 }
 
 // Tags distinguish the pairs that are passed to isRepeated.
 const (
 	tagResource uint64 = iota
+	tagResourceOfSpan
 	tagIntrinsic
-	tagAttribute
+	tagAttribute // plus the location
 )
 
 // isRepeated records a pair of strings, and reports whether it was recorded recently.
@@ -290,7 +443,7 @@ func (b *StatisticsBuilder) isRepeated(tag uint64, first, second []byte) bool {
 	return isRepeated
 }
 
-func (b *StatisticsBuilder) addValue(key []byte, v otlp.Value) {
+func (b *StatisticsBuilder) addValue(at location, key []byte, v otlp.Value) {
 	id := columnID(key)
 	i, ok := b.indexes[id]
 	if !ok {
@@ -306,6 +459,7 @@ func (b *StatisticsBuilder) addValue(key []byte, v otlp.Value) {
 		b.indexes[id] = i
 	}
 
+	b.columns[i].locations |= at
 	b.columns[i].add(v)
 }
 
@@ -323,7 +477,19 @@ func (b *StatisticsBuilder) AppendTo(dst []byte) []byte {
 		}
 
 		if len(dst)-start <= targetStatisticsBytes || maxBytes == minColumnBytes {
-			return dst
+			return b.appendCommonColumn(dst)
 		}
 	}
+}
+
+func (b *StatisticsBuilder) appendCommonColumn(dst []byte) []byte {
+	b.buf = binary.AppendUvarint(append(b.buf[:0], formCommon), uint64(len(b.columns)))
+	for i := range b.columns {
+		b.buf = append(b.buf, byte(b.columns[i].locations))
+	}
+
+	b.buf = b.common.appendTo(b.buf)
+	dst = binary.LittleEndian.AppendUint32(dst, columnID([]byte(commonColumnName)))
+
+	return codec.AppendBytes(dst, b.buf)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +39,7 @@ func addSpans(b *StatisticsBuilder, spans []*Span) {
 	b.Reset()
 
 	for _, s := range spans {
-		b.AddSpans(s.Traces, func(int32) string { return s.Service })
+		b.AddTrace(s.Traces, func(int32) string { return s.Service })
 	}
 }
 
@@ -59,6 +60,7 @@ func checkStatistics(t *rapid.T, b *StatisticsBuilder, spans []*Span, draw func(
 		e := draw()
 		for _, s := range spans {
 			if !s.Match(e) {
+				require.False(t, dictionaries.EveryTraceMatches(e), "%s", e)
 				continue
 			}
 
@@ -85,6 +87,97 @@ func TestStatisticsKeepMatchesInAllScopes(t *testing.T) {
 
 		checkStatistics(t, b, spans, func() Expr { return drawExpr(t, otlp.SignalTraces, 0) })
 	})
+}
+
+// Common values are rare among independent spans, so these spans differ in one part at most.
+func TestStatisticsKeepMatchesOfSimilarTraces(t *testing.T) {
+	b := newBuilder()
+
+	rapid.Check(t, func(t *rapid.T) {
+		first := drawItem(t, otlp.SignalTraces)
+		service := func(int32) string { return first.service }
+
+		b.Reset()
+
+		traces := make([][]*Span, rapid.IntRange(1, 3).Draw(t, "traces"))
+		for i := range traces {
+			var request []byte
+
+			for range rapid.IntRange(1, 2).Draw(t, "spans") {
+				item, other := *first, drawItem(t, otlp.SignalTraces)
+
+				switch rapid.IntRange(0, 3).Draw(t, "part") {
+				case 1:
+					item.span = other.span
+				case 2:
+					item.resource = other.resource
+				}
+
+				span := item.encodedSpan(t)
+				traces[i] = append(traces[i], span)
+				request = append(request, span.Traces.Bytes...)
+			}
+
+			var view otlp.Traces
+			require.NoError(t, view.Scan(request, otlp.LevelFraming))
+			b.AddTrace(&view, service)
+		}
+
+		statistics := Statistics(b.AppendTo(nil))
+
+		for range 100 {
+			e := drawExpr(t, otlp.SignalTraces, 2)
+			if c, ok := e.(Comparison); ok && rapid.Bool().Draw(t, "interval") {
+				e = AllOf(c, drawComparison(t, c.Field))
+			}
+
+			for _, spans := range traces {
+				hasMatch := false
+
+				for _, s := range spans {
+					hasMatch = hasMatch || s.Match(e)
+
+					require.True(t, statistics.MayMatch(e) || !s.Match(e), "%s", e)
+					require.True(t, statistics.MayMatch(Not{e}) || s.Match(e), "negation of %s", e)
+				}
+
+				require.True(t, hasMatch || !statistics.EveryTraceMatches(e), "%s", e)
+			}
+		}
+	})
+}
+
+func TestStatisticsProveThatEveryTraceMatches(t *testing.T) {
+	b := newBuilder()
+
+	for n := range int64(3) {
+		root := spanWith(t, intAttribute("code", 200), intAttribute("user", n))
+		child := spanWith(t, intAttribute("code", 500+n))
+
+		var view otlp.Traces
+		require.NoError(t, view.Scan(slices.Concat(root.Traces.Bytes, child.Traces.Bytes), otlp.LevelFraming))
+		b.AddTrace(&view, func(int32) string { return "cart" })
+	}
+
+	// A fragment of a trace does not count.
+	b.AddSpans(spanWith(t).Traces, func(int32) string { return "cart" })
+	statistics := Statistics(b.AppendTo(nil))
+
+	for text, want := range map[string]bool{
+		`.code = 200`:                true,
+		`span.code =~ text("2..")`:   true,
+		`.code = 500`:                false,
+		`resource.code = 200`:        false,
+		`.user != nil`:               true,
+		`.user = 0`:                  false,
+		`.user = 0 || name = "GET"`:  true,
+		`span:service = "cart"`:      true,
+		`.code = 200 && .code = 500`: false,
+	} {
+		e, err := Parse(otlp.SignalTraces, text)
+		require.NoError(t, err)
+		require.Equal(t, want, statistics.EveryTraceMatches(e), text)
+	}
 }
 
 func TestStatisticsKeepMatchesOfNumbers(t *testing.T) {
@@ -205,6 +298,11 @@ func TestStatisticsExcludeSpans(t *testing.T) {
 		`.url =~ "(?i).*(ITEMS|admin)"`:       true,
 		`.url =~ "(?i).*(login|admin).*"`:     false,
 		`.absent != nil`:                      false,
+		`.code > 200 && .code < 500`:          false,
+		`.code > 100 && .code < 500`:          true,
+		`!(span:service = "cart")`:            false,
+		`!(name =~ "G.*" || .code = 200)`:     false,
+		`!(.code = 200)`:                      true,
 		`.absent = nil`:                       true,
 		`name != "GET" || span:service < "c"`: false,
 	} {

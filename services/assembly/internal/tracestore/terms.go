@@ -66,8 +66,8 @@ func (x *Indexer) Reset() {
 	}
 }
 
-// Add adds spans and does not retain them. It fails if they are malformed.
-func (x *Indexer) Add(spans *model.Spans) error {
+// Add adds the spans of a chunk and does not retain them. It fails if they are malformed.
+func (x *Indexer) Add(spans *model.Spans, kind model.ChunkKind) error {
 	v := &x.view
 	defer func() { v.Bytes = nil }()
 
@@ -85,7 +85,13 @@ func (x *Indexer) Add(spans *model.Spans) error {
 		x.span(&v.Spans[i])
 	}
 
-	x.statistics.AddSpans(v, func(resource int32) string { return entity.ServiceName(x.serviceIDs[resource]) })
+	service := func(resource int32) string { return entity.ServiceName(x.serviceIDs[resource]) }
+	if kind == model.ChunkComplete {
+		x.statistics.AddTrace(v, service)
+	} else {
+		x.statistics.AddSpans(v, service)
+	}
+
 	return nil
 }
 

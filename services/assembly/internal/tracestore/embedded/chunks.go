@@ -46,7 +46,7 @@ func (b *chunkBuilder) add(x *tracestore.Indexer, digest id.Trace, f *tracestore
 		x.Reset()
 
 		for _, spans := range append(earlier, f.Spans) {
-			if err := x.Add(&spans); err != nil {
+			if err := x.Add(&spans, model.ChunkReplace); err != nil {
 				return fmt.Errorf("index trace %s: %w", f.Trace, err)
 			}
 		}

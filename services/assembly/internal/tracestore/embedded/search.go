@@ -74,7 +74,7 @@ func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
 		in.MaxDuration = int64(q.MaxDuration)
 	}
 
-	in.Prune = pruneBy(q.Filters)
+	in.Prune = pruneBy(q)
 	for _, e := range q.Filters {
 		narrowDuration(&in, e)
 	}
@@ -161,7 +161,7 @@ func (sr *searcher) isOfOtherTenant(h *blockstore.Hit) bool {
 // excludes reports whether h is a complete chunk whose spans cannot match. Looking for a literal is
 // about 20 times cheaper than reading the summary, and evaluating the filters is also cheaper.
 func (sr *searcher) excludes(ctx context.Context, h *blockstore.Hit) (bool, error) {
-	if len(sr.literals) == 0 && len(sr.query.Filters) == 0 {
+	if len(sr.literals) == 0 && !sr.query.HasFilters() {
 		return false, nil
 	}
 	if h.InPrunedBlock() { // the chunk is partial
@@ -182,7 +182,7 @@ func (sr *searcher) excludes(ctx context.Context, h *blockstore.Hit) (bool, erro
 			return true, nil
 		}
 	}
-	if len(sr.query.Filters) == 0 {
+	if !sr.query.HasFilters() {
 		return false, nil
 	}
 

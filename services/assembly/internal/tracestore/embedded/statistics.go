@@ -2,11 +2,13 @@ package embedded
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // indexBlock implements blockstore.Options.Index, and requires writeMu. The statistics are:
@@ -25,7 +27,7 @@ func (s *Store) indexBlock(chunks []blockstore.Chunk) (terms []uint64, statistic
 		if err != nil {
 			return nil, nil
 		}
-		if err := s.indexer.Add(&spans); err != nil {
+		if err := s.indexer.Add(&spans, kind); err != nil {
 			return nil, nil
 		}
 
@@ -53,17 +55,23 @@ func parseStatistics(b []byte) (partial []uint32, spans filter.Statistics) {
 	return partial, r.Buf
 }
 
-// pruneBy returns a blockstore.Query.Prune for traces that have a span for each filter. If the spans
-// of a block cannot satisfy the filters, only its partial chunks remain.
-func pruneBy(filters []filter.Expr) func([]byte) ([]uint32, bool) {
-	all := filter.AllOf(filters...)
-	if all == nil {
+// pruneBy returns a blockstore.Query.Prune for the filters and exclusions of q. If no complete trace of a block can
+// match, only its partial chunks remain.
+func pruneBy(q *tracestore.Query) func([]byte) ([]uint32, bool) {
+	if !q.HasFilters() {
 		return nil
 	}
 
 	return func(statistics []byte) ([]uint32, bool) {
 		partial, spans := parseStatistics(statistics)
-		return partial, !spans.MayMatch(all)
+
+		for _, e := range q.Filters {
+			if !spans.MayMatch(e) {
+				return partial, true
+			}
+		}
+
+		return partial, slices.ContainsFunc(q.Excluded, spans.EveryTraceMatches)
 	}
 }
 

@@ -61,7 +61,7 @@ func drawFilter(t *rapid.T) filter.Expr {
 	condition := rapid.SampledFrom([]string{
 		`> 2`, `<= 1.5`, `!= 7`, `>= text("7")`, `=~ "adm.*"`, `=~ "(?i).*admin.*"`, `=~ ".*(orders|min).*"`, `!~ "admin"`, `=~ text("[0-9]")`, `!= nil`,
 	}).Draw(t, "condition")
-	format := rapid.SampledFrom([]string{`%s`, `%s`, `!(%s)`, `%s || span:service =~ "ad.*"`, `%s && .b = nil`}).Draw(t, "format")
+	format := rapid.SampledFrom([]string{`%s`, `%s`, `!(%s)`, `%s || span:service =~ "ad.*"`, `%s && .b = nil`, `%s && .a < 7`}).Draw(t, "format")
 	return parseFilter(t, fmt.Sprintf(format, field+" "+condition))
 }
 
@@ -98,7 +98,8 @@ func TestSearchWithStatisticsEqualsScan(t *testing.T) {
 		}
 
 		for range 10 {
-			q := tracestore.Query{Tenant: tenant.Default, Limit: traces, Filters: rapid.SliceOfN(rapid.Custom(drawFilter), 1, 2).Draw(rt, "filters")}
+			q := tracestore.Query{Tenant: tenant.Default, Limit: traces, Filters: rapid.SliceOfN(rapid.Custom(drawFilter), 0, 2).Draw(rt, "filters")}
+			q.Excluded = rapid.SliceOfN(rapid.Custom(drawFilter), 0, 1).Draw(rt, "excluded")
 
 			var want []uint64
 			for trace, all := range requests {
@@ -109,7 +110,7 @@ func TestSearchWithStatisticsEqualsScan(t *testing.T) {
 
 			page, err := s.Search(t.Context(), q)
 			require.NoError(rt, err)
-			require.ElementsMatch(rt, want, TraceNumbers(page), "%s", q.Filters)
+			require.ElementsMatch(rt, want, TraceNumbers(page), "%s, excluding %s", q.Filters, q.Excluded)
 		}
 	})
 }
