@@ -142,3 +142,14 @@ func TestRecordingLeavesNoServiceBehind(t *testing.T) {
 		require.Equal(t, at+time.Minute.Nanoseconds()-Grace, c.wait(60).Tenants["acme"], "the tail advances in real time")
 	})
 }
+
+func TestEndOfInputCompletesTheLatestTelemetry(t *testing.T) {
+	const recorded = begin - 3600*second
+
+	c := newCluster()
+	c.send("cart", "", recorded)
+	require.Less(t, c.wait(1).Of(key("cart")).Complete, recorded)
+
+	c.tracker.EndInput()
+	require.Equal(t, recorded, c.tracker.Compute(c.now).Of(key("cart")).Complete)
+}
