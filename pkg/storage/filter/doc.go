@@ -17,7 +17,7 @@
 // duration is an integer number of nanoseconds. Strings are ordered bytewise. Bytes, maps and empty
 // values satisfy only Exists and comparisons with TypeText.
 //
-// Terms, Substrings and Statistics let a store exclude data without evaluating an expression on it.
+// Terms and Statistics let a store exclude data without evaluating an expression on it.
 //
 // Expressions are immutable and safe for concurrent use.
 package filter

@@ -81,15 +81,17 @@ func (a alternatives) exactBytes() (all [][]byte) {
 const maxSubstrings = 4
 
 // Substrings returns sets of literals from the regular expressions in e. The encoded attributes of
-// every match of e contain at least one element of each set.
-func Substrings(e Expr) (all [][][]byte) {
+// every match of e among the spans of s contain at least one element of each set. s may be empty.
+func (s Statistics) Substrings(e Expr) (all [][][]byte) {
 	count := 0
 	for _, conjunct := range Conjuncts(e) {
 		r, ok := conjunct.(Regexp)
-		if !ok || r.Negated || r.Text {
+		if !ok || r.Negated || r.Field.Intrinsic != "" {
 			continue
 		}
-		if r.Field.Intrinsic != "" {
+
+		// Only the text form of a string occurs in its encoding.
+		if r.Text && !s.hasOnlyStrings(r.Field.Key) {
 			continue
 		}
 

@@ -241,7 +241,7 @@ func checkFilters(t *rapid.T, signal otlp.Signal, item *decodedItem, encoded []b
 		want := item.holds(e)
 		require.Equal(t, want, match(e), "%s", e)
 
-		for _, set := range Substrings(e) {
+		for _, set := range Statistics(nil).Substrings(e) {
 			require.True(t, !want || containsAny(encoded, set), "%s: %q", e, set)
 		}
 

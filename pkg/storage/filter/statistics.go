@@ -215,6 +215,23 @@ func (s Statistics) maySatisfyAll(key string, conditions []Expr) bool {
 	return false
 }
 
+// hasOnlyStrings returns true only if all values of an attribute are strings. It ignores dictionaries, for which
+// MayMatch is exact.
+func (s Statistics) hasOnlyStrings(key string) bool {
+	if !s.isKnown() {
+		return false
+	}
+
+	_, content := s.column(key)
+	if content == nil || content[0] != formSketch {
+		return false
+	}
+
+	r := codec.Reader{Buf: content[1:]}
+
+	return readSketch(&r).kinds&(hasNumber|hasOther) == 0 && !r.Failed
+}
+
 func columnMaySatisfy(content []byte, condition Expr) bool {
 	r := codec.Reader{Buf: content}
 	if r.Byte() == formSketch {

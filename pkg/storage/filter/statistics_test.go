@@ -67,7 +67,7 @@ func checkStatistics(t *rapid.T, b *StatisticsBuilder, spans []*Span, draw func(
 			require.True(t, dictionaries.MayMatch(e), "dictionaries: %s", e)
 			require.True(t, sketches.MayMatch(e), "sketches: %s", e)
 
-			for _, set := range Substrings(e) {
+			for _, set := range sketches.Substrings(e) {
 				require.True(t, containsAny(s.Traces.Bytes, set), "%s: %q", e, set)
 			}
 		}
@@ -310,6 +310,22 @@ func TestStatisticsExcludeSpans(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, statistics.MayMatch(e), text)
 	}
+}
+
+func TestSubstringsOfTextFormRequireStrings(t *testing.T) {
+	var spans []*Span
+	for n := range int64(200) {
+		spans = append(spans, spanWith(t, stringAttribute("url", fmt.Sprint("/orders/", n)), intAttribute("size", n)))
+	}
+
+	b := newBuilder()
+	addSpans(b, spans)
+	statistics := Statistics(b.AppendTo(nil))
+
+	e, err := Parse(otlp.SignalTraces, `.url =~ text(".*99.*") && .size =~ text(".*12.*")`)
+	require.NoError(t, err)
+	require.Equal(t, [][][]byte{{[]byte("99")}}, statistics.Substrings(e))
+	require.Empty(t, Statistics(nil).Substrings(e))
 }
 
 func TestStatisticsOfManyKeysAreBounded(t *testing.T) {

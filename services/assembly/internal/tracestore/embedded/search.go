@@ -119,6 +119,9 @@ type searcher struct {
 	entities *entity.Cache
 	// literals holds the possible encodings of each attribute value. A match contains one of each.
 	literals [][][]byte
+	// substrings is like literals for the regular expressions. It applies to the chunks of block.
+	substrings [][][]byte
+	block      blockstore.Location
 	// sawOtherTenant is set once the search has read the summary of another tenant's trace.
 	sawOtherTenant bool
 	// Reused for each chunk.
@@ -134,7 +137,6 @@ func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher
 		}
 	}
 
-	l.literals = append(l.literals, filter.Substrings(filter.AllOf(q.Filters...))...)
 	return l
 }
 
@@ -177,10 +179,8 @@ func (sr *searcher) excludes(ctx context.Context, h *blockstore.Hit) (bool, erro
 		return false, err
 	}
 
-	for _, encodings := range sr.literals {
-		if !containsAny(data, encodings) {
-			return true, nil
-		}
+	if !containsEach(data, sr.literals) || !containsEach(data, sr.substringsAt(h.Location)) {
+		return true, nil
 	}
 	if !sr.query.HasFilters() {
 		return false, nil
@@ -193,6 +193,29 @@ func (sr *searcher) excludes(ctx context.Context, h *blockstore.Hit) (bool, erro
 
 	match, err := sr.spansMatch([]model.Spans{spans}, nil)
 	return !match, err
+}
+
+// substringsAt returns the substrings that the filters require of a chunk.
+func (sr *searcher) substringsAt(chunk blockstore.Location) [][][]byte {
+	block := blockstore.Location{Segment: chunk.Segment, Offset: chunk.Offset}
+
+	if len(sr.query.Filters) > 0 && block != sr.block {
+		_, spans := parseStatistics(sr.store.spans.Statistics(block))
+		sr.substrings = spans.Substrings(filter.AllOf(sr.query.Filters...))
+		sr.block = block
+	}
+
+	return sr.substrings
+}
+
+func containsEach(data []byte, literals [][][]byte) bool {
+	for _, encodings := range literals {
+		if !containsAny(data, encodings) {
+			return false
+		}
+	}
+
+	return true
 }
 
 // containsAny reports whether data contains one of the encodings of a literal.
