@@ -198,6 +198,23 @@ func TestAlertsAreFiltered(t *testing.T) {
 	require.Nil(t, h.alertsByName()["Unknown"].GetDifference())
 }
 
+func TestAnalyzedAfterSeesEachNewAnalysis(t *testing.T) {
+	h := newAlertHarness(t)
+
+	for _, name := range []string{"First", "Second"} {
+		in := &diagnosisv1.ListAlertsRequest{Name: name, AnalyzedAfter: timestamppb.New(h.now)}
+		h.now = h.now.Add(time.Second)
+
+		h.receive(firing(name, "cart", 2))
+		require.Empty(t, h.listAlerts(in))
+
+		h.diagnoser.Step(t.Context())
+		require.Len(t, h.listAlerts(in), 1)
+
+		h.diagnoser.Step(t.Context()) // begins a pause
+	}
+}
+
 func TestAlertWithoutResolutionExpires(t *testing.T) {
 	h := newAlertHarness(t)
 	first, second := firing("Slow", "cart", 2), firing("Slow", "cart", 6)

@@ -61,6 +61,24 @@ type Diagnoser struct {
 
 	// failures has the time of the latest failed analysis of each alert that is due, by tenant and ID.
 	failures map[string]map[string]time.Time
+	// pauses has the tenants whose alerts need not be read.
+	pauses map[string]pause
+}
+
+// pause is a time in which no alert of a tenant becomes due or expires, unless the revision of the store changes.
+type pause struct {
+	revision uint64
+	end      time.Time
+}
+
+// endBefore shortens p so that it ends when an alert next needs attention.
+func (p *pause) endBefore(a *diagnosisv1.Alert) {
+	if settled := settleTime(a); a.GetAnalysisTime().AsTime().Before(settled) && settled.Before(p.end) {
+		p.end = settled
+	}
+	if expires := expiryTime(a); a.GetEndTime() == nil && expires.Before(p.end) {
+		p.end = expires
+	}
 }
 
 // Run calls Step periodically until ctx is done.
@@ -76,7 +94,15 @@ func (d *Diagnoser) Step(ctx context.Context) {
 	earlier := d.failures
 	d.failures = map[string]map[string]time.Time{}
 
+	pauses := d.pauses
+	d.pauses = map[string]pause{}
+
 	for _, name := range d.Store.AlertTenants() {
+		if p := pauses[name]; p.revision == d.Store.AlertRevision(name) && d.Now().Before(p.end) {
+			d.pauses[name] = p
+			continue
+		}
+
 		if err := d.stepTenant(tenant.NewContext(ctx, name), name, earlier[name]); err != nil && ctx.Err() == nil {
 			d.Log.Warn("failed to diagnose alerts", "tenant", name, "error", err)
 		}
@@ -95,6 +121,7 @@ func (d *Diagnoser) stepTenant(ctx context.Context, name string, failures map[st
 
 	now := d.Now()
 	nextStarts := map[string]*timestamppb.Timestamp{} // by fingerprint
+	next := pause{revision: d.Store.AlertRevision(name), end: now.Add(expiry)}
 
 	due, _, err := d.Store.ListAlerts(name, "", store.MaxAlerts, func(a *diagnosisv1.Alert) bool {
 		if expire(a, nextStarts[a.GetFingerprint()], now) {
@@ -104,14 +131,20 @@ func (d *Diagnoser) stepTenant(ctx context.Context, name string, failures map[st
 			nextStarts[a.GetFingerprint()] = a.GetStartTime()
 		}
 
+		next.endBefore(a)
+
 		return isDue(a, now)
 	})
 	if err != nil {
 		return err
 	}
 
-	if err := d.Store.MergeAlerts(name, expired, nil, mergeExpiry); err != nil || len(due) == 0 {
+	if err := d.Store.MergeAlerts(name, expired, nil, mergeExpiry); err != nil {
 		return err
+	}
+	if len(due) == 0 {
+		d.pauses[name] = next
+		return nil
 	}
 
 	d.failures[name] = map[string]time.Time{}

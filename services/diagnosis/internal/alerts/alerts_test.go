@@ -77,3 +77,39 @@ func TestFailingAnalysisDoesNotBlockOlderAlerts(t *testing.T) {
 	require.Empty(t, analyzed())
 	require.Equal(t, []string{"older"}, analyzed())
 }
+
+func TestPauseEndsWhenAnAlertSettlesOrExpires(t *testing.T) {
+	start := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	now := start
+
+	db, err := store.Open(nil, t.TempDir(), 100, func(string, string) {})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, db.Close()) })
+
+	at := timestamppb.New(start)
+	alert := &diagnosisv1.Alert{Id: "a", Labels: map[string]string{"service": "cart"}, StartTime: at, FocusTime: at, ReceiveTime: at, AnalysisTime: at}
+	require.NoError(t, db.MergeAlerts(tenant.Default, []*diagnosisv1.Alert{alert}, nil, func(_, received *diagnosisv1.Alert) *diagnosisv1.Alert { return received }))
+
+	system := brokenSystem{at: start}
+	d := &Diagnoser{Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, Analyzer: system, Facts: system, Store: db}
+
+	// The first step may write, and the second begins a pause.
+	stepAt := func(age time.Duration) *diagnosisv1.Alert {
+		now = start.Add(age)
+		d.Step(t.Context())
+		d.Step(t.Context())
+
+		found, _, err := db.ListAlerts(tenant.Default, "", 1, nil)
+		require.NoError(t, err)
+
+		return found[0]
+	}
+
+	stepAt(time.Second)
+	require.Equal(t, start.Add(margin), d.pauses[tenant.Default].end)
+
+	require.Equal(t, start.Add(margin), stepAt(margin).GetAnalysisTime().AsTime())
+	require.Equal(t, start.Add(expiry), d.pauses[tenant.Default].end)
+
+	require.True(t, stepAt(expiry+time.Second).GetExpired())
+}

@@ -108,17 +108,20 @@ func Repeat(stored, next *diagnosisv1.Alert) *diagnosisv1.Alert {
 	return merged
 }
 
+// expiryTime returns the time after which a firing alert expires, unless it is received again.
+func expiryTime(a *diagnosisv1.Alert) time.Time {
+	return cmp.Or(a.GetReceiveTime(), a.GetFocusTime()).AsTime().Add(expiry)
+}
+
 // expire sets the end of a firing alert whose resolution will not come, and reports whether it did. A silence withholds that
 // resolution. nextStart is the start of the next firing, or nil.
 func expire(a *diagnosisv1.Alert, nextStart *timestamppb.Timestamp, now time.Time) bool {
-	lastSeen := cmp.Or(a.GetReceiveTime(), a.GetFocusTime()).AsTime()
-
 	switch {
 	case a.GetEndTime() != nil:
 		return false
 	case nextStart != nil:
 		a.EndTime = nextStart
-	case now.Sub(lastSeen) > expiry:
+	case now.After(expiryTime(a)):
 		a.EndTime = timestamppb.New(now)
 	default:
 		return false

@@ -65,6 +65,18 @@ func (srv *server) ListAlerts(ctx context.Context, in *diagnosisv1.ListAlertsReq
 	}
 
 	name := tenant.FromContext(ctx)
+
+	// Each receiver polls for new analyses, and usually there are none.
+	if after := in.GetAnalyzedAfter(); after != nil {
+		last, err := srv.Store.LastAlertAnalysis(name)
+		if err != nil {
+			return nil, writeError(err)
+		}
+		if !last.After(after.AsTime()) {
+			return new(diagnosisv1.ListAlertsResponse), nil
+		}
+	}
+
 	view := srv.Store.View(name)
 
 	page, next, err := srv.Store.ListAlerts(name, before, size, func(a *diagnosisv1.Alert) bool { return selectsAlert(in, a) })

@@ -3,10 +3,13 @@ package store
 import (
 	"errors"
 	"path/filepath"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -17,9 +20,22 @@ const MaxAlerts = 2000
 type alertStore struct {
 	entries *table.Table[*diagnosisv1.Alert]
 	reports *table.Table[*diagnosisv1.Incident]
+
+	// revisions counts the writes of each tenant. lastAnalyses caches the results of Store.LastAlertAnalysis.
+	revisions    *tenant.Map[*atomic.Uint64]
+	lastAnalyses *tenant.Map[*atomic.Pointer[lastAnalysis]]
+}
+
+// lastAnalysis is the latest analysis time of a tenant's alerts at a revision.
+type lastAnalysis struct {
+	revision uint64
+	time     time.Time
 }
 
 func openAlerts(shared *table.Shared, dir string) (s alertStore, err error) {
+	s.revisions = tenant.NewMap(func() *atomic.Uint64 { return new(atomic.Uint64) })
+	s.lastAnalyses = tenant.NewMap(func() *atomic.Pointer[lastAnalysis] { return new(atomic.Pointer[lastAnalysis]) })
+
 	s.entries, err = table.Open(shared, "diagnosis_alerts", filepath.Join(dir, "alerts"), MaxAlerts, func() *diagnosisv1.Alert { return new(diagnosisv1.Alert) })
 	if err != nil {
 		return s, err
@@ -34,6 +50,8 @@ func openAlerts(shared *table.Shared, dir string) (s alertStore, err error) {
 }
 
 func (s alertStore) clear(tenant string) error {
+	defer s.revisions.Get(tenant).Add(1)
+
 	return errors.Join(s.entries.Clear(tenant), s.reports.Clear(tenant))
 }
 
@@ -74,7 +92,35 @@ func (s *Store) MergeAlerts(tenant string, alerts []*diagnosisv1.Alert, report *
 		}
 	}
 
+	defer s.alerts.revisions.Get(tenant).Add(1)
+
 	return s.alerts.entries.Commit(tenant, rows, nil)
+}
+
+// AlertRevision returns a number that changes after each write of a tenant's alerts. Read it before the alerts.
+func (s *Store) AlertRevision(tenant string) uint64 { return s.alerts.revisions.Peek(tenant).Load() }
+
+// LastAlertAnalysis returns the latest analysis time of a tenant's alerts. It reads the alerts only after a write.
+func (s *Store) LastAlertAnalysis(tenant string) (time.Time, error) {
+	current := lastAnalysis{revision: s.AlertRevision(tenant)}
+	if cached := s.alerts.lastAnalyses.Peek(tenant).Load(); cached != nil && cached.revision == current.revision {
+		return cached.time, nil
+	}
+
+	_, _, err := s.ListAlerts(tenant, "", MaxAlerts, func(a *diagnosisv1.Alert) bool {
+		if analyzed := a.GetAnalysisTime().AsTime(); analyzed.After(current.time) {
+			current.time = analyzed
+		}
+
+		return false
+	})
+
+	// Only tenants with alerts are cached, because their number is limited.
+	if err == nil && !current.time.IsZero() {
+		s.alerts.lastAnalyses.Get(tenant).Store(&current)
+	}
+
+	return current.time, err
 }
 
 // ListAlerts returns a page of the alerts that keep accepts; see table.List.
