@@ -58,4 +58,10 @@ test("an operator approves a plan, whose verification outlasts a restart", { tim
   await plan.getByText("Fix: recovered", { exact: true }).first().waitFor({ timeout });
   expect(await plan.innerText()).toContain("Approved by ann.");
   await expect.poll(() => page.getByRole("alert").count()).toBe(0);
+
+  const screenshots = process.env.TRIFLOW_SCREENSHOTS;
+  await expectAccessible(
+    page,
+    (theme) => screenshots && page.screenshot({ path: `${screenshots}/verified-${theme}.png` }),
+  );
 });

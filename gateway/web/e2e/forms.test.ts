@@ -2,7 +2,7 @@
 // open incident of shop, and a receiver that fails. The tests share the server, and run in order.
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { expectAccessible, openPage, startBrowser } from "./browser";
+import { expectAccessible, openPage, startBrowser, waitForData } from "./browser";
 import { openIncident, selectAction } from "./incident-workflow";
 
 const url = process.env.TRIFLOW_URL!;
@@ -69,6 +69,18 @@ describe("no page says what is not so", () => {
   test("an incident says that its messages have not been delivered", async () => {
     await page.getByText(/Messages of this incident have not reached .*500/).waitFor();
     await inspect("incident");
+  });
+
+  test("a failure links to the failed spans", async () => {
+    const links = await page
+      .locator('a[href^="/traces?"]')
+      .evaluateAll((all) => all.map((a) => (a as HTMLAnchorElement).href));
+
+    await page.goto(links.find((link) => link.includes("shop"))!);
+    await waitForData(page);
+
+    expect(new URL(page.url()).searchParams.get("q")).toContain("status=error");
+    expect(await page.getByRole("alert").count()).toBe(0);
   });
 
   test("an error is a sentence that says what to do", async () => {

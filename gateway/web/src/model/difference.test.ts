@@ -71,6 +71,9 @@ test("links a fact to the data that its source names", () => {
     path: "/traces",
     query: { q: 'service=cart operation="GET /"' },
   });
+  expect(link({ serviceId: "cart", spanName: "a", spanNames: ["a", "b"] })?.query).toEqual({
+    q: "service=cart (operation=a OR operation=b)",
+  });
   expect(link({ serviceId: "cart", traceIds: ["ab"] })).toEqual({ path: "/traces/ab" });
   expect(link({ serviceId: "cart" })).toEqual({ path: "/services/cart" });
 });

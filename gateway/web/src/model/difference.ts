@@ -151,7 +151,7 @@ function failureCondition({ text }: Fact): string {
 /** Returns the link to the logs, metric or traces of a fact, or else to its service. */
 export function factLink(fact: Fact): FactLink | undefined {
   const { kind, source, entityIds, row } = fact;
-  const { serviceId = "", spanName = "", traceIds = [], templateId = "", metric = "" } = source ?? {};
+  const { serviceId = "", spanName = "", spanNames = [], traceIds = [], templateId = "", metric = "" } = source ?? {};
 
   const search = (field: string, value: string) => ({
     q: `${serviceId && condition("service", serviceId)} ${condition(field, value)}`.trim(),
@@ -161,7 +161,9 @@ export function factLink(fact: Fact): FactLink | undefined {
   if (metric) return { path: "/explore", query: { service: serviceId, filter: metric } };
   if (spanName) {
     const countsFailures = kind === FactKind.FAILURE || (kind === FactKind.ENTRY && row?.tone === Tone.FAILED);
-    const { q } = search("operation", spanName);
+    const operations = spanNames.map((name) => condition("operation", name)).join(" OR ");
+    const q = operations ? `${condition("service", serviceId)} (${operations})` : search("operation", spanName).q;
+
     return { path: "/traces", query: { q: countsFailures ? `${q} ${failureCondition(fact)}` : q } };
   }
 

@@ -98,13 +98,19 @@ function AlertTable({ rows }: { rows: Alert[] }) {
           hideSmall: true,
           cell: (a) => <State alert={a} />,
         },
-        { title: "Start", alignRight: true, width: "136px", cell: (a) => <DateTime ms={millis(a.startTime)} /> },
+        {
+          title: "Start",
+          alignRight: true,
+          hideSmall: true,
+          width: "136px",
+          cell: (a) => <DateTime ms={millis(a.startTime)} />,
+        },
       ]}
     />
   );
 }
 
-/** On a phone, the severity and state follow the name instead of having columns. */
+/** On a phone, the severity, state and start follow the name instead of having columns. */
 function Name({ alert, labels }: { alert: Alert; labels: string[] }) {
   return (
     <>
@@ -113,7 +119,7 @@ function Name({ alert, labels }: { alert: Alert; labels: string[] }) {
       </strong>
       {labels.length > 0 && <span class="secondary name">{labels.join(", ")}</span>}
       <span class="alert-row-state">
-        <AlertSeverity alert={alert} /> <State alert={alert} />
+        <AlertSeverity alert={alert} /> <State alert={alert} /> <DateTime ms={millis(alert.startTime)} />
       </span>
     </>
   );

@@ -63,7 +63,9 @@ function Content({ incident, query }: { incident: Incident; query: QueryResult<I
         <Report
           incident={incident}
           question={<CauseQuestion incident={incident} actions={actions} />}
-          next={<Next incident={incident} plan={plan} noPlanReason={noPlanReason} onAcknowledge={actions.acknowledge} />}
+          next={
+            <Next incident={incident} plan={plan} noPlanReason={noPlanReason} onAcknowledge={actions.acknowledge} />
+          }
         >
           {plans.error && <ErrorAlert error={plans.error} onRetry={plans.reload} />}
           <Notes incident={incident} />
@@ -73,7 +75,9 @@ function Content({ incident, query }: { incident: Incident; query: QueryResult<I
           {history && <History history={history} />}
           <Activity incident={incident} onAddNote={actions.note} />
           {ruleReasons && <Part title="Rules">{ruleReasons}</Part>}
-          {noPlanReason && !incident.view?.step?.command && <Part title={plan ? "No further plan" : "No plan"}>{noPlanReason}</Part>}
+          {noPlanReason && !incident.view?.step?.command && (
+            <Part title={plan ? "No further plan" : "No plan"}>{noPlanReason}</Part>
+          )}
           <div class="incident-folds">
             <OtherChanges incident={incident} />
             <Alternatives incident={incident} />
