@@ -34,7 +34,12 @@ export function activityOf({ timeline, messages, notes, live }: Incident): Activ
   for (const message of messages) {
     const text = message === page ? describePage(message, live) : describeMessage(message, live);
     const isMinor = message.kind === IncidentMessageKind.RESOLVED || message.severity === Severity.INFO;
-    entries.push({ time: millis(message.time), text, message: message.text || message.title, isMinor });
+    entries.push({
+      time: millis(message.createTime ?? message.time),
+      text,
+      message: message.text || message.title,
+      isMinor,
+    });
   }
 
   for (const { time, actor, comment } of notes) {
