@@ -132,7 +132,10 @@ test("the query bar completes, searches and locates errors", async () => {
   await bar.press("Enter");
   expect(parameter("q")).toBe("service=checkout status=error");
   await rows("Traces").first().getByRole("link").first().click();
-  await page.getByRole("tree", { name: "Spans" }).waitFor();
+  const drawer = page.getByRole("region", { name: /^Span / });
+  await drawer.waitFor();
+  await page.keyboard.press("Escape");
+  await drawer.waitFor({ state: "detached" });
   await page.keyboard.press("Escape");
   await poll(() => parameter("q")).toBe("service=checkout status=error");
 

@@ -10,6 +10,9 @@ export const staleQueries = createStore(0);
 /** A request is overdue after the first time. After the second, the next refresh replaces it. */
 const [overdueMillis, abandonMillis] = [15_000, 60_000];
 
+/** After a response, a periodic refresh waits for this multiple of its time, so that an open page cannot saturate the server. */
+const restFactor = 3;
+
 /** The state of a query. After a failed refresh, error is set and data holds the last successful response. */
 export interface QueryResult<T> {
   data: T | undefined;
@@ -41,6 +44,7 @@ export function useQuery<T>(
   const running = useRef<AbortController>(undefined);
   // The request in flight, and whether another must follow it.
   const pending = useRef<{ start: number; isOutdated: boolean }>(undefined);
+  const restsUntil = useRef(0);
   const [isOverdue, setOverdue] = useState(false);
   const isBusy = () => pending.current !== undefined && Date.now() - pending.current.start < abandonMillis;
 
@@ -59,6 +63,7 @@ export function useQuery<T>(
       if (controller.signal.aborted) return;
 
       pending.current = undefined;
+      restsUntil.current = Date.now() + restFactor * Math.min(overdueMillis, Date.now() - request.start);
       setOverdue(false);
       setState(next);
       if (request.isOutdated) start();
@@ -104,7 +109,7 @@ export function useQuery<T>(
 
     const refresh = () => {
       // Do not abort a request that takes longer than the interval.
-      if (!document.hidden && !isBusy()) start();
+      if (!document.hidden && !isBusy() && Date.now() >= restsUntil.current) start();
     };
 
     const timer = setInterval(refresh, intervalMillis);

@@ -43,7 +43,7 @@ export function HeatMap(props: HeatMapProps) {
           values: (_, levels) => levels.map((level) => formatDuration(millisAt(level))),
         },
       ],
-      padding: [8, 8, 0, 0],
+      padding: [8, 24, 0, 0],
       cursor: { x: false, y: false, points: { show: false }, bind: { mousedown: () => null } },
       hooks: {
         init: [(u) => selectByDragging(u, (dragged) => latest.current.onSelect(snap(latest.current.grid, dragged)))],

@@ -7,7 +7,7 @@ import { Icon } from "./icons";
 
 const margin = 14;
 /** Below this scale text is hard to read, so a larger drawing starts with a part of it. */
-const minReadableScale = 0.66;
+const minReadableScale = 0.8;
 const zoomStep = 1.4;
 
 /**

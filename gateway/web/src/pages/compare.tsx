@@ -153,7 +153,7 @@ const maxVisibleFacts = 3;
 
 function FactLines({ facts }: { facts: Fact[] }) {
   return facts.map((f) => (
-    <div class="name" key={`${f.kind} ${f.serviceId} ${factText(f)}`}>
+    <div key={`${f.kind} ${f.serviceId} ${factText(f)}`}>
       <strong>{serviceLabel(f.serviceId)}</strong> {factText(f)}
     </div>
   ));
@@ -169,7 +169,7 @@ function Facts({ rows, sets, searchHref }: { rows: FactDifference[]; sets: Sets;
         {
           title: "Property",
           cell: (d) => (
-            <>
+            <div class="name">
               <FactLines facts={d.facts.slice(0, maxVisibleFacts)} />
               {d.facts.length > maxVisibleFacts && (
                 <details>
@@ -177,13 +177,9 @@ function Facts({ rows, sets, searchHref }: { rows: FactDifference[]; sets: Sets;
                   <FactLines facts={d.facts.slice(maxVisibleFacts)} />
                 </details>
               )}
-              {d.instead.length > 0 && (
-                <div class="secondary">
-                  {sets[1]}: {d.instead.map(factText).join(", ")}
-                </div>
-              )}
+              {d.instead.length > 0 && <Instead label={sets[1]} facts={d.instead} />}
               {d.otherValues > 0 && <div class="secondary">and {pluralize(d.otherValues, "other value")}</div>}
-            </>
+            </div>
           ),
         },
         {
@@ -202,6 +198,27 @@ function Facts({ rows, sets, searchHref }: { rows: FactDifference[]; sets: Sets;
         },
       ]}
     />
+  );
+}
+
+/** The facts that the baseline has instead. Many of them, or a stack trace, are folded. */
+function Instead({ label, facts }: { label: string; facts: Fact[] }) {
+  const maxUnfoldedCharacters = 100;
+  const text = facts.map(factText).join(", ");
+  if (text.length <= maxUnfoldedCharacters)
+    return (
+      <div class="secondary">
+        {label}: {text}
+      </div>
+    );
+
+  return (
+    <details class="secondary">
+      <summary>
+        {label}: {pluralize(facts.length, "other property", "other properties")}
+      </summary>
+      <FactLines facts={facts} />
+    </details>
   );
 }
 

@@ -8,7 +8,15 @@ import { Icon } from "../components/icons";
 import { QueryView } from "../components/states";
 import type { FacetValue } from "../model/facets";
 import { formatCount } from "../model/number";
-import { attributeCondition, conjuncts, rankMatches, type Signal, withEquality, without } from "../model/search";
+import {
+  attributeCondition,
+  attributeName,
+  conjuncts,
+  rankMatches,
+  type Signal,
+  withEquality,
+  without,
+} from "../model/search";
 import { useQuery } from "../query";
 import type { PageRange } from "../range";
 import { navigate, useRoute, withQuery } from "../router";
@@ -177,7 +185,7 @@ function AttributeFacet({
       <QueryView query={result} rows={3}>
         {({ values, other }) => (
           <Facet
-            title={attribute}
+            title={attributeName(attribute)}
             values={values}
             conditionOf={(value) => attributeCondition(attribute, value)}
             action={remove}

@@ -47,9 +47,9 @@ export function ServicesPage() {
   const filter = useRoute().query.get("filter") ?? "";
   const { data } = map;
 
-  // The graph has only the services with spans.
+  // The graph has only the services with spans. The full list costs as much again, so it follows the graph.
   const listed = useQuery(
-    `services ${range.key}`,
+    map.loading ? "" : `services ${range.key}`,
     (signal) => assembly.listServices(statisticsTimes(range, Date.now()), { signal }),
     { intervalMillis: refreshMillis(range, 15_000) },
   );

@@ -90,7 +90,10 @@ function TraceSearch({ range }: { range: PageRange }) {
   const pages = useTraces(view ? "" : `${name} ${includesLive}`, query, !includesLive, range, region);
   const heatMap = useHeatMap(isListOnly ? "" : wholeName, query, range);
   const counts = useTraceCounts(isListOnly ? "" : name, search);
-  const services = useQuery(`service names ${range.key}`, () => serviceNames(range));
+
+  // In a large system the names of the services are costly, so they wait for the charts.
+  const hasCharts = !heatMap.loading && !counts.loading;
+  const services = useQuery(hasCharts ? `service names ${range.key}` : "", () => serviceNames(range));
   const error = syntaxError(view ? counts.error : pages.error);
 
   const submit = (text: string) => {
