@@ -116,6 +116,13 @@ describe("a name that is shown can be typed back", () => {
     await page.locator(`a[href^="${incident}"]`).first().waitFor();
   });
 
+  test("the list of changes accepts a label", async () => {
+    await post("/api/v1/changes", { service: "Front", kind: "CHANGE_KIND_FLAG", description: "new-banner=on" });
+    await page.goto(`/changes?service=${encodeURIComponent("front (retail)")}`);
+    await page.getByText("new-banner=on").first().waitFor();
+    await inspect("changes");
+  });
+
   test("a filter by a part of a name offers the name", async () => {
     await page.goto("/anomalies?service=sho");
     await page.getByText("No telemetry has the name “sho”.").waitFor();

@@ -1,4 +1,4 @@
-import { diagnosis } from "../api";
+import { ServiceFilter, UnknownService, useResolvedName } from "../components/entity-picker";
 import { DateTime, Page, Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
@@ -11,29 +11,30 @@ import { changeLabel } from "../model/changes";
 import { last } from "../model/range";
 import { serviceHref } from "../model/service";
 import { millis } from "../model/time";
-import { useQuery } from "../query";
 import { useTimeRange } from "../range";
-import { href, setQuery, useRoute } from "../router";
+import { href, useRoute } from "../router";
 import { type ChangeList, useChanges } from "./change-sources";
-import { ServiceSelect } from "./filters";
 
 /** Lists the deploys, Kubernetes edits and other changes of all services, or of one. */
 export function ChangesPage() {
   const range = useTimeRange(last("6h"));
   const service = useRoute().query.get("service") ?? "";
-  const changes = useChanges(service, range);
 
-  const health = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }));
-  const known = health.data?.states.map((s) => s.serviceId) ?? [];
+  // Some sources are filtered in the browser, which does not know labels and aliases.
+  const changes = useChanges(useResolvedName(service)?.resolved || service, range);
 
   return (
-    <Page title="Changes" actions={<TimeRangePicker range={range} />}>
-      <Section
-        title="Changes"
-        flush
-        note="Newest first"
-        actions={<ServiceSelect value={service} options={known} onChange={(id) => setQuery({ service: id })} />}
-      >
+    <Page
+      title="Changes"
+      actions={
+        <>
+          <ServiceFilter value={service} />
+          <TimeRangePicker range={range} />
+        </>
+      }
+    >
+      <UnknownService name={service} />
+      <Section title="Changes" flush note="Newest first">
         <QueryView query={changes} rows={6}>
           {(list) => <ChangeTable list={list} step={50} showService />}
         </QueryView>

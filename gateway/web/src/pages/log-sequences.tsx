@@ -1,4 +1,5 @@
 import { logs } from "../api";
+import { ServiceFilter } from "../components/entity-picker";
 import { Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
@@ -25,10 +26,7 @@ export function LogSequences({ range }: { range: PageRange }) {
   return (
     <>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
-        <label class="field">
-          Service
-          <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} />
-        </label>
+        <ServiceFilter value={service} />
         <label class="field">
           Group by
           <select value={groupBy} onChange={(e) => setQuery({ group: e.currentTarget.value })}>
