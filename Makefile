@@ -239,7 +239,7 @@ fuzz: ## Run each fuzz target for FUZZTIME=1m
 	test -z "$$failed" || { echo "failed:$$failed"; exit 1; }
 
 .PHONY: bench
-bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sampling|assembly|sdk|system|fleet|recording|search, COLLECTOR=path, BASELINE=path)
+bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sampling|assembly|sdk|system|fleet|interfaces|recording|search, COLLECTOR=path, BASELINE=path)
 	go -C test run ./bench $(if $(ONLY),-only $(ONLY)) $(if $(COLLECTOR),-collector "$(abspath $(COLLECTOR))") \
 		$(if $(BASELINE),-baseline "$(abspath $(BASELINE))") -out ../docs/benchmarks.md
 

@@ -49,8 +49,9 @@ type options struct {
 	// rounds applies to the sdk benchmark.
 	rounds int
 
-	fleet     system.FleetSuite
-	recording system.RecordingSuite
+	fleet      system.FleetSuite
+	recording  system.RecordingSuite
+	interfaces system.InterfaceSuite
 }
 
 func parse(args []string) (o options, err error) {
@@ -58,7 +59,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, fleet, recording or search")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, fleet, interfaces, recording or search")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
@@ -84,9 +85,12 @@ func parse(args []string) (o options, err error) {
 	o.decisions = 10_000_000
 	o.fleet.Baseline = o.baseline
 	o.recording.Baseline = o.baseline
+	o.interfaces = system.InterfaceSuite{Baseline: o.baseline, TracesPerSecond: 100, Budget: time.Second}
 	o.fleet.Phases = system.FleetPhases{History: 20 * time.Minute, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
 	if *quick {
 		o.fleet.Phases = system.FleetPhases{History: 10 * time.Second, Steady: 5 * time.Second}
+		o.interfaces.TracesPerSecond = 10
+		o.interfaces.Budget = 100 * time.Millisecond
 		o.rounds = 1
 		o.row, o.decisions, o.live, o.stored = time.Second, 500_000, 50_000, 200_000
 	}
@@ -104,7 +108,7 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	suites := []string{"ingestion", "sampling", "assembly", "sdk", "system", "fleet", "recording", "search"}
+	suites := []string{"ingestion", "sampling", "assembly", "sdk", "system", "fleet", "interfaces", "recording", "search"}
 
 	want(o.only == "" || slices.Contains(suites, o.only), "-only must be one of %v, got %q", suites, o.only)
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
@@ -181,6 +185,14 @@ func run(ctx context.Context, args []string) error {
 
 		sections = append(sections, section)
 	}
+	if o.selected("interfaces") || o.only == "interfaces" {
+		section, err := o.interfaces.Measure(ctx, env, o.binary, o.data, os.Stderr)
+		if err != nil {
+			return fmt.Errorf("interfaces: %w", err)
+		}
+
+		sections = append(sections, section)
+	}
 	if o.only == "recording" {
 		section, err := o.recording.Measure(ctx, env, o.binary, o.data)
 		if err != nil {
@@ -209,7 +221,7 @@ func run(ctx context.Context, args []string) error {
 
 		sections = append(sections, system.CollectorSection(env, all))
 	}
-	if o.baseline != "" && o.only != "sdk" && o.only != "fleet" && o.only != "recording" {
+	if o.baseline != "" && !slices.Contains([]string{"sdk", "fleet", "interfaces", "recording"}, o.only) {
 		c := system.BaselineComparison(o.baseline, o.load)
 		if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err

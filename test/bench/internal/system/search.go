@@ -59,6 +59,7 @@ func (s *Storage) searches() []search {
 		{"regexp, no match", formatted("filter", `span.user.id =~ "admin-%d.*"`, 0, 100)},
 		{"regexp on few values, no match", formatted("filter", `span.server.address =~ "[a-z]{%d}[.].*"`, 9, 100)},
 		{"word in any case, no match", formatted("filter", `span.url.path =~ "(?i).*admin.*%d"`, 0, 100)},
+		{"negation, no match", formatted("query", "server.port!=8080 server.port!=%d", 0, 100)},
 		{"digits within a value, no match", formatted("filter", `span.url.path =~ ".*/%d"`, 2e9, 100)},
 		{"numeric interval between values, no match", formatted("filter", "span.http.response.status_code > 200 && span.http.response.status_code < %d", 300, 100)},
 	}
