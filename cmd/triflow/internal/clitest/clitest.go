@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+	"github.com/triflow/triflow/proto/gen/triflow/gateway/v1/gatewayv1connect"
 	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
 )
 
@@ -27,7 +28,7 @@ func Run[G any](args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), errOut.String()
 }
 
-// Serve serves the assembly, diagnosis and remediation APIs until the test ends, and returns their URL. A nil
+// Serve serves the assembly, diagnosis, remediation and name APIs until the test ends, and returns their URL. A nil
 // response from handle is an UNAVAILABLE error.
 func Serve(t *testing.T, handle func(request proto.Message) connect.AnyResponse) string {
 	t.Helper()
@@ -45,6 +46,7 @@ func Serve(t *testing.T, handle func(request proto.Message) connect.AnyResponse)
 	mux.Handle(assemblyv1connect.NewAssemblyServiceHandler(assemblyv1connect.UnimplementedAssemblyServiceHandler{}, respond))
 	mux.Handle(diagnosisv1connect.NewDiagnosisServiceHandler(diagnosisv1connect.UnimplementedDiagnosisServiceHandler{}, respond))
 	mux.Handle(remediationv1connect.NewRemediationServiceHandler(remediationv1connect.UnimplementedRemediationServiceHandler{}, respond))
+	mux.Handle(gatewayv1connect.NewNameServiceHandler(gatewayv1connect.UnimplementedNameServiceHandler{}, respond))
 	srv := httptest.NewServer(mux)
 	t.Cleanup(srv.Close)
 	return srv.URL
