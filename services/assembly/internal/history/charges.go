@@ -44,6 +44,8 @@ func (rd *Reader) Charges(ctx context.Context, filter ChargeQuery) (*assemblyv1.
 		if err != nil {
 			return nil, err
 		}
+
+		q.senders = map[string]bool{serviceID: true}
 	}
 
 	q.readsCharges = true
