@@ -46,7 +46,7 @@ test("groups logs by attribute and filters by value", async () => {
     "LogsService/AggregateLogs": (request) => {
       requests.push(request as AggregateLogsRequest);
       const by = requests.at(-1)!.groupBy;
-      if (by.length > 1) return handlers["LogsService/AggregateLogs"]!(request);
+      if (!by.includes("resource.k8s.pod.name")) return handlers["LogsService/AggregateLogs"]!(request);
 
       return {
         groups: [
@@ -63,6 +63,6 @@ test("groups logs by attribute and filters by value", async () => {
   const values = page.getByRole("region", { name: "Facet k8s.pod.name" });
   await values.getByText("4 records have other values").waitFor();
   await values.getByRole("link", { name: "cart-0" }).click();
-  await expect.poll(() => requests.at(-1)?.logs?.query).toBe("k8s.pod.name=cart-0");
+  await expect.poll(() => requests.map((r) => r.logs?.query)).toContain("k8s.pod.name=cart-0");
   expect(errors).toEqual([]);
 });

@@ -43,6 +43,8 @@ export function LogHistogram({ query, range, revision }: { query: string; range:
     return { bounds: isFitted(range) ? fitStart(bounds, all[0]?.time) : bounds, step, bars: all };
   });
 
+  if (volume.data?.bars.length === 0) return null;
+
   return (
     <Section title="Log volume" note={volume.data && summarize(volume.data)}>
       <QueryView query={volume} rows={2}>
