@@ -130,7 +130,10 @@ function selectByDragging(u: uPlot, onSelect: (dragged: Region) => void): void {
   });
 }
 
-/** Draws the cells. The red part of a cell is its share of traces with errors, rounded up to a pixel. */
+/** Keeps a rare error visible. */
+const minFailedShare = 0.08;
+
+/** Draws the cells. The red part of a cell is its share of traces with errors. */
 function draw(u: uPlot, { grid: { cells, step, height }, selected }: HeatMapProps): void {
   const { ctx, bbox } = u;
   const gap = Math.round(uPlot.pxRatio);
@@ -155,7 +158,7 @@ function draw(u: uPlot, { grid: { cells, step, height }, selected }: HeatMapProp
     });
 
     const width = Math.max(gap, w - gap);
-    const failedWidth = Math.min(width, gap * Math.ceil((width * c.failed) / c.count / gap));
+    const failedWidth = c.failed > 0 ? width * Math.max(minFailedShare, c.failed / c.count) : 0;
     const density = Math.sqrt(c.count / largest);
 
     ctx.globalAlpha = 0.18 + 0.72 * density;
