@@ -114,3 +114,8 @@ func TestNextStepDoesNotAskForTheFixAgainAfterAVerifiedRecovery(t *testing.T) {
 	require.Equal(t, "Next step", title(diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, "Recovery verified: Roll back"))
 	require.Equal(t, "Next step", title(diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, "Remediation did not help: Roll back"))
 }
+
+func TestCommandKeepsItsBackticks(t *testing.T) {
+	require.Equal(t, "`kubectl get pods`", verbatimSpan("kubectl get pods"))
+	require.Equal(t, "``` echo '``a`' ```", verbatimSpan("echo '``a`'"))
+}

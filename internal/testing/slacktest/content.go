@@ -2,6 +2,7 @@ package slacktest
 
 import (
 	"encoding/json"
+	"math"
 	"net/url"
 	"unicode/utf8"
 )
@@ -105,6 +106,8 @@ func (b block) isValid() bool {
 		return areValidElements(b.Elements, maxContextElements, func(t textObject) bool { return t.fits(maxBlockTextChars) })
 	case "actions":
 		return areValidElements(b.Elements, maxActionElements, button.isValid)
+	case "rich_text":
+		return areValidElements(b.Elements, math.MaxInt, preformatted.isValid)
 	default:
 		return false
 	}
@@ -141,6 +144,17 @@ type button struct {
 
 func (b button) isValid() bool {
 	return b.Type == "button" && b.Text.Type == "plain_text" && b.Text.fits(maxButtonChars)
+}
+
+// preformatted is the only element of rich text that the fake knows.
+type preformatted struct {
+	Type     string
+	Elements []json.RawMessage
+}
+
+func (p preformatted) isValid() bool {
+	isText := func(t textObject) bool { return t.Type == "text" && t.Text != "" }
+	return p.Type == "rich_text_preformatted" && areValidElements(p.Elements, math.MaxInt, isText)
 }
 
 func (t textObject) fits(maxChars int) bool {

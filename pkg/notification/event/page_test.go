@@ -47,6 +47,31 @@ func TestPageRendersTheView(t *testing.T) {
 	}
 }
 
+func TestPageWithoutAPlanHasTheReasonAndTheCommand(t *testing.T) {
+	const command = "kubectl -n shop delete limitrange small"
+
+	m := openedWith(t, failingView+`step {title: "Delete LimitRange small" command: "`+command+`"}`)
+	m.Incident.Refusal = "no right to delete limitranges"
+
+	require.Contains(t, m.String(), "\nNext step: Delete LimitRange small\nNo plan: no right to delete limitranges")
+	require.Equal(t, command, m.Page().Command)
+	require.NotContains(t, m.ClosedPage().String(), "No plan")
+	require.Empty(t, m.ClosedPage().Command)
+
+	m.Incident.Fix = Plan{ID: "p1", Title: "Delete LimitRange small", State: "planned"}
+	require.Empty(t, m.Page().Command)
+
+	long := openedWith(t, failingView+`step {title: "Restore it" command: "`+strings.Repeat("x", maxCommandBytes+1)+`"}`)
+	require.Empty(t, long.Page().Command)
+}
+
+func TestHeadlineHasTheNamespaceOfTheRequests(t *testing.T) {
+	m := Message{Event: Event{Type: Opened, Incident: Summarize(&diagnosisv1.Incident{Impact: &diagnosisv1.Impact{Namespace: "shop"}})}}
+	m.Incident.Namespace = "kube-system"
+
+	require.Contains(t, m.Page().Headline(), "namespace shop")
+}
+
 func TestSlowdownIsCountedWithoutRepeatingItsTitle(t *testing.T) {
 	m := openedWith(t, `period {start_time {seconds: 3600}} impact {
 		title: "Requests take 2 s instead of 9 ms" tone: TONE_SLOW figures {before: "9 ms" now: "2 s"} figures {before: "0 of 90" now: "8 of 9"}

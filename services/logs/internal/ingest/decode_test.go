@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -32,6 +34,25 @@ func TestSeverityFallsBackToText(t *testing.T) {
 		_, lines, err := decode(request(t, "s", r), received, new(entity.Cache))
 		require.NoError(t, err)
 		require.Equal(t, c.ranked, lines[0].Severity)
+	}
+}
+
+func TestKubernetesRecordsWithoutAServiceAreNotLogs(t *testing.T) {
+	for _, c := range []struct {
+		service, key string
+		want         entity.Signal
+	}{
+		{"", kube.TypeKey, entity.Kubernetes},
+		{"", "k8s.event.reason", entity.Kubernetes},
+		{"", "k8s.resource.name", entity.Kubernetes},
+		{"", "log.iostream", entity.Logs},
+		{"operator", "k8s.event.reason", entity.Logs},
+	} {
+		r := &otlplogsv1.LogRecord{Attributes: []*commonv1.KeyValue{{Key: c.key, Value: text("x")}}}
+
+		_, lines, err := decode(request(t, c.service, r), received, new(entity.Cache))
+		require.NoError(t, err)
+		require.Equal(t, c.want, lines[0].signal, c)
 	}
 }
 

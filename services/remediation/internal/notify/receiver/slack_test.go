@@ -78,6 +78,23 @@ func TestFirstMessageHasBlocks(t *testing.T) {
 		{"type": "section", "text": `+markdown("*"+planLink+"* · "+incidentLink)+`}]`, string(blocks))
 }
 
+func TestCommandIsShownUnchangedOrNotAtAll(t *testing.T) {
+	const command = `kubectl -n shop patch configmap cart -p '{"data":{"rule":"a < b && *c*"}}'`
+
+	e := badDeploy()
+	e.Incident.Fix, e.Incident.View.Command = event.Plan{}, command
+
+	blocks := client.newMessage(t.Context(), e).slack().Blocks
+	encoded, err := json.Marshal(blocks[len(blocks)-2])
+	require.NoError(t, err)
+
+	require.JSONEq(t, fmt.Sprintf(`{"type": "rich_text", "elements": [
+		{"type": "rich_text_preformatted", "border": 0, "elements": [{"type": "text", "text": %q}]}]}`, command), string(encoded))
+
+	alert := client.newAlert(t.Context(), relay.Alert{Event: e})
+	require.NotContains(t, alert.Annotations["description"], "kubectl")
+}
+
 func TestBlocksStayWithinTheLimitsOfSlack(t *testing.T) {
 	blocks := client.newMessage(t.Context(), quoting(strings.Repeat("&", 500))).slack().Blocks
 	require.LessOrEqual(t, len(blocks[0].(*slack.HeaderBlock).Text.Text), 150)
