@@ -86,7 +86,7 @@ func (e Edit) String() string {
 	if e.Operation == Restarted && e.Object.Kind == "Secret" {
 		return fmt.Sprintf("%s was read by a new container", e.Object)
 	}
-	if e.Operation != Updated || len(e.Fields) == 0 {
+	if e.Operation != Updated && !e.ReplacesObject() || len(e.Fields) == 0 {
 		return fmt.Sprintf("%s was %s", e.Object, e.Operation)
 	}
 
@@ -102,6 +102,10 @@ func (e Edit) String() string {
 
 	if more := len(settings) + e.Omitted - len(fields); more > 0 {
 		fields = append(fields, fmt.Sprintf("%d more", more))
+	}
+
+	if e.ReplacesObject() {
+		return e.Object.String() + " was created again: " + strings.Join(fields, "; ")
 	}
 	return e.Object.String() + ": " + strings.Join(fields, "; ")
 }

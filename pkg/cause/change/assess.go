@@ -68,7 +68,7 @@ func (a *analysis) assessEdits(reach map[string]bool) (all []assessment) {
 		}
 
 		isOld := a.onset.Sub(e.At()) > Lookback
-		isRoutine := e.Operation == kube.Created || e.Operation == kube.Restarted
+		isRoutine := e.Operation == kube.Created && !e.ReplacesObject() || e.Operation == kube.Restarted
 
 		for _, next := range a.assess(e) {
 			if next.support > possible || !isRoutine && (next.support > cleared || !isOld) {
@@ -208,6 +208,10 @@ func (a *analysis) isOverwritten(e *evidence.Edit, f kube.FieldChange) bool {
 
 		if other.Object != e.Object || !other.Time.After(e.Time) || other.At() > a.onset {
 			continue
+		}
+
+		if e.Operation == kube.Deleted && other.ReplacesObject() {
+			return true
 		}
 
 		for _, later := range fieldsOf(other.Edit) {

@@ -53,6 +53,8 @@ var (
 )
 
 func effectOf(e kube.Edit, f kube.FieldChange) effect {
+	isNew := e.Operation == kube.Created && (!e.ReplacesObject() || f.Path == "")
+
 	switch kind := e.Object.Kind; {
 	case f.IsMarker(), strings.Contains(f.Path, ".env[OTEL_RESOURCE_ATTRIBUTES]"):
 		return none
@@ -60,7 +62,7 @@ func effectOf(e kube.Edit, f kube.FieldChange) effect {
 		return none
 	case e.Operation == kube.Deleted && isWorkload(e.Object):
 		return noReplicas
-	case kind == "Ingress", kind == "NetworkPolicy", kind == "Service" && e.Operation != kube.Created:
+	case kind == "Ingress", kind == "NetworkPolicy", kind == "Service" && !isNew:
 		return routing
 	case kind == "ConfigMap" && e.Operation == kube.Deleted:
 		return indirect
@@ -68,7 +70,7 @@ func effectOf(e kube.Edit, f kube.FieldChange) effect {
 		return behavior
 	case kind == "MutatingWebhookConfiguration", kind == "LimitRange" && !limit.MatchString(f.Path):
 		return indirect
-	case e.Operation == kube.Created && kind != "LimitRange":
+	case isNew && kind != "LimitRange":
 		return none
 	case kind == "Secret", strings.HasSuffix(kind, "Role"), strings.HasSuffix(kind, "RoleBinding"):
 		return access

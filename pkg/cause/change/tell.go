@@ -342,6 +342,8 @@ func title(suspects []assessment) string {
 		subject = "The update of " + entity.ServiceName(e.Entity)
 	case e.Workload.Target.Joined != "":
 		return fmt.Sprintf("%s was created, and receives requests of the Service %s", e.Object, e.Workload.Target.Joined)
+	case e.ReplacesObject() && len(e.Fields) > 0:
+		return subject + " was created again with other settings"
 	case e.Operation != kube.Updated:
 		return fmt.Sprintf("%s was %s", e.Object, e.Operation)
 	}

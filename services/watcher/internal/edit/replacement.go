@@ -1,8 +1,10 @@
 package edit
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/kube"
@@ -122,4 +124,22 @@ func (r *replacements) lastDeleted(id kube.Object) *object.Object {
 		}
 	}
 	return nil
+}
+
+// compareWithPredecessor gives the creation of an object the fields in which it differs from the deleted object with its name.
+func compareWithPredecessor(e *kube.Edit, deleted, created *object.Object) {
+	e.Revert = nil
+	if !bytes.Equal(deleted.Desired, created.Desired) {
+		e.Revert = revertOf(kube.Created, deleted, created)
+	}
+
+	// A Job that is created again runs again, whatever its fields are.
+	if e.Revert == nil || created.Kind == object.KindJob {
+		return
+	}
+
+	isAllocated := func(f kube.FieldChange) bool {
+		return strings.HasPrefix(f.Path, "spec.clusterIP") && f.Before != "None" && f.After != "None"
+	}
+	setFields(e, byLine(slices.DeleteFunc(diff(deleted, created), isAllocated), deleted, created))
 }

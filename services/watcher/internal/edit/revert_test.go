@@ -53,6 +53,7 @@ func TestRevertOfRecreatedObjectRestoresItsPredecessor(t *testing.T) {
 	creation := only(t, f.tracker.Observe(f.state, nil, f.watched("3", "A: b"), at(301)))
 
 	require.True(t, creation.ReplacesObject())
+	require.Equal(t, []kube.FieldChange{{Path: "data.A", Before: "a", After: "b"}}, creation.Fields)
 	require.Equal(t, "u3", creation.Revert.UID)
 	require.Equal(t, "2", creation.Revert.ResourceVersion)
 	require.Contains(t, string(creation.Revert.Manifest), `"A":"a"`)

@@ -1,7 +1,6 @@
 package edit
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -56,11 +55,7 @@ func (t *Tracker) Observe(state *cluster.State, before, after *object.Object, no
 
 	// An immutable field can be changed only by deleting the object and creating it again.
 	if replaced := t.replacements.lastDeleted(e.Object); replaced != nil && e.Operation == kube.Created {
-		e.Revert = revertOf(kube.Created, replaced, after)
-
-		if bytes.Equal(replaced.Desired, after.Desired) {
-			e.Revert = nil
-		}
+		compareWithPredecessor(&e, replaced, after)
 	}
 
 	e.UndoneRevert = t.undoneRevert(e)

@@ -62,10 +62,12 @@ func (e *evaluation) checkAdmission(w *cluster.Workload) {
 
 		f.Related, f.AwaitsRetry = e.followAttempt(c, message, f.Related)
 
-		// The webhook may be restarting, or the quota controller may be behind.
-		if strings.Contains(message, "failed calling webhook") || strings.Contains(message, "status unknown for quota") {
+		// The webhook may be restarting, or the quota controller may be behind. A workload without pods cannot wait for that.
+		mayPass := strings.Contains(message, "failed calling webhook") || strings.Contains(message, "status unknown for quota")
+		if mayPass && len(livePods([]*cluster.Workload{w})) > 0 {
 			f.delay = registryDelay
 		}
+
 		e.add(f, w)
 	}
 }

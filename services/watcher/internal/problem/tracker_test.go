@@ -342,6 +342,18 @@ func TestRejectionIsRelatedToItsPolicy(t *testing.T) {
 	}
 }
 
+func TestUnreachableWebhookGetsTimeOnlyWhileAPodRemains(t *testing.T) {
+	unreachable := rejected(`failed calling webhook "images.example"`)
+
+	for want, objects := range map[string][]string{"20": {unreachable}, "120": {unreachable, ready("p")}} {
+		f := newFixture(t)
+		f.put(objects...)
+		f.runUntil(130)
+
+		require.Contains(t, f.history(), "rejected_pod Deployment cart: established at "+want)
+	}
+}
+
 func TestPreemptionIsAProblemOfThePreemptor(t *testing.T) {
 	f := newFixture(t)
 	f.put(pending("", "1 Insufficient cpu"), `StatefulSet {metadata: {name: batch}}`,
