@@ -29,6 +29,8 @@
   grows: true
 - reason: The API no longer has these fields, which were never set.
   paths: ['\.stats\.(duplicates|late)']
+- reason: A page token is opaque, and is not stored.
+  paths: ['\.nextPageToken']
 - reason: This is the size of preallocated files, which depends on the limit of a request.
   paths: ['\.signals\[\]\.walBytes']
 - reason: The etag is a hash of all fields of a rule, and format 9 has more fields.
@@ -42,9 +44,9 @@
 - reason: The API has renamed these fields.
   fixtures: [unmarked]
   paths: ['\.leftOutSpanCount', '\.clocks\[\]\.standing']
-- reason: Page tokens and the IDs of log records include the tenant.
+- reason: The IDs of log records include the tenant.
   fixtures: [unmarked]
-  paths: ['\.nextPageToken', '\.logs\[\]\.id']
+  paths: ['\.logs\[\]\.id']
 - reason: These traces and records were still in the WAL, so each version processes them when it starts.
   fixtures: [unmarked]
   paths: ['service=batch-\S+ \.traces\[\]\.settleTime', '0001 \.summary\.settleTime', 'service=late-\S+ \.logs\[\]\.templateId']
