@@ -1,6 +1,9 @@
 package node
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // The harmless edits beside a fault, each with the script that fails if it was reverted.
 const (
@@ -56,6 +59,50 @@ func revertScenarios() []scenario {
 			name: "service-edited-twice", harmless: newImage + "; kubectl rollout status deployment api", kept: hasNewImage,
 			inject: patchService("/spec/selector/tier", `"canary"`), interference: "kubectl annotate service api owner=platform",
 			object: "Service/api", field: "spec.selector.tier", command: "kubectl patch service/api", isPasted: true,
+		},
+		{
+			name: "account-deleted", prepare: "kubectl create serviceaccount orders", harmless: newGreeting, kept: hasNewGreeting,
+			install: "render | kubectl apply -f -; kubectl set serviceaccount deployment api orders",
+			inject:  "kubectl delete serviceaccount orders" + replace, object: "ServiceAccount/orders", isFixed: true,
+		},
+		{
+			name: "priority-deleted", prepare: "kubectl create priorityclass orders --value=10", harmless: newLogLevel, kept: hasNewLogLevel,
+			install: "render | kubectl apply -f -; " + patchPod(`"priorityClassName": "orders"`),
+			inject:  "kubectl delete priorityclass orders" + replace, object: "PriorityClass/orders", isPasted: true,
+		},
+		{
+			name: "policy-bound", kept: hasNewImage, object: "ValidatingAdmissionPolicyBinding/owners", isFixed: true,
+			prepare: apply(`{"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingAdmissionPolicy", "metadata": {"name": "owners"}, "spec": {
+				"matchConstraints": {"resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}]},
+				"validations": [{"expression": "has(object.metadata.labels.owner)"}]}}`),
+			inject: apply(`{"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingAdmissionPolicyBinding", "metadata": {"name": "owners"}, "spec": {
+				"policyName": "owners", "validationActions": ["Deny"],
+				"matchResources": {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "policy-bound"}}}}}`) + "; sleep 20; " + newImage,
+		},
+		{
+			name: "statefulset-stuck", values: "services: {api: {kind: StatefulSet}}", harmless: newGreeting, kept: hasNewGreeting,
+			inject: `kubectl patch statefulset api -p '{"spec": {"template": {"spec": {"containers": [{"name": "app", "args": ["start"]}]}}}}'`,
+			object: "StatefulSet/api", field: ".args[0]", isPasted: true,
+		},
+		{
+			name: "job-created", values: "services: {api: {settings: {WORK: 10}, resources: {limits: {cpu: 100m}}}}", observation: 80 * time.Second,
+			harmless: newGreeting, kept: hasNewGreeting, object: "Job/reindex", isFixed: true,
+			inject: "kubectl create job reindex --image=test.example/app:1.0.0 --dry-run=client -o json | " +
+				`jq '.spec.template.spec.containers[0].args = ["load", "http://api:8080/order"]' | kubectl create -f -`,
+		},
+		{
+			name: "file-line", values: "services: {web: {file: 'http://api:8080/order'}}", harmless: newImage + "; kubectl rollout status deployment api", kept: hasNewImage,
+			inject: "kubectl get configmap web -o yaml | sed 's|calls: http://api:8080|calls: http://apis:8080|' | kubectl replace -f -; " + replaceWeb,
+			object: "ConfigMap/web", field: "data.application.yaml", isPasted: true,
+		},
+		{
+			name: "service-recreated", harmless: newLogLevel, kept: hasNewLogLevel, object: "Service/api", isFixed: true,
+			inject: "kubectl delete service api; kubectl expose deployment api --port 80 --target-port 8080",
+		},
+		{
+			name: "mutating-webhook", harmless: newGreeting, kept: hasNewGreeting, object: "MutatingWebhookConfiguration/mutating-webhook", isPasted: true,
+			command: "kubectl rollout restart deployment/web --namespace mutating-webhook",
+			inject:  unreachableWebhook("MutatingWebhookConfiguration", "mutating-webhook") + "; kubectl delete pod --all --wait=false",
 		},
 	}
 }

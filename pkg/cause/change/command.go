@@ -132,16 +132,27 @@ func (a *analysis) recoveryCommand(e *evidence.Edit) kube.Command {
 	return a.unblockCommand(workload)
 }
 
-// restartCommand restarts a workload, and the others with the same problem.
+// restartCommand restarts a workload, and the others whose pods the same policy rejects.
 func (a *analysis) restartCommand(workload kube.Object) kube.Command {
 	command := append(kube.RestartCommand(workload), a.unblockCommand(workload)...)
 	if a.problem == nil {
 		return command
 	}
 
-	for _, t := range a.problem.Targets {
-		if t.Object != workload {
-			command = append(command, kube.RestartCommand(t.Object)...)
+	restarted := []kube.Object{workload}
+	isSamePolicy := func(o kube.Object) bool { return kube.IsAdmission(o.Kind) && slices.Contains(a.problem.Related, o) }
+
+	for _, p := range a.snapshot.Problems {
+		isSameProblem := p.Object == a.problem.Object || p.Ongoing && slices.ContainsFunc(p.Related, isSamePolicy)
+		if p.Reason != a.problem.Reason || !isSameProblem {
+			continue
+		}
+
+		for _, t := range p.Targets {
+			if !slices.Contains(restarted, t.Object) {
+				restarted = append(restarted, t.Object)
+				command = append(command, kube.RestartCommand(t.Object)...)
+			}
 		}
 	}
 	return command

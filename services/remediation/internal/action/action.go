@@ -71,6 +71,8 @@ type Request struct {
 	Parameters map[string]string
 	// Signals is optional.
 	Signals Signals
+	// LastVoid is the latest time at which a plan of the incident became void, or zero.
+	LastVoid time.Time
 }
 
 // Signals measures the harm of an incident.

@@ -147,7 +147,7 @@ func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, inc
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	request := pl.request(incident)
+	request := pl.request(p.GetTenant(), incident)
 	if err := pl.checkWebhookEvidence(ctx, p, request); err != nil {
 		return err
 	}

@@ -14,14 +14,23 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
 // maxVersions is the largest page of entities.
 const maxVersions = 1000
 
 // request returns the input of a dry run, without its parameters.
-func (pl *Planner) request(incident *diagnosisv1.Incident) action.Request {
-	return action.Request{Incident: incident, Cause: playbook.CauseOf(incident), Signals: incidentSignals{pl.deps.Diagnosis, incident.GetId()}}
+func (pl *Planner) request(tenant string, incident *diagnosisv1.Incident) action.Request {
+	r := action.Request{Incident: incident, Cause: playbook.CauseOf(incident), Signals: incidentSignals{pl.deps.Diagnosis, incident.GetId()}}
+
+	for _, p := range pl.incidentPlans(tenant, incident.GetId()) {
+		if updated := p.GetUpdateTime().AsTime(); p.GetState() == plan.Void && updated.After(r.LastVoid) {
+			r.LastVoid = updated
+		}
+	}
+
+	return r
 }
 
 // incidentSignals implements action.Signals.

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -82,7 +83,9 @@ func (a revertObject) plan(ctx context.Context, r action.Request, owner causeOwn
 		return nil, err
 	}
 
-	if v.isReverted && !slices.ContainsFunc(s.Reloads, reloadSnapshot.restarts) {
+	// Someone who has just reverted the edit may be about to restart the workloads.
+	isInProgress := time.Since(r.LastVoid) < action.SymptomDelay
+	if v.isReverted && (isInProgress || !slices.ContainsFunc(s.Reloads, reloadSnapshot.restarts)) {
 		return nil, fmt.Errorf("%w: the edit of %s has already been reverted", action.ErrAwaitingEvidence, v.at.ref)
 	}
 
