@@ -2,6 +2,7 @@ package filter
 
 import (
 	"bytes"
+	"hash/maphash"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -36,12 +37,17 @@ type commonValue struct {
 	value []byte
 
 	inEverySpan, inEveryTrace bool
+
+	// For an attribute of spans, hash identifies key and value, and isInGroup is set once a span of the current group has it.
+	hash      pairHash
+	isInGroup bool
 }
 
 // commonValues finds the common values of a set of spans. The candidates are the values of the first spans.
 type commonValues struct {
 	candidates []commonValue
 	isSeeded   bool
+	hashSeed   maphash.Seed
 }
 
 // spanGroup is the argument of one call of StatisticsBuilder.AddSpans or AddTrace.
@@ -59,34 +65,60 @@ func (c *commonValues) reset() {
 	c.isSeeded = false
 }
 
-// add removes the candidates that a group lacks.
-func (c *commonValues) add(g *spanGroup) {
-	if !c.isSeeded {
-		c.seed(g)
+// addSpan compares the candidates with the attributes of one span. Comparing hashes is much cheaper than looking up keys.
+func (c *commonValues) addSpan(attributes []pairHash) {
+	for i := range c.candidates {
+		v := &c.candidates[i]
+		if v.location != onSpan || v.isInGroup && !v.inEverySpan {
+			continue
+		}
+
+		isPresent := v.isAmong(attributes)
+		v.inEverySpan = v.inEverySpan && isPresent
+		v.isInGroup = v.isInGroup || isPresent
 	}
-
-	kept := c.candidates[:0]
-
-	for _, v := range c.candidates {
-		if v.inEverySpan && (v.location != onResource || g.hasNewResource) {
-			v.inEverySpan = !g.hasSpan(&v, lacksValue)
-		}
-
-		isImplied := v.inEverySpan && len(g.Spans) > 0
-		if v.inEveryTrace && g.isTrace && !isImplied {
-			v.inEveryTrace = g.hasSpan(&v, hasValue)
-		}
-
-		if v.inEverySpan || v.inEveryTrace {
-			kept = append(kept, v)
-		}
-	}
-
-	c.candidates = kept
 }
 
-func (c *commonValues) seed(g *spanGroup) {
+// isAmong considers only the first attribute with the key of v, as filters do.
+func (v *commonValue) isAmong(attributes []pairHash) bool {
+	for _, a := range attributes {
+		if a.first == v.hash.first {
+			return len(v.value) == 0 || a.second == v.hash.second
+		}
+	}
+
+	return false
+}
+
+// endGroup removes the candidates that a group lacks. It follows addSpan for each span of the group.
+func (c *commonValues) endGroup(g *spanGroup) {
+	for i := range c.candidates {
+		v := &c.candidates[i]
+
+		if v.location != onSpan {
+			g.compare(v)
+		}
+
+		v.inEveryTrace = v.inEveryTrace && (v.isInGroup || !g.isTrace)
+		v.isInGroup = false
+	}
+
+	c.candidates = slices.DeleteFunc(c.candidates, func(v commonValue) bool { return !v.inEverySpan && !v.inEveryTrace })
+}
+
+// compare is like commonValues.addSpan for all spans of g, and for an intrinsic or an attribute of resources.
+func (g *spanGroup) compare(v *commonValue) {
+	if v.inEverySpan && (v.location != onResource || g.hasNewResource) {
+		v.inEverySpan = !g.hasSpan(v, lacksValue)
+	}
+
+	v.isInGroup = v.inEverySpan && len(g.Spans) > 0 || g.hasSpan(v, hasValue)
+}
+
+// seed proposes the values of the first group.
+func (c *commonValues) seed(g *spanGroup, hashSeed maphash.Seed) {
 	c.isSeeded = true
+	c.hashSeed = hashSeed
 
 	for i := range g.Spans {
 		if len(c.candidates) == maxCommonValues {
@@ -119,9 +151,9 @@ func (c *commonValues) propose(at location, key, value []byte) {
 		}
 	}
 
-	// Looking up every key in every span would slow down ingestion.
-	isOnlyKey := at != onIntrinsic && len(value) == 0
-	c.candidates = append(c.candidates, commonValue{location: at, key: string(key), value: slices.Clone(value), inEverySpan: !isOnlyKey, inEveryTrace: true})
+	c.candidates = append(c.candidates, commonValue{
+		location: at, key: string(key), value: slices.Clone(value), inEverySpan: true, inEveryTrace: true, hash: hashPair(c.hashSeed, key, value),
+	})
 }
 
 // presence is the result that hasSpan looks for.
@@ -144,23 +176,15 @@ func (g *spanGroup) hasSpan(v *commonValue, want presence) bool {
 }
 
 func (g *spanGroup) has(s *otlp.Span, v *commonValue) bool {
-	var (
-		found     otlp.Value
-		isPresent bool
-	)
-
 	switch {
-	case v.location == onSpan:
-		found, isPresent = g.SpanAttr(s, v.key)
 	case v.location == onResource:
-		found, isPresent = g.ResourceAttr(s.Resource, v.key)
+		found, isPresent := g.ResourceAttr(s.Resource, v.key)
+		return isPresent && (len(v.value) == 0 || bytes.Equal(found.Encoded(), v.value))
 	case v.key == string(Service):
 		return g.service(s.Resource) == string(v.value)
-	default:
-		return bytes.Equal(g.BytesOf(s.Name), v.value)
 	}
 
-	return isPresent && (len(v.value) == 0 || bytes.Equal(found.Encoded(), v.value))
+	return bytes.Equal(g.BytesOf(s.Name), v.value)
 }
 
 // appendTo appends the values that fit in maxCommonTotalBytes.

@@ -318,6 +318,7 @@ type StatisticsBuilder struct {
 
 	onAttribute func(key []byte, v otlp.Value)
 	buf         []byte
+	attributes  [64]pairHash // backs the hashes of a span, unless it has more
 }
 
 // NewStatisticsBuilder returns an empty builder. It calls onAttribute at least once with each distinct
@@ -348,6 +349,10 @@ func (b *StatisticsBuilder) AddTrace(t *otlp.Traces, service func(resource int32
 
 func (b *StatisticsBuilder) addGroup(g *spanGroup) {
 	t := g.Traces
+
+	if !b.common.isSeeded {
+		b.common.seed(g, b.seed)
+	}
 
 	for i := range int32(len(t.Scopes)) {
 		scope := &t.Scopes[i]
@@ -380,16 +385,19 @@ func (b *StatisticsBuilder) addGroup(g *spanGroup) {
 		}
 	}
 
-	b.common.add(g)
+	b.common.endGroup(g)
 }
 
 func (b *StatisticsBuilder) addSpan(t *otlp.Traces, s *otlp.Span) {
 	b.addIntrinsic(Name, t.BytesOf(s.Name))
 	b.addIntrinsic(StatusMessage, t.StatusMessageBytes(s))
 
+	attributes := b.attributes[:0]
 	for key, v := range t.SpanAttrs(s) {
-		b.addAttribute(onSpan, key, v)
+		attributes = append(attributes, b.addAttribute(onSpan, key, v))
 	}
+
+	b.common.addSpan(attributes)
 
 	if s.Events > 0 {
 		for event := range t.Events(s) {
@@ -430,9 +438,11 @@ func (b *StatisticsBuilder) addIntrinsic(i Intrinsic, text []byte) {
 	}
 }
 
-func (b *StatisticsBuilder) addAttribute(at location, key []byte, v otlp.Value) {
-	if b.isRepeated(tagAttribute+uint64(at), key, v.Encoded()) {
-		return
+// addAttribute returns the hash of the key and the value.
+func (b *StatisticsBuilder) addAttribute(at location, key []byte, v otlp.Value) pairHash {
+	hash := hashPair(b.seed, key, v.Encoded())
+	if b.isRepeatedHash(tagAttribute+uint64(at), hash) {
+		return hash
 	}
 
 	b.onAttribute(key, v)
@@ -441,6 +451,8 @@ func (b *StatisticsBuilder) addAttribute(at location, key []byte, v otlp.Value) 
 	if kind := v.Kind(); kind == otlp.ValueMap || kind == otlp.ValueArray {
 		Nested(key, v, func(path []byte, v otlp.Value) { b.addValue(at, path, v) })
 	}
+
+	return hash
 }
 
 // Tags distinguish the pairs that are passed to isRepeated.
@@ -453,7 +465,18 @@ const (
 
 // isRepeated records a pair of strings, and reports whether it was recorded recently.
 func (b *StatisticsBuilder) isRepeated(tag uint64, first, second []byte) bool {
-	hash := 0x9e3779b97f4a7c15*(maphash.Bytes(b.seed, first)+tag) + maphash.Bytes(b.seed, second)
+	return b.isRepeatedHash(tag, hashPair(b.seed, first, second))
+}
+
+// pairHash has the hashes of two strings.
+type pairHash struct{ first, second uint64 }
+
+func hashPair(seed maphash.Seed, first, second []byte) pairHash {
+	return pairHash{first: maphash.Bytes(seed, first), second: maphash.Bytes(seed, second)}
+}
+
+func (b *StatisticsBuilder) isRepeatedHash(tag uint64, pair pairHash) bool {
+	hash := 0x9e3779b97f4a7c15*(pair.first+tag) + pair.second
 	slot := &b.recent[hash%uint64(len(b.recent))]
 	isRepeated := *slot == hash
 	*slot = hash

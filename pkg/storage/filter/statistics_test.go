@@ -302,6 +302,7 @@ func TestStatisticsExcludeSpans(t *testing.T) {
 		`.code > 100 && .code < 500`:          true,
 		`!(span:service = "cart")`:            false,
 		`!(name =~ "G.*" || .code = 200)`:     false,
+		`!(.size != nil)`:                     false,
 		`!(.code = 200)`:                      true,
 		`.absent = nil`:                       true,
 		`name != "GET" || span:service < "c"`: false,
