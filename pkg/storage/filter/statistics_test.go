@@ -313,6 +313,21 @@ func TestStatisticsExcludeSpans(t *testing.T) {
 	}
 }
 
+func TestStatisticsWithoutCommonValuesProveNothing(t *testing.T) {
+	b := newBuilder()
+	addSpans(b, []*Span{spanWith(t, intAttribute("code", 200))})
+
+	current := Statistics(b.AppendTo(nil))
+	older := current[:len(current)-len(b.appendCommonColumn(nil))]
+
+	isOK := Comparison{Field{Key: "code"}, Equal, Text("200")}
+	require.True(t, current.EveryTraceMatches(isOK))
+	require.False(t, older.EveryTraceMatches(isOK))
+	require.True(t, older.MayMatch(isOK))
+	require.True(t, older.MayMatch(Not{isOK}))
+	require.False(t, older.MayMatch(Exists{Field{Key: "absent"}}))
+}
+
 func TestSubstringsOfTextFormRequireStrings(t *testing.T) {
 	var spans []*Span
 	for n := range int64(200) {

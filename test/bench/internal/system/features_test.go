@@ -3,12 +3,13 @@ package system
 import (
 	"net/url"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestFeaturesHaveValidRequests(t *testing.T) {
-	for _, f := range features(storedData{}) {
+	for _, f := range features(storedData{start: time.Unix(0, 0).UTC(), end: time.Unix(60, 0).UTC()}) {
 		if f.method != "" {
 			_, _, err := f.rpc()
 			require.NoError(t, err, f.title)
