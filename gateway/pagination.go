@@ -101,6 +101,7 @@ func (l wholeList) keepPage(pager pagination.Pager, resp protoreflect.Message) {
 	page, token := pagination.Page(pager, rows, l.rowKey)
 
 	resp.Clear(field)
+
 	for _, row := range page {
 		resp.Mutable(field).List().Append(row)
 	}

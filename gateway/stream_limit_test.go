@@ -27,6 +27,7 @@ func TestStreamLimit(t *testing.T) {
 	feeds := Feeds{Incidents: feed.New(), Remediations: feed.New(), Anomalies: feed.New()}
 	client := gatewayv1.NewLiveServiceClient(all.wrap(newLocalConns(nil, feeds, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
 	first, cancel := context.WithCancel(t.Context())
+
 	for n := range maxStreams {
 		ctx := t.Context()
 		if n == 0 {

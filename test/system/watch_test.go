@@ -34,6 +34,7 @@ func TestIntegrationWatchResumesWithReplicas(t *testing.T) {
 	s.gateway.await(time.Minute, "a bookmark", func() bool { return strings.Contains(stream.String(), "BOOKMARK") })
 
 	s.sendFailingService("cart", time.Now())
+
 	for _, kind := range []string{"CHANGE_KIND_ANOMALY", "CHANGE_KIND_INCIDENT", "CHANGE_KIND_REMEDIATION"} {
 		s.gateway.await(diagnosisTimeout, kind, func() bool { return strings.Contains(stream.String(), kind) })
 	}

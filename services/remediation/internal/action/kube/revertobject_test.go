@@ -160,6 +160,7 @@ func TestIntegrationRestoresCredentialsFromHistoryWithoutStoringThem(t *testing.
 	f.apply(fmt.Sprintf(manifest, "other"))
 
 	f.remove(settings)
+
 	e.Revert.ResourceVersion = "1"
 	f.requireError(revertKind, action.ErrRefused, "data.DB_PASSWORD")
 }
