@@ -280,7 +280,7 @@ func TestLeaseSurvivesLeaderChange(t *testing.T) {
 }
 
 func TestPoliciesWithTheBoostOfAnUnmarkedDirectoryAreValid(t *testing.T) {
-	const content = "policies: [{name: boost/a, service: cart, always: {}, expire_time: '2026-01-01T00:00:00Z'}]"
+	const content = "policies: [{name: boost/a, service: cart, always: {}, expire_time: '2026-01-01T00:00:00Z'}, {name: all, always: {}}]"
 
 	v := startSingle(t, t.TempDir(), nil)
 

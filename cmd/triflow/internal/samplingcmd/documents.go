@@ -209,6 +209,8 @@ func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 	}
 
 	count := len(set.GetPolicies())
+	now := time.Now()
+	dropTime, dropsAll := policy.DropsAll(set, now)
 
 	switch {
 	case c.Shadow && count == 0:
@@ -220,7 +222,9 @@ func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 
 		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/trial\n", count, c.Server)
 		return err
-	case policy.DropsAll(set) && !c.AllowDropAll:
+	case dropsAll && !c.AllowDropAll && dropTime.After(now):
+		return fmt.Errorf("these policies would drop every trace after a policy expires at %s; add --allow-drop-all to apply them", dropTime.Format(time.RFC3339))
+	case dropsAll && !c.AllowDropAll:
 		return errors.New("these policies would drop every trace; add --allow-drop-all to apply them, or --shadow with an empty set to stop shadow evaluation")
 	}
 

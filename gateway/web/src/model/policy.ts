@@ -14,9 +14,14 @@ import {
   StatusCode,
 } from "../gen/triflow/sampling/v1/sampling_pb";
 import { formatBytes, formatPercent, formatShort } from "./number";
-import { durationMillis, formatDuration } from "./time";
+import { durationMillis, formatDuration, millis } from "./time";
 
 const maxValues = 4;
+
+/** Reports whether a policy has stopped matching at a time. */
+export function isExpired(p: Policy, nowMillis: number): boolean {
+  return p.expireTime !== undefined && millis(p.expireTime) < nowMillis;
+}
 
 /** Describes the traces that a policy matches. */
 export function describePolicy(p: Policy): string {

@@ -1,9 +1,10 @@
 import { useState } from "preact/hooks";
 import { toApiError } from "../api";
+import { formatTimestamp } from "../model/time";
 
-/** Reports whether the server has refused policies because they drop every trace. */
-function isDropAll(caught: unknown): boolean {
-  return toApiError(caught).fields.some(({ field }) => field === "allow_drop_all");
+/** Returns the server's reason if it has refused policies because they drop every trace, or "". */
+function dropAllReason(caught: unknown): string {
+  return toApiError(caught).fields.find(({ field }) => field === "allow_drop_all")?.description ?? "";
 }
 
 /**
@@ -11,25 +12,30 @@ function isDropAll(caught: unknown): boolean {
  * confirmation. The form then shows checkbox, and the user submits it again.
  */
 export function useDropAllGuard() {
-  const [isAsked, setAsked] = useState(false);
+  const [reason, setReason] = useState("");
 
   const guard = async (form: FormData, change: (allowDropAll: boolean) => Promise<unknown>): Promise<boolean> => {
     try {
       await change(form.has("allowDropAll"));
       return true;
     } catch (caught) {
-      if (!isDropAll(caught)) throw caught;
+      if (!dropAllReason(caught)) throw caught;
 
-      setAsked(true);
+      setReason(dropAllReason(caught));
       return false;
     }
   };
 
-  const checkbox = isAsked && (
+  const expiry = /expires at (\S+)$/.exec(reason)?.[1];
+
+  const checkbox = reason !== "" && (
     <div class="conflict" role="alert">
       <p>
-        <strong>These policies drop all traces.</strong> No new trace will be stored or exported. Nothing has been
-        changed yet.
+        <strong>
+          These policies drop all traces
+          {expiry && ` after a policy expires at ${formatTimestamp(Date.parse(expiry)).slice(0, 19)}`}.
+        </strong>{" "}
+        No new trace will be stored or exported{expiry && " from then on"}. Nothing has been changed yet.
       </p>
       <label class="check">
         <input type="checkbox" name="allowDropAll" />
@@ -38,5 +44,5 @@ export function useDropAllGuard() {
     </div>
   );
 
-  return { guard, checkbox, reset: () => setAsked(false) };
+  return { guard, checkbox, reset: () => setReason("") };
 }

@@ -2,13 +2,14 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { RelativeTime, Section } from "../components/page";
 import { Empty } from "../components/states";
-import { Confidence, StatusIcon } from "../components/status";
+import { Confidence, Status, StatusIcon } from "../components/status";
 import { Table } from "../components/table";
 import type { Document } from "../gen/triflow/sampling/v1/document_pb";
 import type { Policy, PolicySet } from "../gen/triflow/sampling/v1/sampling_pb";
 import { formatCount, formatPercent } from "../model/number";
-import { type AdaptiveRate, adaptiveRates, describePolicy, describeRate } from "../model/policy";
+import { type AdaptiveRate, adaptiveRates, describePolicy, describeRate, isExpired } from "../model/policy";
 import { millis } from "../model/time";
+import { useNow } from "../now";
 
 const collapsedRows = 8;
 
@@ -23,8 +24,19 @@ export function ActivePolicies({
   version: Document | undefined;
   onEdit: (() => void) | undefined;
 }) {
+  const now = useNow();
+  const keeping = set.policies.filter((p) => !(p.share.case === "drop" && p.share.value));
+
   return (
     <>
+      {keeping.length > 0 && keeping.every((p) => isExpired(p, now)) && (
+        <div class="error-alert" role="alert">
+          <StatusIcon tone="bad" />
+          <p class="error-text">
+            <strong>All traces are dropped, because every policy that keeps traces has expired.</strong>
+          </p>
+        </div>
+      )}
       {set.errors.length > 0 && (
         <div class="error-alert" role="alert">
           <StatusIcon tone="bad" />
@@ -86,6 +98,16 @@ export function PolicyTable({ set }: { set: PolicySet }) {
 }
 
 function PolicyRate({ policy: p, set }: { policy: Policy; set: PolicySet }) {
+  const nowMillis = useNow();
+  if (isExpired(p, nowMillis)) {
+    return (
+      <>
+        <Status tone="warn">Expired</Status>
+        <span class="secondary">matches no trace</span>
+      </>
+    );
+  }
+
   const rates = adaptiveRates(set).filter((k) => k.policy === p.name);
   const [min, max] = [rates[0], rates.at(-1)].map((k) => k && formatPercent(k.probability));
   let detail: ComponentChildren;

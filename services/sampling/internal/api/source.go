@@ -1,6 +1,8 @@
 package api
 
 import (
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rpc"
@@ -31,15 +33,28 @@ func withSource(d *samplingv1.Document) *samplingv1.Document {
 	return d
 }
 
-// checkDropsAll rejects active policies that drop every trace, unless the request confirms them. content must be valid.
+// checkDropsAll rejects active policies that drop every trace, now or after an expiry, unless the request confirms them.
 func checkDropsAll(name, content string, request interface{ GetAllowDropAll() bool }) error {
 	if name != document.Policies || request.GetAllowDropAll() {
 		return nil
 	}
 
-	if set, err := policy.Read([]byte(content)); err == nil && policy.DropsAll(set) {
-		return rpc.InvalidArgument("allow_drop_all", "is required, because these policies drop every trace")
+	set, err := policy.Read([]byte(content))
+	if err != nil {
+		return nil //nolint:nilerr // the caller validates the content
 	}
 
-	return nil
+	now := time.Now()
+
+	from, drops := policy.DropsAll(set, now)
+	if !drops {
+		return nil
+	}
+
+	problem := "is required, because these policies drop every trace"
+	if from.After(now) {
+		problem += " after a policy expires at " + from.Format(time.RFC3339)
+	}
+
+	return rpc.InvalidArgument("allow_drop_all", problem)
 }
