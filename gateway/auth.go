@@ -37,6 +37,8 @@ type authorizer struct {
 	required map[string]auth.Role // by procedure; unlisted procedures are denied
 	// tenantHeaders lists the request headers that can name the tenant.
 	tenantHeaders []string
+	// otlp is reported to every caller, because only some may read the configuration.
+	otlp OTLPAddresses
 }
 
 // methodRoles derives the required roles from the HTTP bindings: methods bound to GET are read-only
@@ -214,6 +216,7 @@ func (a authorizer) getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest
 	return &gatewayv1.GetCallerResponse{
 		Name: caller.Name, Role: caller.Role.String(), Tenant: caller.Tenant, ClusterAccess: a.control.HasClusterAccess(caller),
 		CanSelectTenant: !a.control.RequiresToken() || a.control.HasGeneratedToken(),
+		OtlpGrpcAddress: a.otlp.GRPC, OtlpHttpAddress: a.otlp.HTTP,
 	}, nil
 }
 

@@ -157,7 +157,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 
 func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (http.Handler, error) {
 	local := newLocalConns(deps.Settings, deps.Feeds, deps.Interceptors)
-	access := authorizer{log: deps.Log, control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
+	access := authorizer{log: deps.Log, control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}, otlp: cfg.OTLP}
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
 	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))
 	plans := remediationv1.NewRemediationServiceClient(deps.Conn(remediationv1.RemediationService_ServiceDesc.ServiceName))

@@ -87,7 +87,10 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		return err
 	}
 
+	grpcAddr, httpAddr := services.ingestion.Addrs()
+	c.Gateway.OTLP = gateway.OTLPAddresses{GRPC: grpcAddr.String(), HTTP: httpAddr.String()}
 	c.Gateway.TenantHeader = c.Ingestion.TenantHeader
+
 	g, err := p.gateway(c.Gateway, configuration.Effective(k))
 	if err != nil {
 		return err
@@ -99,7 +102,6 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		return err
 	}
 
-	grpcAddr, httpAddr := services.ingestion.Addrs()
 	return p.run(ctx, func(context.Context) {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", buildVersion())
 

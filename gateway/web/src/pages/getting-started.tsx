@@ -9,12 +9,13 @@ import { useQuery } from "../query";
 /** Empty state with commands for sending telemetry to this instance. */
 export function GettingStarted() {
   const settings = useQuery("receiver settings", (signal) => config.getConfig({}, { signal }));
-  const { role, tenant, canSelectTenant } = useCaller() ?? {};
+  const caller = useCaller();
+  const { role, tenant, canSelectTenant, otlpGrpcAddress, otlpHttpAddress } = caller ?? {};
   const [span] = useState(() => ({ at: Date.now(), traceId: randomHex(16), spanId: randomHex(8) }));
   const setting = (name: string) => settings.data?.settings.find((s) => s.name === name)?.value;
   // Wait for the configuration so that the user cannot copy a wrong address.
-  if (settings.loading) return <Empty title="No telemetry received yet" />;
-  const endpoints = otlpEndpoints(setting("ingestion-grpc"), setting("ingestion-http"), location.hostname);
+  if (settings.loading || !caller) return <Empty title="No telemetry received yet" />;
+  const endpoints = otlpEndpoints(otlpGrpcAddress, otlpHttpAddress, location.hostname);
 
   const security = {
     // Reading the configuration requires cluster access.
@@ -33,6 +34,11 @@ export function GettingStarted() {
           {spanCommand(endpoints, security, span.at, span.traceId, span.spanId)}
         </Command>
       </ol>
+      {!otlpGrpcAddress && (
+        <p>
+          These commands assume the default ports on this host. Your operator has the address of the ingestion service.
+        </p>
+      )}
       <p>
         Data appears within a few seconds. Rejected items are listed under <a href="/ingestion">Ingestion</a>.
       </p>

@@ -419,6 +419,9 @@ type GetCallerResponse struct {
 	ClusterAccess bool `protobuf:"varint,4,opt,name=cluster_access,json=clusterAccess,proto3" json:"cluster_access,omitempty"`
 	// Whether the X-Scope-OrgID header selects the tenant. It does unless the server has an auth file.
 	CanSelectTenant bool `protobuf:"varint,5,opt,name=can_select_tenant,json=canSelectTenant,proto3" json:"can_select_tenant,omitempty"`
+	// The listen addresses (host:port) for OTLP/gRPC and OTLP/HTTP. Empty if ingestion runs in another process.
+	OtlpGrpcAddress string `protobuf:"bytes,6,opt,name=otlp_grpc_address,json=otlpGrpcAddress,proto3" json:"otlp_grpc_address,omitempty"`
+	OtlpHttpAddress string `protobuf:"bytes,7,opt,name=otlp_http_address,json=otlpHttpAddress,proto3" json:"otlp_http_address,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -488,6 +491,20 @@ func (x *GetCallerResponse) GetCanSelectTenant() bool {
 	return false
 }
 
+func (x *GetCallerResponse) GetOtlpGrpcAddress() string {
+	if x != nil {
+		return x.OtlpGrpcAddress
+	}
+	return ""
+}
+
+func (x *GetCallerResponse) GetOtlpHttpAddress() string {
+	if x != nil {
+		return x.OtlpHttpAddress
+	}
+	return ""
+}
+
 var File_triflow_gateway_v1_gateway_proto protoreflect.FileDescriptor
 
 const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
@@ -509,13 +526,15 @@ const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.triflow.gateway.v1.ChangeKindR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
 	"\fresume_token\x18\x03 \x01(\tR\vresumeToken\"\x12\n" +
-	"\x10GetCallerRequest\"\xa6\x01\n" +
+	"\x10GetCallerRequest\"\xfe\x01\n" +
 	"\x11GetCallerResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12%\n" +
 	"\x0ecluster_access\x18\x04 \x01(\bR\rclusterAccess\x12*\n" +
-	"\x11can_select_tenant\x18\x05 \x01(\bR\x0fcanSelectTenant*\xab\x01\n" +
+	"\x11can_select_tenant\x18\x05 \x01(\bR\x0fcanSelectTenant\x12*\n" +
+	"\x11otlp_grpc_address\x18\x06 \x01(\tR\x0fotlpGrpcAddress\x12*\n" +
+	"\x11otlp_http_address\x18\a \x01(\tR\x0fotlpHttpAddress*\xab\x01\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
