@@ -56,10 +56,12 @@ func statedCause(i *diagnosisv1.Incident) *diagnosisv1.Cause {
 		}
 	}
 
-	return &diagnosisv1.Cause{
-		ServiceId: f.GetServiceId(), FaultType: f.GetFaultType(), Steps: f.GetSteps(),
-		Label: f.GetService() + ": " + strings.ReplaceAll(f.GetFaultType(), "_", " "),
+	label := f.GetService() + ": " + strings.ReplaceAll(f.GetFaultType(), "_", " ")
+	if f.GetFaultType() == "" || f.GetFaultType() == "unknown" {
+		label = f.GetService() + " is at fault"
 	}
+
+	return &diagnosisv1.Cause{ServiceId: f.GetServiceId(), FaultType: f.GetFaultType(), Steps: f.GetSteps(), Label: label}
 }
 
 func (b *builder) setCandidates(certainty diagnosisv1.Certainty, label string, causes ...*diagnosisv1.Cause) {

@@ -25,3 +25,18 @@ test("field violations name their fields", () => {
     "rules[0].team is too long.",
   ]);
 });
+
+test.each([
+  ["content", 'read policies: line 3: unknown field "allways"', 'Line 3: unknown field "allways".'],
+  ["content.policies[0].ratio", "line 2: 0, want 2^-56 to 1", "Line 2: ratio is 0, but must be above 0 and at most 1."],
+  ["content.policies[0]", "line 2: rule is missing or unknown", "Line 2: rule is missing or unknown."],
+])("a problem of %s starts with its line", (field, description, want) => {
+  expect(describeError(error("invalid argument", "", [{ field, description }])).problems).toEqual([want]);
+});
+
+test.each([
+  ['service "paymnt" matches no telemetry of the period or its baseline', /^Check the spelling/],
+  ["no telemetry has been received", /^Send telemetry/],
+])("the advice for %s does not blame the link", (message, want) => {
+  expect(describeError(error("not found", message)).advice).toMatch(want);
+});

@@ -16,6 +16,13 @@ const advice: Record<string, string> = {
   unknown: "Try again. If the error remains, see the log of Triflow.",
 };
 
+/** What to do if a request finds no telemetry, by the message. No link is at fault then. */
+const emptyResultAdvice: [RegExp, string][] = [
+  [/matches no telemetry/, "Check the spelling, or select another time range."],
+  [/no telemetry has been received/, "Send telemetry to this tenant. The Services page shows how."],
+  [/the period has no /, "Select another time range."],
+];
+
 /** The labels of the fields whose names in the API say little in a form. */
 const fieldLabels: Record<string, string> = {
   "link.from": "Entity",
@@ -26,8 +33,24 @@ const fieldLabels: Record<string, string> = {
 
 /** Returns one sentence for each problem of an error, and one that says what to do, or "". */
 export function describeError({ code, message, fields }: ApiError): { problems: string[]; advice: string } {
-  const problems = fields.length > 0 ? fields.map(describeViolation) : [message];
-  return { problems: problems.map(sentence), advice: advice[code] ?? "" };
+  const problems = fields.length > 0 ? fields.map((f) => describeLine(f) || describeViolation(f)) : [message];
+  const specific = code === "not found" ? emptyResultAdvice.find(([pattern]) => pattern.test(message)) : undefined;
+
+  return { problems: problems.map(sentence), advice: specific?.[1] ?? advice[code] ?? "" };
+}
+
+/** Describes a problem on a line of a submitted text, or returns "". The line replaces the path of the field. */
+function describeLine({ field, description }: ApiError["fields"][number]): string {
+  const [, line, problem] = /^(?:read policies: )?line (\d+): (.*)$/s.exec(description) ?? [];
+  if (!problem || !/^content\b/.test(field)) return "";
+
+  const name = /\.(\w+)$/.exec(field)?.[1];
+
+  const text = (name ? `${name}: ${problem}` : problem)
+    .replace(/^(\w+): (.+?), want /, "$1 is $2, but must be ")
+    .replace("2^-56 to 1", "above 0 and at most 1");
+
+  return `Line ${line}: ${text}`;
 }
 
 function describeViolation({ field, description }: ApiError["fields"][number]): string {
@@ -35,7 +58,7 @@ function describeViolation({ field, description }: ApiError["fields"][number]): 
   const label = fieldLabels[field] ?? (/^\w+$/.test(field) ? field.replaceAll("_", " ") : field);
 
   // The form has a checkbox in place of this field.
-  const text = description.replace(" (allow_unknown accepts the name as it is)", "");
+  const text = description.replace(" (allow_unknown accepts the name as it is)", "").replace(/^read policies: /, "");
 
   return /^(?:is|must|has|does|cannot) /.test(text) ? `${label} ${text}` : `${label}: ${text}`;
 }

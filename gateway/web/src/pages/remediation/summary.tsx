@@ -14,7 +14,7 @@ import { usePlan } from "./plan";
 export function PlanSummary({ listed }: { listed: Remediation }) {
   const result = usePlan(listed.id);
   const plan = result.data?.remediation ?? listed;
-  const [tone, label] = planLabel(plan);
+  const [tone] = planLabel(plan);
   const failedGuards = plan.guards.filter((g) => !g.passed);
   const reason = plan.reason && sentence(plan.reason);
   const sentences = [decisionNote(plan), isPending(plan) && describeRisk(plan), reason].filter(Boolean);
@@ -23,7 +23,7 @@ export function PlanSummary({ listed }: { listed: Remediation }) {
     <section aria-label="Plan">
       <div class="answer-label">
         <h2 class={`tone-${tone}`} aria-live="polite">
-          {awaitsApproval(plan) ? "Fix awaits your approval" : `Fix: ${label.toLowerCase()}`}
+          {heading(plan)}
         </h2>
         <Deadline plan={plan} />
       </div>
@@ -43,6 +43,13 @@ export function PlanSummary({ listed }: { listed: Remediation }) {
       <DecisionButtons plan={plan} class="answer-buttons" />
     </section>
   );
+}
+
+function heading(plan: Remediation): string {
+  if (awaitsApproval(plan)) return "Fix awaits your approval";
+  if (plan.state === RemediationState.VOID) return "Fix no longer applies";
+
+  return `Fix: ${planLabel(plan)[1].toLowerCase()}`;
 }
 
 /** When the approval or the verification ends. */
