@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { diagnosis } from "../api";
 import { useReadOnly } from "../components/auth";
 import { ConfirmDialog } from "../components/confirm-dialog";
-import { allowsUnknown, EntityPicker } from "../components/entity-picker";
+import { allowsUnknown, EntityPicker, names } from "../components/entity-picker";
 import { FormDialog, formText } from "../components/form-dialog";
 import { Page, Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
@@ -48,8 +48,8 @@ function Entities({ identities }: { identities: Identity[] }) {
   const [filter, setFilter] = useState("");
 
   const matching = identities.filter(({ id, aliases, replicas }) => {
-    const names = [id, ...replicas, ...aliases.map((a) => a.name)].flatMap((name) => [name, serviceLabel(name)]);
-    return names.some((name) => name.toLowerCase().includes(filter.trim().toLowerCase()));
+    const texts = [id, ...replicas, ...aliases.map((a) => a.name)].flatMap((name) => [name, serviceLabel(name)]);
+    return texts.some((name) => name.toLowerCase().includes(filter.trim().toLowerCase()));
   });
 
   return (
@@ -172,12 +172,28 @@ function Links({ links, onChange }: { links: IdentityLink[]; onChange: () => voi
   );
 }
 
+/** Returns the IDs or names of the two known entities that an alias would merge, or undefined. */
+async function mergedEntities(link: { from: string; to: string }): Promise<{ from: string; to: string } | undefined> {
+  const resolve = async (text: string) => (await names.resolveName({ text })).resolved;
+  const [from, to] = await Promise.all([resolve(link.from), resolve(link.to)]);
+
+  return from && to && from !== to ? { from, to } : undefined;
+}
+
 function AddDialog({ onAdded, onClose }: { onAdded: () => void; onClose: () => void }) {
+  const [merge, setMerge] = useState<{ from: string; to: string }>();
+
   const submit = async (author: string, form: FormData) => {
     const link = { kind: Number(formText(form, "kind")), from: formText(form, "from"), to: formText(form, "to") };
 
+    // A confirmation applies only to the entities that it names.
+    const merged = link.kind === IdentityLinkKind.ALIAS ? await mergedEntities(link) : undefined;
+    setMerge(merged);
+    if (merged && formText(form, "merge") !== JSON.stringify(merged)) return false;
+
     await diagnosis.createIdentityLink({ link, author, allowUnknown: allowsUnknown(form) });
     onAdded();
+    return true;
   };
 
   return (
@@ -194,6 +210,19 @@ function AddDialog({ onAdded, onClose }: { onAdded: () => void; onClose: () => v
         </select>
       </label>
       <EntityPicker label="Other entity" name="to" required confirmsUnknown />
+      {merge && (
+        <div key={JSON.stringify(merge)} class="conflict" role="alert">
+          <p class="name">
+            <strong>Both entities have telemetry.</strong> This alias merges {serviceLabel(merge.from)} into{" "}
+            {serviceLabel(merge.to)}: facts and causes will name only {serviceLabel(merge.to)} until you remove the
+            link. Nothing has been changed yet.
+          </p>
+          <label class="check">
+            <input type="checkbox" name="merge" value={JSON.stringify(merge)} />
+            Merge these entities
+          </label>
+        </div>
+      )}
     </ConfirmDialog>
   );
 }
