@@ -16,6 +16,9 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
+// allowUnknownHint ends the violations that a user can override.
+const allowUnknownHint = " (allow_unknown accepts the name as it is)"
+
 // Conn resolves the names in each request, so that the services see only names and IDs. It modifies the request.
 // An unknown name is passed on unchanged, and so are all names while the entities cannot be listed.
 type Conn struct {
@@ -36,6 +39,12 @@ func (c Conn) Invoke(ctx context.Context, method string, in, out any, opts ...gr
 		defer c.Directories.expire(ctx)
 	case *diagnosisv1.SubmitFeedbackRequest:
 		c.resolveFeedback(ctx, request)
+	case *diagnosisv1.DiffRequest:
+		c.resolveFilters(ctx, request.ProtoReflect())
+
+		if request.GetEnvironment() != "" {
+			request.Environment = plainName(c.directory(ctx).Environments(), request.GetEnvironment())
+		}
 	case proto.Message:
 		c.resolveFilters(ctx, request.ProtoReflect())
 	}
@@ -88,25 +97,8 @@ func causeOf(d *names.Directory, text string) string {
 // checkSpelling rejects a stored name that would match nothing, unless the user has confirmed it.
 func checkSpelling(violations *rpc.Violations, d *names.Directory, field, text string) {
 	if err := d.CheckSpelling(strings.TrimSpace(text)); err != nil {
-		violations.Add(field, fmt.Sprintf("%v (allow_unknown accepts the name as it is)", err))
+		violations.Add(field, err.Error()+allowUnknownHint)
 	}
-}
-
-func (c Conn) resolveMute(ctx context.Context, in *diagnosisv1.CreateMuteRequest) error {
-	if in.GetService() == "" {
-		return nil
-	}
-
-	var violations rpc.Violations
-
-	d := c.directory(ctx)
-	if !in.GetAllowUnknown() {
-		checkSpelling(&violations, d, "service", in.GetService())
-	}
-
-	in.Service = causeOf(d, in.GetService())
-
-	return violations.Err()
 }
 
 // resolveFeedback leaves the spelling to the diagnosis service, which knows the entities of the incident.

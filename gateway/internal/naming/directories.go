@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/entity/names"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -140,13 +142,14 @@ func (d *Directories) read(ctx context.Context) (*names.Directory, error) {
 	// There is no table without telemetry, and the other names are useful without it.
 	requests.Go(func() { table, _ = d.diagnosis.ListIdentities(ctx, new(diagnosisv1.ListIdentitiesRequest)) })
 
-	ids, err := d.listEntities(ctx)
+	entities, err := d.listEntities(ctx)
 	requests.Wait()
 
 	if err != nil {
 		return nil, fmt.Errorf("list entities: %w", err)
 	}
 
+	ids, namespaces := splitEntities(entities)
 	aliases := map[string]string{}
 
 	// The table has an alias only while telemetry uses it.
@@ -164,19 +167,49 @@ func (d *Directories) read(ctx context.Context) (*names.Directory, error) {
 		}
 	}
 
-	return names.New(ids, aliases), nil
+	return names.New(ids, aliases).WithKubernetes(namespaces), nil
 }
 
-// listEntities returns the IDs of the services and dependencies.
-func (d *Directories) listEntities(ctx context.Context) (ids []string, err error) {
+// splitEntities returns the IDs of the services and dependencies, and these IDs for each Kubernetes namespace.
+func splitEntities(entities []*assemblyv1.Entity) (ids []string, namespaces map[string][]string) {
+	namespaces = map[string][]string{}
+
+	for _, e := range entities {
+		var namespace string
+
+		switch e.GetKind() {
+		case assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD:
+			namespace = entity.IDPath(e.GetId(), 4)[1] // cluster, namespace, kind, name
+		case assemblyv1.EntityKind_ENTITY_KIND_POD:
+			namespace = entity.IDPath(e.GetId(), 3)[1] // cluster, namespace, name
+		default:
+			ids = append(ids, e.GetServiceIds()...)
+		}
+
+		if namespace != "" {
+			namespaces[namespace] = append(namespaces[namespace], e.GetServiceIds()...)
+		}
+	}
+
+	for namespace, running := range namespaces {
+		slices.Sort(running)
+		namespaces[namespace] = slices.Compact(running)
+	}
+
+	return ids, namespaces
+}
+
+// listEntities returns the services, dependencies, workloads and pods.
+func (d *Directories) listEntities(ctx context.Context) ([]*assemblyv1.Entity, error) {
 	kinds := []assemblyv1.EntityKind{
 		assemblyv1.EntityKind_ENTITY_KIND_SERVICE, assemblyv1.EntityKind_ENTITY_KIND_DATABASE,
 		assemblyv1.EntityKind_ENTITY_KIND_QUEUE, assemblyv1.EntityKind_ENTITY_KIND_EXTERNAL,
+		assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD, assemblyv1.EntityKind_ENTITY_KIND_POD,
 	}
 
 	var requests sync.WaitGroup
 
-	found := make([][]string, len(kinds))
+	found := make([][]*assemblyv1.Entity, len(kinds))
 	errs := make([]error, len(kinds))
 
 	for i, kind := range kinds {
@@ -184,30 +217,30 @@ func (d *Directories) listEntities(ctx context.Context) (ids []string, err error
 	}
 	requests.Wait()
 
-	for _, ofKind := range found {
-		ids = append(ids, ofKind...)
-	}
-
-	return ids, errors.Join(errs...)
+	return slices.Concat(found...), errors.Join(errs...)
 }
 
-func (d *Directories) listKind(ctx context.Context, kind assemblyv1.EntityKind) (ids []string, err error) {
+func (d *Directories) listKind(ctx context.Context, kind assemblyv1.EntityKind) (entities []*assemblyv1.Entity, err error) {
 	var token string
 
-	for range maxPages {
+	// Pods are many, and only add the namespaces of telemetry that names no workload.
+	pages := maxPages
+	if kind == assemblyv1.EntityKind_ENTITY_KIND_POD {
+		pages = 1
+	}
+
+	for range pages {
 		page, err := d.assembly.ListEntities(ctx, &assemblyv1.ListEntitiesRequest{Kind: kind, PageSize: pageSize, PageToken: token})
 		if err != nil {
 			return nil, err
 		}
 
-		for _, e := range page.GetEntities() {
-			ids = append(ids, e.GetServiceIds()...)
-		}
+		entities = append(entities, page.GetEntities()...)
 
 		if token = page.GetNextPageToken(); token == "" {
 			break
 		}
 	}
 
-	return ids, nil
+	return entities, nil
 }

@@ -40,6 +40,9 @@ func (b *backend) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.C
 		if in.(*assemblyv1.ListEntitiesRequest).GetKind() == assemblyv1.EntityKind_ENTITY_KIND_SERVICE {
 			out.Entities = []*assemblyv1.Entity{{ServiceIds: b.services}}
 		}
+		if kind := in.(*assemblyv1.ListEntitiesRequest).GetKind(); kind == assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD {
+			out.Entities = []*assemblyv1.Entity{{Kind: kind, Id: "workload:billing/Deployment/payment", ServiceIds: []string{payment}}}
+		}
 		return b.err
 	case *diagnosisv1.ListIdentitiesResponse:
 		out.Identities = []*diagnosisv1.Identity{{Id: "redis@cache", Aliases: []*diagnosisv1.Relation{{Name: "redis-exporter"}}}}
@@ -107,6 +110,41 @@ func TestMuteNamesTheCauseOfIncidents(t *testing.T) {
 
 	require.ErrorContains(t, c.Invoke(t.Context(), "", &diagnosisv1.CreateMuteRequest{Service: "paymnet"}, nil), `did you mean "payment"?`)
 	require.NoError(t, c.Invoke(t.Context(), "", &diagnosisv1.CreateMuteRequest{Service: "paymnet", AllowUnknown: true}, nil))
+}
+
+func TestMuteScopeIsResolvedAndChecked(t *testing.T) {
+	b, c := newConn()
+	b.services = append(b.services, "cart,namespace=shop,environment=prod", "search,environment=staging")
+
+	in := &diagnosisv1.CreateMuteRequest{Namespace: "Shop", Environment: " PROD"}
+	require.NoError(t, c.Invoke(t.Context(), "", in, nil))
+	require.Equal(t, "shop prod", in.GetNamespace()+" "+in.GetEnvironment())
+
+	for want, in := range map[string]*diagnosisv1.CreateMuteRequest{
+		`did you mean "prod"?`:                 {Environment: "prodd"},
+		`did you mean "billing"?`:              {Namespace: "biling"},
+		`must be empty or "prod"`:              {Service: "cart (shop, prod)", Environment: "staging", AllowUnknown: true},
+		"environment: does not occur together": {Service: "cart", Environment: "staging"},
+		"namespace: does not occur together":   {Service: "cart", Namespace: "billing"},
+	} {
+		require.ErrorContains(t, c.Invoke(t.Context(), "", in, nil), want)
+	}
+
+	for _, in := range []*diagnosisv1.CreateMuteRequest{
+		{Service: "payment", Namespace: "billing", Environment: "prod"},
+		{Service: "cart", Environment: "staging", AllowUnknown: true},
+		{Environment: "canary"},
+	} {
+		require.NoError(t, c.Invoke(t.Context(), "", in, nil))
+	}
+
+	server := Server{Directories: c.Directories}
+
+	for namespace, want := range map[string]bool{"Shop": true, "shop": false, "billing": false} {
+		out, err := server.ResolveName(t.Context(), &gatewayv1.ResolveNameRequest{Namespace: namespace})
+		require.NoError(t, err)
+		require.Equal(t, want, out.GetMatchesNothing(), namespace)
+	}
 }
 
 func TestLinkNeedsTwoEntities(t *testing.T) {

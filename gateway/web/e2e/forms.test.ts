@@ -88,6 +88,20 @@ describe("no page says what is not so", () => {
     expect(await page.getByRole("alert").innerText()).toMatch(/^Incident "missing" not found\.\s+Check the link/);
   });
 
+  test("an empty tenant gets the ports of this server", async () => {
+    const { otlpHttpAddress } = await (
+      await page.request.post("/triflow.gateway.v1.CallerService/GetCaller", { data: {} })
+    ).json();
+
+    expect(otlpHttpAddress).toMatch(/:[1-9]\d+$/);
+
+    await page.goto("/?tenant=empty");
+    await page.getByText(`http://${otlpHttpAddress}/v1/traces`).waitFor();
+
+    // The browser logs that this tenant may not read the configuration.
+    expect(errors.splice(0).filter((error) => !error.includes("403"))).toEqual([]);
+  });
+
   test("alerts of two hosts differ, and show their state on a phone", async () => {
     const alert = (instance: string) => ({
       status: "firing",
@@ -166,6 +180,64 @@ describe("a name that is shown can be typed back", () => {
     expect(body).toContain('did you mean \\"store\\"');
   });
 
+  test("the namespace of a mute is resolved, and an unknown environment needs a confirmation", async () => {
+    await page.goto("/mutes");
+    await button("Mute").click();
+    await enterName("Namespace", "Retail");
+    await enterName("Environment", "prodd");
+    await dialog().getByLabel("Reason").fill("Load test");
+    await dialog().getByLabel("No telemetry has the name “prodd”").check();
+    await inspect("mute-scope");
+    await submit("Mute");
+
+    await page.getByText("Namespace retail").waitFor();
+    await page.getByText("No telemetry matches this mute").waitFor();
+    await button("End mute").click();
+    await submit("End mute");
+  });
+
+  test.each(["shop (retail)", "Shop"])("the diff of %s has charts", async (name) => {
+    await page.goto(`/diff?service=${encodeURIComponent(name)}`);
+    await page.locator("figcaption", { hasText: "Request rate" }).waitFor();
+  });
+
+  test("a search for a label offers the query that works", async () => {
+    await page.goto(`/traces?q=${encodeURIComponent('service="shop (retail)"')}`);
+    await page.getByRole("link", { name: 'service="shop,namespace=retail"' }).click();
+    await page.getByRole("table", { name: "Traces" }).waitFor();
+  });
+
+  test("the palette opens a label, and explains a short trace ID", async () => {
+    await page.keyboard.press("Control+k");
+    await picker("Destination").fill("0af76519");
+    await dialog().getByText("enter all 32 digits").waitFor();
+
+    await picker("Destination").fill("store (retail)");
+    await page.getByRole("option", { name: /^store .*Service$/ }).click();
+    await page.waitForURL(/services\/store/);
+  });
+
+  test("the page of a misspelled service offers the name", async () => {
+    await page.goto("/services/stor");
+    await button("store (retail)").click();
+    await page.waitForURL(/services\/store/);
+  });
+
+  test("an alias that merges two services needs a confirmation", async () => {
+    await page.goto("/identities");
+    await button("Add link").click();
+    await enterName("Entity", "front");
+    await enterName("Other entity", "store");
+    await button("Add", dialog()).click();
+    await dialog().getByText("This alias merges front into store").waitFor();
+    await inspect("merge");
+
+    await dialog().getByLabel("Merge these entities").check();
+    await submit("Add");
+    await button("Remove").click();
+    await submit("Remove");
+  });
+
   test("an alias resolves its target, and cannot be reversed", async () => {
     const addAlias = async (from: string, to: string) => {
       await button("Add link").click();
@@ -201,6 +273,7 @@ describe("a correction applies everywhere", () => {
     await dialog().getByLabel("Comment").fill("The disk is full");
     await submit("Save");
     await page.getByText("Corrected by ada (unverified)").first().waitFor();
+    await page.getByText("store is at fault").first().waitFor();
   });
 
   test("a confirmation keeps the correction and its comment", async () => {
@@ -289,7 +362,26 @@ describe("nothing typed is lost", () => {
   test("an empty item of a policy has a line and advice", async () => {
     await editor().fill("policies:\n  -\n");
     await button("Apply").click();
-    expect(await page.getByRole("alert").innerText()).toMatch(/line 2: .*empty/);
+    expect(await page.getByRole("alert").innerText()).toMatch(/^Line 2: .*empty/);
+  });
+
+  test("policies that expire need a confirmation, and are shown as expired", async () => {
+    const apply = async (year: number) => {
+      await editor().fill(`policies: [{name: errors, always: {}, expire_time: "${year}-06-15T00:00:00Z"}]`);
+      await button("Apply").click();
+    };
+
+    await apply(2999);
+    await page.getByText("These policies drop all traces after a policy expires at 2999-06-").waitFor();
+
+    await apply(2020);
+    await page.getByText("These policies drop all traces.").waitFor();
+    await page.getByRole("checkbox", { name: "Drop all traces" }).check();
+    await button("Apply").click();
+    await page.getByText("every policy that keeps traces has expired").waitFor();
+    await page.getByRole("table", { name: "Policies" }).getByText("Expired").waitFor();
+    await inspect("expired");
+    await button("Edit policies").click();
   });
 
   test("dropping all traces needs a confirmation", async () => {

@@ -46,7 +46,7 @@ test("keeps the scope in the URL, and leaves the default period to the server", 
   const diff = vi.fn((_: object) => ({ difference }));
   const page = await open("/diff?service=cart", { "DiagnosisService/Diff": diff });
   await page.getByLabel("Route").fill("/cart");
-  await page.getByLabel("Environment").fill("prod");
+  await page.getByRole("combobox", { name: "Environment" }).fill("prod");
   await page.keyboard.press("Enter");
 
   const scope = { service: "cart", route: "/cart", environment: "prod" };

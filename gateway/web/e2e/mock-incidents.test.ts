@@ -134,7 +134,7 @@ test("mutes the namespace of an incident and ends the mute", async () => {
 
   await page.getByRole("button", { name: "Mute", exact: true }).click();
   await dialog.getByRole("combobox", { name: "Service" }).fill("ads");
-  await dialog.getByLabel("Environment").fill("staging");
+  await dialog.getByRole("combobox", { name: "Environment" }).fill("staging");
   await dialog.getByLabel("Reason").fill("Migration");
   await dialog.getByRole("button", { name: "Mute" }).click();
   await page.getByRole("row", { name: /Service ads in environment staging Migration/ }).waitFor();

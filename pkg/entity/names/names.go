@@ -27,6 +27,8 @@ const (
 type Directory struct {
 	// entities and aliases are sorted by ID.
 	entities, aliases []entry
+	// kubernetes has the IDs of the entities in each Kubernetes namespace.
+	kubernetes map[string][]string
 }
 
 // entry is an ID or an alias.

@@ -61,7 +61,7 @@ func (c createMuteCmd) Run(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return fmt.Errorf("create mute: %w", err)
 	}
-	warnUnknownService(ctx, k.Stderr, c.ClientFlags, c.Service)
+	warnUnmatchedMute(ctx, k.Stderr, c.ClientFlags, resp.Msg.GetMute())
 	return c.Write(k.Stdout, resp.Msg, formatMutes(resp.Msg.GetMute()))
 }
 

@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/gateway/v1/gatewayv1connect"
 )
@@ -42,4 +43,19 @@ func warnUnknownService(ctx context.Context, stderr io.Writer, f cli.ClientFlags
 	}
 
 	cli.Warn(stderr, fmt.Sprintf("service %q is unknown; %s", service, advice))
+}
+
+// warnUnmatchedMute warns if no retained telemetry matches the scope of a stored mute.
+func warnUnmatchedMute(ctx context.Context, stderr io.Writer, f cli.ClientFlags, m *diagnosisv1.Mute) {
+	if m.GetNamespace() == "" && m.GetEnvironment() == "" {
+		warnUnknownService(ctx, stderr, f, m.GetService())
+		return
+	}
+
+	client := gatewayv1connect.NewNameServiceClient(f.Client(), f.Server)
+	scope := &gatewayv1.ResolveNameRequest{Text: m.GetService(), Namespace: m.GetNamespace(), Environment: m.GetEnvironment()}
+
+	if resp, err := client.ResolveName(ctx, connect.NewRequest(scope)); err == nil && resp.Msg.GetMatchesNothing() {
+		cli.Warn(stderr, "no telemetry matches this mute, so nothing is muted now; list the services with `triflow services`")
+	}
 }

@@ -2,24 +2,37 @@ import { createClient } from "@connectrpc/connect";
 import { useMemo, useRef } from "preact/hooks";
 import { transport } from "../api";
 import { useDraft } from "../draft";
-import { NameService, type ResolveNameResponse } from "../gen/triflow/gateway/v1/names_pb";
+import { NameKind, NameService, type ResolveNameResponse } from "../gen/triflow/gateway/v1/names_pb";
 import { formatCount } from "../model/number";
 import { serviceLabel } from "../model/service";
 import { useQuery } from "../query";
 import { setQuery } from "../router";
 import { Combobox } from "./combobox";
 
-const names = createClient(NameService, transport);
+export const names = createClient(NameService, transport);
 
 /** Returns what the server makes of a name, or undefined until it has answered. */
-export function useResolvedName(text: string): ResolveNameResponse | undefined {
-  return useQuery(`name ${text}`, (signal) => names.resolveName({ text }, { signal })).data;
+export function useResolvedName(text: string, kind = NameKind.UNSPECIFIED): ResolveNameResponse | undefined {
+  return useQuery(`name ${kind} ${text}`, (signal) => names.resolveName({ text, kind }, { signal })).data;
 }
 
-/** A form field for a service or dependency. Its value is the ID of the selected entity, or else the typed text. */
+/**
+ * Returns the name or ID that a typed filter means, or else the text. PromQL, search expressions and filters in the
+ * browser need it, because the gateway resolves only the fields of requests.
+ */
+export function useResolvedFilter(text: string, kind = NameKind.UNSPECIFIED): { value: string; loading: boolean } {
+  const answer = useQuery(text && `filter ${kind} ${text}`, (signal) => names.resolveName({ text, kind }, { signal }));
+  return { value: answer.data?.resolved || text, loading: answer.loading };
+}
+
+/**
+ * A form field for a service or dependency, or for another kind of name. Its value is the ID of the selected entity, or
+ * else the typed text.
+ */
 export function EntityPicker({
   label = "Service",
   name = "service",
+  kind = NameKind.UNSPECIFIED,
   defaultValue = "",
   placeholder,
   required,
@@ -29,6 +42,7 @@ export function EntityPicker({
 }: {
   label?: string;
   name?: string;
+  kind?: NameKind;
   defaultValue?: string;
   placeholder?: string;
   required?: boolean;
@@ -41,7 +55,7 @@ export function EntityPicker({
 }) {
   const [value, setValue] = useDraft(name, defaultValue);
   const initial = useRef(value).current;
-  const answer = useResolvedName(value);
+  const answer = useResolvedName(value, kind);
 
   // The previous suggestions stay until the next arrive, so that the list does not flicker.
   const shown = useRef(answer);
@@ -106,7 +120,13 @@ export function ServiceFilter({ value }: { value: string }) {
 }
 
 /** Explains an empty result if the service filter of the page names nothing, and offers the closest names. */
-export function UnknownService({ name }: { name: string }) {
+export function UnknownService({
+  name,
+  onSelect = (service) => setQuery({ service }),
+}: {
+  name: string;
+  onSelect?: (id: string) => void;
+}) {
   const answer = useResolvedName(name);
   if (!name || answer?.resolved !== "") return null;
 
@@ -114,7 +134,7 @@ export function UnknownService({ name }: { name: string }) {
     <p class="unknown-service name" role="status">
       No telemetry has the name “{name}”. {answer.suggestions.length > 0 && "Did you mean:"}
       {answer.suggestions.slice(0, 3).map(({ id, label }) => (
-        <button key={id} type="button" class="text-action" onClick={() => setQuery({ service: id })}>
+        <button key={id} type="button" class="text-action" onClick={() => onSelect(id)}>
           {label}
         </button>
       ))}

@@ -3,7 +3,7 @@ import { normalizeProps, useMachine } from "@zag-js/preact";
 import { useEffect, useId, useMemo, useRef, useState } from "preact/hooks";
 import { assembly, diagnosis } from "../api";
 import { IncidentState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { type Command, rankCommands, traceIdIn } from "../model/palette";
+import { type Command, isShortTraceId, rankCommands, traceIdIn } from "../model/palette";
 import { parseServiceId, serviceHref, serviceQualifiers } from "../model/service";
 import { formatDay, formatTime, millis } from "../model/time";
 import { impactOf, viewOf } from "../model/view";
@@ -11,6 +11,7 @@ import { places } from "../navigation";
 import { useQuery } from "../query";
 import { href, navigate } from "../router";
 import { Dialog } from "./dialog";
+import { useResolvedName } from "./entity-picker";
 import "./palette.css";
 
 const maxShown = 40;
@@ -90,10 +91,17 @@ function PaletteDialog({ onClose }: { onClose: () => void }) {
   const [text, setText] = useState("");
   const { commands, loading, error } = useCommands();
   const typed = text.trim();
+  const answer = useResolvedName(typed);
 
   const { items, omitted } = useMemo(() => {
     const traceId = traceIdIn(typed);
     const matches = rankCommands(commands, typed);
+
+    // Only the server knows IDs, aliases and the entities without a current state.
+    const meant = answer?.suggestions.find(({ id }) => id === answer.resolved);
+    if (meant && !matches.some((c) => c.href === serviceHref(meant.id))) {
+      matches.push({ href: serviceHref(meant.id), label: meant.label, kind: "Service" });
+    }
 
     const trace = traceId ? [{ href: `/traces/${traceId}`, label: traceId, kind: "Trace" }] : [];
 
@@ -105,7 +113,7 @@ function PaletteDialog({ onClose }: { onClose: () => void }) {
 
     const items: Command[] = [...matches.slice(0, maxShown), ...trace, ...(typed ? searches : [])];
     return { items, omitted: Math.max(0, matches.length - maxShown) };
-  }, [commands, typed]);
+  }, [commands, typed, answer]);
 
   const collection = useMemo(
     () => combobox.collection({ items, itemToValue: (c) => c.href, itemToString: (c) => c.label }),
@@ -183,6 +191,8 @@ function PaletteDialog({ onClose }: { onClose: () => void }) {
         <p role="status">
           {loading && "Loading services and incidents… "}
           {error && `Services or incidents are missing: ${error.message} `}
+          {isShortTraceId(typed) &&
+            "To open a trace, enter all 32 digits of its ID. Lists show only the first 8: select these to open the trace, whose page copies the whole ID. "}
           {omitted > 0 && `${omitted} more. Type to narrow the list.`}
         </p>
       </div>

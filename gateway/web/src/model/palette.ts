@@ -13,11 +13,12 @@ export interface Command {
 /** Returns the commands that contain every word of a text. Equal labels come first, then those that start with it. */
 export function rankCommands(commands: Command[], text: string): Command[] {
   const typed = text.trim().toLowerCase();
-  const words = typed.split(/\s+/);
+  const words = typed.split(/[\s(),]+/);
 
-  const rank = ({ label }: Command) => {
+  const rank = ({ label, detail = "" }: Command) => {
     const lower = label.toLowerCase();
-    return lower === typed ? 0 : 2 - Number(lower.startsWith(typed));
+    const isEqual = lower === typed || `${lower} (${detail.toLowerCase()})` === typed;
+    return isEqual ? 0 : 2 - Number(lower.startsWith(typed));
   };
 
   return commands
@@ -31,4 +32,9 @@ export function rankCommands(commands: Command[], text: string): Command[] {
 /** Returns the trace ID in a text, such as a URL, a log line or a traceparent header, or "". */
 export function traceIdIn(text: string): string {
   return /(?<![0-9a-f])[0-9a-f]{32}(?![0-9a-f])/.exec(text.toLowerCase())?.[0] ?? "";
+}
+
+/** Reports whether a text looks like the start of a trace ID, such as the 8 digits that lists show. */
+export function isShortTraceId(text: string): boolean {
+  return /^[0-9a-f]{8,31}$/i.test(text);
 }

@@ -1,4 +1,4 @@
-import { ServiceFilter, UnknownService, useResolvedName } from "../components/entity-picker";
+import { ServiceFilter, UnknownService, useResolvedFilter } from "../components/entity-picker";
 import { DateTime, Page, Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
@@ -21,7 +21,7 @@ export function ChangesPage() {
   const service = useRoute().query.get("service") ?? "";
 
   // Some sources are filtered in the browser, which does not know labels and aliases.
-  const changes = useChanges(useResolvedName(service)?.resolved || service, range);
+  const changes = useChanges(useResolvedFilter(service).value, range);
 
   return (
     <Page

@@ -1,6 +1,7 @@
 import { getJson } from "../api";
 import { prometheusList, promqlCompleter } from "../completion";
 import { Chart } from "../components/chart";
+import { UnknownService, useResolvedFilter } from "../components/entity-picker";
 import { Page, Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { QueryBar, syntaxError } from "../components/query-bar";
@@ -219,7 +220,7 @@ interface Metadata {
 function MetricList({ range }: { range: PageRange }) {
   const { query } = useRoute();
   const filter = query.get("filter") ?? "";
-  const service = query.get("service") ?? "";
+  const service = useResolvedFilter(query.get("service") ?? "").value;
   const matchers = service && resourceMatchers(service);
 
   const metrics = useQuery(`metrics ${matchers} ${range.key}`, async () => {
@@ -244,6 +245,7 @@ function MetricList({ range }: { range: PageRange }) {
           </a>
         ))}
       </p>
+      <UnknownService name={service} />
       <Section
         title={service ? `Metrics of ${serviceLabel(service)}` : "Available metrics"}
         note={service && <a href={withQuery({ service: undefined })}>Show the metrics of all services</a>}

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
-import { diagnosis } from "../api";
+import { diagnosis, toApiError } from "../api";
 import { submittedAuthor } from "../author";
 import { AuthorField, useReadOnly } from "../components/auth";
-import { allowsUnknown, EntityPicker, useResolvedName } from "../components/entity-picker";
+import { allowsUnknown, EntityPicker, names } from "../components/entity-picker";
 import { FormDialog, formText } from "../components/form-dialog";
 import { Page, RelativeTime, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
@@ -11,6 +11,7 @@ import { Table } from "../components/table";
 import { TextField } from "../components/text-field";
 import { type Incident, IncidentState, type Mute } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
+import { NameKind } from "../gen/triflow/gateway/v1/names_pb";
 import { notifyChange } from "../live";
 import { type MuteScope, muteLabel } from "../model/incident";
 import { millis, timestamp } from "../model/time";
@@ -34,7 +35,10 @@ function MuteButton() {
 
 /** Creates a mute for one of the scopes or, without any, for a scope that the user enters. */
 export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: () => void }) {
-  const submit = async (form: FormData) => {
+  // The pickers ask about each unknown name. Only the server knows whether the names occur together.
+  const [isUnmatched, setUnmatched] = useState(false);
+
+  const create = async (form: FormData) => {
     const field = (name: string) => formText(form, name);
     const entered = { service: field("service"), namespace: field("namespace"), environment: field("environment") };
 
@@ -48,6 +52,14 @@ export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: 
     });
     notifyChange(ChangeKind.INCIDENT, "");
   };
+
+  const submit = (form: FormData) =>
+    create(form).catch((caught) => {
+      setUnmatched(
+        toApiError(caught).fields.some(({ description }) => description.includes("does not occur together")),
+      );
+      throw caught;
+    });
 
   return (
     <FormDialog title="Mute incidents" label="Mute" onSubmit={submit} onClose={onClose}>
@@ -67,8 +79,14 @@ export function MuteDialog({ scopes, onClose }: { scopes: MuteScope[]; onClose: 
         <>
           <p class="muted">Enter at least one of service, namespace and environment. All that you enter must match.</p>
           <EntityPicker confirmsUnknown />
-          <TextField label="Namespace" name="namespace" />
-          <TextField label="Environment" name="environment" />
+          <EntityPicker label="Namespace" name="namespace" kind={NameKind.NAMESPACE} confirmsUnknown />
+          <EntityPicker label="Environment" name="environment" kind={NameKind.ENVIRONMENT} confirmsUnknown />
+          {isUnmatched && (
+            <label class="check unknown-name">
+              <input type="checkbox" name="allowUnknown" />
+              No telemetry has these names together. Use them anyway.
+            </label>
+          )}
         </>
       )}
       <label class="field">
@@ -175,13 +193,18 @@ function MuteTable({ rows }: { rows: Mute[] }) {
 
 /** The scope and the reason share a column, so that each has room on a phone. */
 function Description({ mute }: { mute: Mute }) {
-  const resolved = useResolvedName(mute.service)?.resolved;
-  const matchesNothing = resolved !== undefined && resolved !== mute.service;
+  const { id, service: text, namespace, environment } = mute;
+
+  const matchesNothing = useQuery(
+    `mute ${id}`,
+    (signal) => names.resolveName({ text, namespace, environment }, { signal }),
+    { intervalMillis: 30_000 },
+  ).data?.matchesNothing;
 
   return (
     <>
       <strong class="name">{muteLabel(mute)}</strong>
-      {matchesNothing && <p class="tone-warn name">No telemetry has this name, so nothing is muted now.</p>}
+      {matchesNothing && <p class="tone-warn name">No telemetry matches this mute, so nothing is muted now.</p>}
       <p class="user-text">{mute.reason}</p>
       <p class="muted name narrow-only">
         By {mute.actor}, ends <RelativeTime ms={millis(mute.endTime)} />

@@ -2,11 +2,19 @@
 
 import type { ComponentChildren } from "preact";
 import { recentKeys, searchCompleter } from "../completion";
+import { useResolvedName } from "../components/entity-picker";
 import { QueryBar } from "../components/query-bar";
 import { Empty } from "../components/states";
 import { SearchAllTime } from "../components/time-range";
 import { rangeLabel } from "../model/range";
-import { attributeKeys, hasNegation, type QueryError, type Signal } from "../model/search";
+import {
+  attributeKeys,
+  hasNegation,
+  type QueryError,
+  type Signal,
+  selectedService,
+  withService,
+} from "../model/search";
 import { useQuery } from "../query";
 import type { PageRange } from "../range";
 import { useRoute, withQuery } from "../router";
@@ -87,6 +95,7 @@ export function NoMatches({ signal, range }: { signal: Signal; range: PageRange 
   return (
     <Empty title={query ? `No matching ${signal}` : `No ${signal}`}>
       <p>Time range: {rangeLabel(range)}.</p>
+      {selectedService(query) && <ServiceCorrections query={query} />}
       {unknown.map((key) => (
         <p key={key}>
           <code>{key}</code> is neither a built-in field nor an attribute of the newest {signal}. Check its spelling.
@@ -100,4 +109,23 @@ export function NoMatches({ signal, range }: { signal: Signal; range: PageRange 
       <SearchAllTime range={range} />
     </Empty>
   );
+}
+
+/** Offers the queries that work if a query has a label, an alias or a misspelling of a service. Searches match exactly. */
+function ServiceCorrections({ query }: { query: string }) {
+  const typed = selectedService(query);
+  const answer = useResolvedName(typed);
+  if (!answer || answer.resolved === typed) return null;
+
+  const ids = answer.resolved ? [answer.resolved] : answer.suggestions.slice(0, 3).map((s) => s.id);
+
+  return ids.map((id) => (
+    <p key={id} class="name">
+      Did you mean{" "}
+      <a href={withQuery({ q: withService(query, id) })}>
+        <code>{withService(query, id)}</code>
+      </a>
+      ?
+    </p>
+  ));
 }

@@ -1,5 +1,6 @@
 import { assembly, diagnosis, isNotFound } from "../api";
 import { Chart } from "../components/chart";
+import { UnknownService, useResolvedFilter } from "../components/entity-picker";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import type { ChartProps } from "../components/plot";
@@ -31,7 +32,7 @@ import { parseServiceId, serviceHref, serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { type QueryResult, useQuery } from "../query";
 import { type PageRange, useTelemetryRange } from "../range";
-import { href } from "../router";
+import { href, navigate } from "../router";
 import { type ChangeList, useChanges } from "./change-sources";
 import { ChangeTable } from "./changes";
 import { Charges } from "./charges";
@@ -51,7 +52,8 @@ export function ServicePage({ name }: { name: string }) {
     { intervalMillis: refreshMillis(range, 5000) },
   );
 
-  const id = result.data?.service?.id ?? name;
+  const resolved = useResolvedFilter(name).value;
+  const id = result.data?.service?.id ?? resolved;
 
   return (
     <Page
@@ -61,7 +63,10 @@ export function ServicePage({ name }: { name: string }) {
     >
       <State id={id} />
       {result.error && isNotFound(result.error) ? (
-        <WithoutSpans id={id} range={range} />
+        <>
+          <UnknownService name={name} onSelect={(other) => navigate(serviceHref(other))} />
+          <WithoutSpans id={id} range={range} />
+        </>
       ) : (
         <QueryView query={result}>
           {(data) =>

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { diagnosis } from "../../api";
-import { EntityPicker, UnknownService } from "../../components/entity-picker";
+import { EntityPicker, UnknownService, useResolvedFilter } from "../../components/entity-picker";
 import { FactList } from "../../components/facts";
 import { Page, Section } from "../../components/page";
 import { PromptButton } from "../../components/prompt";
@@ -9,6 +9,7 @@ import { Warnings } from "../../components/status";
 import { LoadMore } from "../../components/table";
 import { TimeRangePicker } from "../../components/time-range";
 import type { Difference } from "../../gen/triflow/diagnosis/v1/diff_pb";
+import { NameKind } from "../../gen/triflow/gateway/v1/names_pb";
 import { longestBaseline, periodBounds, type Scope } from "../../model/difference";
 import { frameOf } from "../../model/frame";
 import { pluralize } from "../../model/labels";
@@ -42,6 +43,11 @@ export function DiffPage() {
     diagnosis.diff({ ...scope, ...(range.selected && requestTimes(requested)) }, { signal }),
   );
 
+  const service = useResolvedFilter(scope.service ?? "");
+  const environment = useResolvedFilter(scope.environment ?? "", NameKind.ENVIRONMENT);
+  const resolved = { ...scope, service: service.value, environment: environment.value };
+  const isResolving = service.loading || environment.loading;
+
   const difference = result.data?.difference;
   const period = difference?.period && periodBounds(difference.period);
   const shownRange = period && !range.selected ? { ...range, ...absolute(period) } : range;
@@ -60,10 +66,13 @@ export function DiffPage() {
           Route
           <input name="route" defaultValue={scope.route} placeholder="All routes" />
         </label>
-        <label class="field">
-          Environment
-          <input name="environment" defaultValue={scope.environment} placeholder="All environments" />
-        </label>
+        <EntityPicker
+          label="Environment"
+          name="environment"
+          kind={NameKind.ENVIRONMENT}
+          defaultValue={scope.environment}
+          placeholder="All environments"
+        />
         <button type="submit" class="button is-primary">
           Compare
         </button>
@@ -71,16 +80,16 @@ export function DiffPage() {
       <UnknownService name={scope.service ?? ""} />
       {result.error && <ErrorAlert error={result.error} onRetry={result.reload} />}
       <Section title="Period" note="Drag over a chart to select another period">
-        {result.loading ? (
+        {result.loading || isResolving ? (
           <Loading rows={4} />
         ) : (
-          <PeriodCharts scope={scope} period={period ?? requested} difference={difference} />
+          <PeriodCharts scope={resolved} period={period ?? requested} difference={difference} />
         )}
       </Section>
-      {difference && period && (
+      {difference && period && !isResolving && (
         <>
           <Facts key={key} scope={scope} period={period} first={difference} />
-          <TraceDifferences scope={scope} period={period} baseline={longestBaseline(difference)} />
+          <TraceDifferences scope={resolved} period={period} baseline={longestBaseline(difference)} />
         </>
       )}
     </Page>

@@ -23,12 +23,70 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// NameKind selects the names with which a text is compared.
+type NameKind int32
+
+const (
+	// Services and dependencies.
+	NameKind_NAME_KIND_UNSPECIFIED NameKind = 0
+	// Kubernetes namespaces and the values of service.namespace.
+	NameKind_NAME_KIND_NAMESPACE NameKind = 1
+	// The values of deployment.environment.name.
+	NameKind_NAME_KIND_ENVIRONMENT NameKind = 2
+)
+
+// Enum value maps for NameKind.
+var (
+	NameKind_name = map[int32]string{
+		0: "NAME_KIND_UNSPECIFIED",
+		1: "NAME_KIND_NAMESPACE",
+		2: "NAME_KIND_ENVIRONMENT",
+	}
+	NameKind_value = map[string]int32{
+		"NAME_KIND_UNSPECIFIED": 0,
+		"NAME_KIND_NAMESPACE":   1,
+		"NAME_KIND_ENVIRONMENT": 2,
+	}
+)
+
+func (x NameKind) Enum() *NameKind {
+	p := new(NameKind)
+	*p = x
+	return p
+}
+
+func (x NameKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NameKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_gateway_v1_names_proto_enumTypes[0].Descriptor()
+}
+
+func (NameKind) Type() protoreflect.EnumType {
+	return &file_triflow_gateway_v1_names_proto_enumTypes[0]
+}
+
+func (x NameKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NameKind.Descriptor instead.
+func (NameKind) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_gateway_v1_names_proto_rawDescGZIP(), []int{0}
+}
+
 // ResolveNameRequest contains the text that a user has entered.
 type ResolveNameRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A name, an ID, an alias, a label such as "cart (shop, prod)", or a part of one, in any letter case.
 	// At most 1,024 bytes. If it is empty, all entities are suggestions.
-	Text          string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// What the text names.
+	Kind NameKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.gateway.v1.NameKind" json:"kind,omitempty"`
+	// With text, these form the scope of a mute, for ResolveNameResponse.matches_nothing.
+	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Environment   string `protobuf:"bytes,4,opt,name=environment,proto3" json:"environment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -70,6 +128,27 @@ func (x *ResolveNameRequest) GetText() string {
 	return ""
 }
 
+func (x *ResolveNameRequest) GetKind() NameKind {
+	if x != nil {
+		return x.Kind
+	}
+	return NameKind_NAME_KIND_UNSPECIFIED
+}
+
+func (x *ResolveNameRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ResolveNameRequest) GetEnvironment() string {
+	if x != nil {
+		return x.Environment
+	}
+	return ""
+}
+
 // ResolveNameResponse contains the meaning of a text.
 type ResolveNameResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -79,8 +158,11 @@ type ResolveNameResponse struct {
 	Suggestions []*NameSuggestion `protobuf:"bytes,2,rep,name=suggestions,proto3" json:"suggestions,omitempty"`
 	// The number of further suggestions.
 	OmittedSuggestions int32 `protobuf:"varint,3,opt,name=omitted_suggestions,json=omittedSuggestions,proto3" json:"omitted_suggestions,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Set if no telemetry matches text, namespace and environment together. They are compared exactly, as
+	// in a stored mute. It is false if the request has a kind.
+	MatchesNothing bool `protobuf:"varint,4,opt,name=matches_nothing,json=matchesNothing,proto3" json:"matches_nothing,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ResolveNameResponse) Reset() {
@@ -134,7 +216,14 @@ func (x *ResolveNameResponse) GetOmittedSuggestions() int32 {
 	return 0
 }
 
-// NameSuggestion is a service or a dependency.
+func (x *ResolveNameResponse) GetMatchesNothing() bool {
+	if x != nil {
+		return x.MatchesNothing
+	}
+	return false
+}
+
+// NameSuggestion is a service, a dependency, a namespace or an environment.
 type NameSuggestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -201,17 +290,25 @@ var File_triflow_gateway_v1_names_proto protoreflect.FileDescriptor
 
 const file_triflow_gateway_v1_names_proto_rawDesc = "" +
 	"\n" +
-	"\x1etriflow/gateway/v1/names.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1etriflow/api/v1/stability.proto\"(\n" +
+	"\x1etriflow/gateway/v1/names.proto\x12\x12triflow.gateway.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1etriflow/api/v1/stability.proto\"\x9a\x01\n" +
 	"\x12ResolveNameRequest\x12\x12\n" +
-	"\x04text\x18\x01 \x01(\tR\x04text\"\xa8\x01\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x120\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1c.triflow.gateway.v1.NameKindR\x04kind\x12\x1c\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12 \n" +
+	"\venvironment\x18\x04 \x01(\tR\venvironment\"\xd1\x01\n" +
 	"\x13ResolveNameResponse\x12\x1a\n" +
 	"\bresolved\x18\x01 \x01(\tR\bresolved\x12D\n" +
 	"\vsuggestions\x18\x02 \x03(\v2\".triflow.gateway.v1.NameSuggestionR\vsuggestions\x12/\n" +
-	"\x13omitted_suggestions\x18\x03 \x01(\x05R\x12omittedSuggestions\"L\n" +
+	"\x13omitted_suggestions\x18\x03 \x01(\x05R\x12omittedSuggestions\x12'\n" +
+	"\x0fmatches_nothing\x18\x04 \x01(\bR\x0ematchesNothing\"L\n" +
 	"\x0eNameSuggestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
-	"\x05alias\x18\x03 \x01(\tR\x05alias2\x91\x01\n" +
+	"\x05alias\x18\x03 \x01(\tR\x05alias*Y\n" +
+	"\bNameKind\x12\x19\n" +
+	"\x15NAME_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13NAME_KIND_NAMESPACE\x10\x01\x12\x19\n" +
+	"\x15NAME_KIND_ENVIRONMENT\x10\x022\x91\x01\n" +
 	"\vNameService\x12\x81\x01\n" +
 	"\vResolveName\x12&.triflow.gateway.v1.ResolveNameRequest\x1a'.triflow.gateway.v1.ResolveNameResponse\"!ب\x19\x01\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/names:resolveB\xd1\x01\n" +
 	"\x16com.triflow.gateway.v1B\n" +
@@ -229,21 +326,24 @@ func file_triflow_gateway_v1_names_proto_rawDescGZIP() []byte {
 	return file_triflow_gateway_v1_names_proto_rawDescData
 }
 
+var file_triflow_gateway_v1_names_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_triflow_gateway_v1_names_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_triflow_gateway_v1_names_proto_goTypes = []any{
-	(*ResolveNameRequest)(nil),  // 0: triflow.gateway.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil), // 1: triflow.gateway.v1.ResolveNameResponse
-	(*NameSuggestion)(nil),      // 2: triflow.gateway.v1.NameSuggestion
+	(NameKind)(0),               // 0: triflow.gateway.v1.NameKind
+	(*ResolveNameRequest)(nil),  // 1: triflow.gateway.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil), // 2: triflow.gateway.v1.ResolveNameResponse
+	(*NameSuggestion)(nil),      // 3: triflow.gateway.v1.NameSuggestion
 }
 var file_triflow_gateway_v1_names_proto_depIdxs = []int32{
-	2, // 0: triflow.gateway.v1.ResolveNameResponse.suggestions:type_name -> triflow.gateway.v1.NameSuggestion
-	0, // 1: triflow.gateway.v1.NameService.ResolveName:input_type -> triflow.gateway.v1.ResolveNameRequest
-	1, // 2: triflow.gateway.v1.NameService.ResolveName:output_type -> triflow.gateway.v1.ResolveNameResponse
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	0, // 0: triflow.gateway.v1.ResolveNameRequest.kind:type_name -> triflow.gateway.v1.NameKind
+	3, // 1: triflow.gateway.v1.ResolveNameResponse.suggestions:type_name -> triflow.gateway.v1.NameSuggestion
+	1, // 2: triflow.gateway.v1.NameService.ResolveName:input_type -> triflow.gateway.v1.ResolveNameRequest
+	2, // 3: triflow.gateway.v1.NameService.ResolveName:output_type -> triflow.gateway.v1.ResolveNameResponse
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_triflow_gateway_v1_names_proto_init() }
@@ -256,13 +356,14 @@ func file_triflow_gateway_v1_names_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_gateway_v1_names_proto_rawDesc), len(file_triflow_gateway_v1_names_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_triflow_gateway_v1_names_proto_goTypes,
 		DependencyIndexes: file_triflow_gateway_v1_names_proto_depIdxs,
+		EnumInfos:         file_triflow_gateway_v1_names_proto_enumTypes,
 		MessageInfos:      file_triflow_gateway_v1_names_proto_msgTypes,
 	}.Build()
 	File_triflow_gateway_v1_names_proto = out.File

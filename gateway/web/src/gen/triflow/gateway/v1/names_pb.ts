@@ -2,8 +2,8 @@
 // @generated from file triflow/gateway/v1/names.proto (package triflow.gateway.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
 import { file_triflow_api_v1_stability } from "../../api/v1/stability_pb";
 import type { Message } from "@bufbuild/protobuf";
@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/gateway/v1/names.proto.
  */
 export const file_triflow_gateway_v1_names: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cmlmbG93L2dhdGV3YXkvdjEvbmFtZXMucHJvdG8SEnRyaWZsb3cuZ2F0ZXdheS52MSIiChJSZXNvbHZlTmFtZVJlcXVlc3QSDAoEdGV4dBgBIAEoCSJ9ChNSZXNvbHZlTmFtZVJlc3BvbnNlEhAKCHJlc29sdmVkGAEgASgJEjcKC3N1Z2dlc3Rpb25zGAIgAygLMiIudHJpZmxvdy5nYXRld2F5LnYxLk5hbWVTdWdnZXN0aW9uEhsKE29taXR0ZWRfc3VnZ2VzdGlvbnMYAyABKAUiOgoOTmFtZVN1Z2dlc3Rpb24SCgoCaWQYASABKAkSDQoFbGFiZWwYAiABKAkSDQoFYWxpYXMYAyABKAkykQEKC05hbWVTZXJ2aWNlEoEBCgtSZXNvbHZlTmFtZRImLnRyaWZsb3cuZ2F0ZXdheS52MS5SZXNvbHZlTmFtZVJlcXVlc3QaJy50cmlmbG93LmdhdGV3YXkudjEuUmVzb2x2ZU5hbWVSZXNwb25zZSIh2KgZAYLT5JMCFxIVL2FwaS92MS9uYW1lczpyZXNvbHZlQtEBChZjb20udHJpZmxvdy5nYXRld2F5LnYxQgpOYW1lc1Byb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2dhdGV3YXkvdjE7Z2F0ZXdheXYxogIDVEdYqgISVHJpZmxvdy5HYXRld2F5LlYxygISVHJpZmxvd1xHYXRld2F5XFYx4gIeVHJpZmxvd1xHYXRld2F5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6R2F0ZXdheTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_triflow_api_v1_stability]);
+  fileDesc("Ch50cmlmbG93L2dhdGV3YXkvdjEvbmFtZXMucHJvdG8SEnRyaWZsb3cuZ2F0ZXdheS52MSJ2ChJSZXNvbHZlTmFtZVJlcXVlc3QSDAoEdGV4dBgBIAEoCRIqCgRraW5kGAIgASgOMhwudHJpZmxvdy5nYXRld2F5LnYxLk5hbWVLaW5kEhEKCW5hbWVzcGFjZRgDIAEoCRITCgtlbnZpcm9ubWVudBgEIAEoCSKWAQoTUmVzb2x2ZU5hbWVSZXNwb25zZRIQCghyZXNvbHZlZBgBIAEoCRI3CgtzdWdnZXN0aW9ucxgCIAMoCzIiLnRyaWZsb3cuZ2F0ZXdheS52MS5OYW1lU3VnZ2VzdGlvbhIbChNvbWl0dGVkX3N1Z2dlc3Rpb25zGAMgASgFEhcKD21hdGNoZXNfbm90aGluZxgEIAEoCCI6Cg5OYW1lU3VnZ2VzdGlvbhIKCgJpZBgBIAEoCRINCgVsYWJlbBgCIAEoCRINCgVhbGlhcxgDIAEoCSpZCghOYW1lS2luZBIZChVOQU1FX0tJTkRfVU5TUEVDSUZJRUQQABIXChNOQU1FX0tJTkRfTkFNRVNQQUNFEAESGQoVTkFNRV9LSU5EX0VOVklST05NRU5UEAIykQEKC05hbWVTZXJ2aWNlEoEBCgtSZXNvbHZlTmFtZRImLnRyaWZsb3cuZ2F0ZXdheS52MS5SZXNvbHZlTmFtZVJlcXVlc3QaJy50cmlmbG93LmdhdGV3YXkudjEuUmVzb2x2ZU5hbWVSZXNwb25zZSIh2KgZAYLT5JMCFxIVL2FwaS92MS9uYW1lczpyZXNvbHZlQtEBChZjb20udHJpZmxvdy5nYXRld2F5LnYxQgpOYW1lc1Byb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2dhdGV3YXkvdjE7Z2F0ZXdheXYxogIDVEdYqgISVHJpZmxvdy5HYXRld2F5LlYxygISVHJpZmxvd1xHYXRld2F5XFYx4gIeVHJpZmxvd1xHYXRld2F5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6R2F0ZXdheTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_triflow_api_v1_stability]);
 
 /**
  * ResolveNameRequest contains the text that a user has entered.
@@ -27,6 +27,25 @@ export type ResolveNameRequest = Message<"triflow.gateway.v1.ResolveNameRequest"
    * @generated from field: string text = 1;
    */
   text: string;
+
+  /**
+   * What the text names.
+   *
+   * @generated from field: triflow.gateway.v1.NameKind kind = 2;
+   */
+  kind: NameKind;
+
+  /**
+   * With text, these form the scope of a mute, for ResolveNameResponse.matches_nothing.
+   *
+   * @generated from field: string namespace = 3;
+   */
+  namespace: string;
+
+  /**
+   * @generated from field: string environment = 4;
+   */
+  environment: string;
 };
 
 /**
@@ -62,6 +81,14 @@ export type ResolveNameResponse = Message<"triflow.gateway.v1.ResolveNameRespons
    * @generated from field: int32 omitted_suggestions = 3;
    */
   omittedSuggestions: number;
+
+  /**
+   * Set if no telemetry matches text, namespace and environment together. They are compared exactly, as
+   * in a stored mute. It is false if the request has a kind.
+   *
+   * @generated from field: bool matches_nothing = 4;
+   */
+  matchesNothing: boolean;
 };
 
 /**
@@ -72,7 +99,7 @@ export const ResolveNameResponseSchema: GenMessage<ResolveNameResponse> = /*@__P
   messageDesc(file_triflow_gateway_v1_names, 1);
 
 /**
- * NameSuggestion is a service or a dependency.
+ * NameSuggestion is a service, a dependency, a namespace or an environment.
  *
  * @generated from message triflow.gateway.v1.NameSuggestion
  */
@@ -103,6 +130,40 @@ export type NameSuggestion = Message<"triflow.gateway.v1.NameSuggestion"> & {
  */
 export const NameSuggestionSchema: GenMessage<NameSuggestion> = /*@__PURE__*/
   messageDesc(file_triflow_gateway_v1_names, 2);
+
+/**
+ * NameKind selects the names with which a text is compared.
+ *
+ * @generated from enum triflow.gateway.v1.NameKind
+ */
+export enum NameKind {
+  /**
+   * Services and dependencies.
+   *
+   * @generated from enum value: NAME_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * Kubernetes namespaces and the values of service.namespace.
+   *
+   * @generated from enum value: NAME_KIND_NAMESPACE = 1;
+   */
+  NAMESPACE = 1,
+
+  /**
+   * The values of deployment.environment.name.
+   *
+   * @generated from enum value: NAME_KIND_ENVIRONMENT = 2;
+   */
+  ENVIRONMENT = 2,
+}
+
+/**
+ * Describes the enum triflow.gateway.v1.NameKind.
+ */
+export const NameKindSchema: GenEnum<NameKind> = /*@__PURE__*/
+  enumDesc(file_triflow_gateway_v1_names, 0);
 
 /**
  * NameService resolves the names of services and dependencies.
