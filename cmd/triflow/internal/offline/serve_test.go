@@ -2,9 +2,12 @@ package offline
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -95,4 +98,52 @@ func TestProxyShowsTheLimitationsOfTheInput(t *testing.T) {
 		require.Len(t, kept, 1)
 		require.Equal(t, "logs", kept[0].GetRule())
 	}
+}
+
+// Without full duplex, the server closes the request body when the response begins, which aborts the response.
+func TestProxyKeepsAResponseThatPrecedesTheEndOfTheRequest(t *testing.T) {
+	// The response exceeds every buffer, so that the proxy begins it before the request ends.
+	large := strings.Repeat("x", 1<<20)
+
+	var network Network
+
+	listener, err := network.Listen(GatewayAddress)
+	require.NoError(t, err)
+
+	gateway := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).EnableFullDuplex()
+		_, _ = io.WriteString(w, large)
+
+		body, _ := io.ReadAll(r.Body)
+		_, _ = w.Write(body)
+	})}
+	go gateway.Serve(listener)
+	defer gateway.Close()
+
+	proxy := httptest.NewServer(newProxy(network.Client(), Limitations{}))
+	defer proxy.Close()
+
+	// A proxy without full duplex waits for the end of the request, so only the deadline ends the test.
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+
+	body, sender := io.Pipe()
+	context.AfterFunc(ctx, func() { _ = sender.Close() })
+
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, proxy.URL, io.MultiReader(strings.NewReader("start "), body))
+	require.NoError(t, err)
+
+	resp, err := proxy.Client().Do(req)
+	require.NoError(t, err)
+
+	defer resp.Body.Close()
+
+	_, err = io.WriteString(sender, "end")
+	require.NoError(t, err)
+	require.NoError(t, sender.Close())
+
+	got, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.Len(t, got, len(large)+len("start end"))
+	require.Equal(t, "start end", string(got[len(large):]))
 }
