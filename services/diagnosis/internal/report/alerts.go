@@ -31,6 +31,11 @@ func SetOwnAlerts(record *diagnosisv1.IncidentRecord, alerts []*diagnosisv1.Inci
 			byLink[a.GetLink()] = append(byLink[a.GetLink()], a)
 		}
 
+		// The loss of all telemetry belongs to no service.
+		if a.GetServiceId() == "" {
+			continue
+		}
+
 		isOmitted := a.GetOperation() != "" || !slices.Contains(i.GetServiceIds(), a.GetServiceId())
 		if isOmitted && a.GetSeverity() > diagnosisv1.Severity_SEVERITY_INFO {
 			services = append(services, a.GetServiceId())

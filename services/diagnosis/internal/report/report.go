@@ -5,12 +5,12 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/internal/truncate"
 	"github.com/triflow/triflow/pkg/cause/evidence"
 	"github.com/triflow/triflow/pkg/cause/fact"
@@ -25,8 +25,8 @@ import (
 // maxTextBytes limits each text that may quote telemetry.
 const maxTextBytes = 2048
 
-// maxListBytes limits a list of services in a title.
-const maxListBytes = 200
+// maxListBytes limits the names in a list of services in a title.
+const maxListBytes = 80
 
 // Diagnosis converts a diagnosis, without its concurrent faults.
 func Diagnosis(s *evidence.Snapshot, d result.Diagnosis) *diagnosisv1.Incident {
@@ -332,6 +332,27 @@ func text(s string) string {
 // setTelemetryLost describes an incident whose services send no telemetry.
 func setTelemetryLost(i *diagnosisv1.Incident) {
 	i.TelemetryLost = true
-	i.Title = "Triflow is blind: no telemetry from " + truncate.Valid(strings.Join(i.GetServices(), ", "), maxListBytes)
+	i.Title = "Triflow is blind: no telemetry from " + listServices(i.GetServices())
 	i.Impact.Summary = "No failed requests were observed. Check the Collector and the exporters, and that the processes are running."
+}
+
+// listServices lists the first names, and counts the names that exceed maxListBytes.
+func listServices(names []string) string {
+	var listed []string
+
+	size := 0
+
+	for _, name := range names {
+		if size += len(name); size > maxListBytes && len(listed) > 0 {
+			break
+		}
+
+		listed = append(listed, phrase.Cut(name, maxListBytes))
+	}
+
+	if omitted := len(names) - len(listed); omitted > 0 {
+		listed = append(listed, phrase.Plural(float64(omitted), "other service"))
+	}
+
+	return cmp.Or(phrase.List(listed), "any service")
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -130,4 +131,26 @@ func TestRedactRemovesTheStepsThatQuoteAnEdit(t *testing.T) {
 
 	require.NotContains(t, i.String(), "mode: a")
 	require.Equal(t, []string{read}, FirstCause(i).GetNextSteps())
+}
+
+func TestTitleOfLostTelemetryHasWholeNames(t *testing.T) {
+	long := strings.Repeat("ledger-", 11)
+
+	for want, services := range map[string][]string{
+		"any service":               nil,
+		"cart, mail and web":        {"cart", "mail", "web"},
+		"cart and 2 other services": {"cart", long, "web"},
+	} {
+		i := &diagnosisv1.Incident{Services: services, Impact: &diagnosisv1.Impact{}}
+		setTelemetryLost(i)
+
+		require.Equal(t, "Triflow is blind: no telemetry from "+want, i.GetTitle())
+	}
+}
+
+func TestAlertWithoutAServiceAddsNoService(t *testing.T) {
+	record := &diagnosisv1.IncidentRecord{Incident: &diagnosisv1.Incident{ServiceIds: []string{"web"}}}
+	SetOwnAlerts(record, []*diagnosisv1.IncidentAlert{{Severity: diagnosisv1.Severity_SEVERITY_WARNING}})
+
+	require.Equal(t, []string{"web"}, record.GetIncident().GetServiceIds())
 }
