@@ -92,7 +92,10 @@ type AggregateTracesRequest struct {
 	// Time bucket width, 1 s to 24 h. Defaults to 1 minute.
 	Step *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
 	// Maximum groups to return, 1 to 10000. Defaults to 100.
-	MaxGroups     int32 `protobuf:"varint,5,opt,name=max_groups,json=maxGroups,proto3" json:"max_groups,omitempty"`
+	MaxGroups int32 `protobuf:"varint,5,opt,name=max_groups,json=maxGroups,proto3" json:"max_groups,omitempty"`
+	// The value of an attribute that is present but empty, at most 64 bytes. By default, such an
+	// attribute is grouped with a missing attribute.
+	EmptyValue    string `protobuf:"bytes,6,opt,name=empty_value,json=emptyValue,proto3" json:"empty_value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +163,13 @@ func (x *AggregateTracesRequest) GetMaxGroups() int32 {
 		return x.MaxGroups
 	}
 	return 0
+}
+
+func (x *AggregateTracesRequest) GetEmptyValue() string {
+	if x != nil {
+		return x.EmptyValue
+	}
+	return ""
 }
 
 // AggregateGroup holds the statistics for one combination of values.
@@ -423,14 +433,16 @@ var File_triflow_assembly_v1_store_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_store_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/assembly/v1/store.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\"triflow/assembly/v1/assembly.proto\"\xfb\x01\n" +
+	"\x1ftriflow/assembly/v1/store.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1etriflow/api/v1/stability.proto\x1a\"triflow/assembly/v1/assembly.proto\"\x9c\x02\n" +
 	"\x16AggregateTracesRequest\x12@\n" +
 	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\x126\n" +
 	"\x04unit\x18\x02 \x01(\x0e2\".triflow.assembly.v1.AggregateUnitR\x04unit\x12\x19\n" +
 	"\bgroup_by\x18\x03 \x03(\tR\agroupBy\x12-\n" +
 	"\x04step\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04step\x12\x1d\n" +
 	"\n" +
-	"max_groups\x18\x05 \x01(\x05R\tmaxGroups\"\xa7\x02\n" +
+	"max_groups\x18\x05 \x01(\x05R\tmaxGroups\x12\x1f\n" +
+	"\vempty_value\x18\x06 \x01(\tR\n" +
+	"emptyValue\"\xa7\x02\n" +
 	"\x0eAggregateGroup\x12\x16\n" +
 	"\x06values\x18\x01 \x03(\tR\x06values\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x01R\x05count\x12\x1f\n" +

@@ -1319,12 +1319,15 @@ type FactSource struct {
 	ServiceId string `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	SpanName  string `protobuf:"bytes,2,opt,name=span_name,json=spanName,proto3" json:"span_name,omitempty"`
 	// Up to three examples in hex. A sampling policy may have dropped them.
-	TraceIds   []string `protobuf:"bytes,3,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
-	TemplateId string   `protobuf:"bytes,4,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
+	TraceIds []string `protobuf:"bytes,3,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
+	// The most frequent log template.
+	TemplateId string `protobuf:"bytes,4,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
 	// The OTLP name of a metric.
 	Metric string `protobuf:"bytes,5,opt,name=metric,proto3" json:"metric,omitempty"`
 	// The names of all spans that the fact counts, if there are two to ten. span_name is the most frequent.
-	SpanNames     []string `protobuf:"bytes,6,rep,name=span_names,json=spanNames,proto3" json:"span_names,omitempty"`
+	SpanNames []string `protobuf:"bytes,6,rep,name=span_names,json=spanNames,proto3" json:"span_names,omitempty"`
+	// The IDs of all log templates that the fact counts, sorted, if there are several.
+	TemplateIds   []string `protobuf:"bytes,7,rep,name=template_ids,json=templateIds,proto3" json:"template_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1397,6 +1400,13 @@ func (x *FactSource) GetMetric() string {
 func (x *FactSource) GetSpanNames() []string {
 	if x != nil {
 		return x.SpanNames
+	}
+	return nil
+}
+
+func (x *FactSource) GetTemplateIds() []string {
+	if x != nil {
+		return x.TemplateIds
 	}
 	return nil
 }
@@ -1924,11 +1934,13 @@ type Identity struct {
 	// The name in facts.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// The other names, addresses, exporters and log sources of the entity.
-	Aliases       []*Relation `protobuf:"bytes,3,rep,name=aliases,proto3" json:"aliases,omitempty"`
-	Replicas      []string    `protobuf:"bytes,4,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	Dependencies  []*Relation `protobuf:"bytes,5,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Aliases      []*Relation `protobuf:"bytes,3,rep,name=aliases,proto3" json:"aliases,omitempty"`
+	Replicas     []string    `protobuf:"bytes,4,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Dependencies []*Relation `protobuf:"bytes,5,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
+	// The calls to this store that the service graph attributes to another node, because their spans lack its address.
+	UnaddressedCalls []*UnaddressedCall `protobuf:"bytes,6,rep,name=unaddressed_calls,json=unaddressedCalls,proto3" json:"unaddressed_calls,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Identity) Reset() {
@@ -1996,6 +2008,67 @@ func (x *Identity) GetDependencies() []*Relation {
 	return nil
 }
 
+func (x *Identity) GetUnaddressedCalls() []*UnaddressedCall {
+	if x != nil {
+		return x.UnaddressedCalls
+	}
+	return nil
+}
+
+// UnaddressedCall is an edge of the service graph whose spans lack the address of a store.
+type UnaddressedCall struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	ClientId string                 `protobuf:"bytes,1,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// The node in the service graph. It may stand for other stores in the calls of other clients.
+	ServerId      string `protobuf:"bytes,2,opt,name=server_id,json=serverId,proto3" json:"server_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnaddressedCall) Reset() {
+	*x = UnaddressedCall{}
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnaddressedCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnaddressedCall) ProtoMessage() {}
+
+func (x *UnaddressedCall) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnaddressedCall.ProtoReflect.Descriptor instead.
+func (*UnaddressedCall) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *UnaddressedCall) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *UnaddressedCall) GetServerId() string {
+	if x != nil {
+		return x.ServerId
+	}
+	return ""
+}
+
 // Relation is an alias or a dependency of an entity.
 type Relation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2008,7 +2081,7 @@ type Relation struct {
 
 func (x *Relation) Reset() {
 	*x = Relation{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2093,7 @@ func (x *Relation) String() string {
 func (*Relation) ProtoMessage() {}
 
 func (x *Relation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[22]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2106,7 @@ func (x *Relation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relation.ProtoReflect.Descriptor instead.
 func (*Relation) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{22}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Relation) GetName() string {
@@ -2067,7 +2140,7 @@ type IdentityLink struct {
 
 func (x *IdentityLink) Reset() {
 	*x = IdentityLink{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2152,7 @@ func (x *IdentityLink) String() string {
 func (*IdentityLink) ProtoMessage() {}
 
 func (x *IdentityLink) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[23]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2165,7 @@ func (x *IdentityLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentityLink.ProtoReflect.Descriptor instead.
 func (*IdentityLink) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{23}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *IdentityLink) GetId() string {
@@ -2144,7 +2217,7 @@ type CreateIdentityLinkRequest struct {
 
 func (x *CreateIdentityLinkRequest) Reset() {
 	*x = CreateIdentityLinkRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2229,7 @@ func (x *CreateIdentityLinkRequest) String() string {
 func (*CreateIdentityLinkRequest) ProtoMessage() {}
 
 func (x *CreateIdentityLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[24]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2242,7 @@ func (x *CreateIdentityLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateIdentityLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateIdentityLinkRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{24}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateIdentityLinkRequest) GetLink() *IdentityLink {
@@ -2203,7 +2276,7 @@ type CreateIdentityLinkResponse struct {
 
 func (x *CreateIdentityLinkResponse) Reset() {
 	*x = CreateIdentityLinkResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2288,7 @@ func (x *CreateIdentityLinkResponse) String() string {
 func (*CreateIdentityLinkResponse) ProtoMessage() {}
 
 func (x *CreateIdentityLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[25]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2301,7 @@ func (x *CreateIdentityLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateIdentityLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateIdentityLinkResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{25}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateIdentityLinkResponse) GetLink() *IdentityLink {
@@ -2248,7 +2321,7 @@ type DeleteIdentityLinkRequest struct {
 
 func (x *DeleteIdentityLinkRequest) Reset() {
 	*x = DeleteIdentityLinkRequest{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2333,7 @@ func (x *DeleteIdentityLinkRequest) String() string {
 func (*DeleteIdentityLinkRequest) ProtoMessage() {}
 
 func (x *DeleteIdentityLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[26]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2346,7 @@ func (x *DeleteIdentityLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteIdentityLinkRequest.ProtoReflect.Descriptor instead.
 func (*DeleteIdentityLinkRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{26}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteIdentityLinkRequest) GetId() string {
@@ -2292,7 +2365,7 @@ type DeleteIdentityLinkResponse struct {
 
 func (x *DeleteIdentityLinkResponse) Reset() {
 	*x = DeleteIdentityLinkResponse{}
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2377,7 @@ func (x *DeleteIdentityLinkResponse) String() string {
 func (*DeleteIdentityLinkResponse) ProtoMessage() {}
 
 func (x *DeleteIdentityLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[27]
+	mi := &file_triflow_diagnosis_v1_diff_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2390,7 @@ func (x *DeleteIdentityLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteIdentityLinkResponse.ProtoReflect.Descriptor instead.
 func (*DeleteIdentityLinkResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{27}
+	return file_triflow_diagnosis_v1_diff_proto_rawDescGZIP(), []int{28}
 }
 
 var File_triflow_diagnosis_v1_diff_proto protoreflect.FileDescriptor
@@ -2417,7 +2490,7 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"\x05level\x18\x03 \x01(\bR\x05level\"4\n" +
 	"\x06Figure\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x01R\x05value\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x01R\x05total\"\xbd\x01\n" +
+	"\x05total\x18\x02 \x01(\x01R\x05total\"\xe0\x01\n" +
 	"\n" +
 	"FactSource\x12\x1d\n" +
 	"\n" +
@@ -2428,7 +2501,8 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"templateId\x12\x16\n" +
 	"\x06metric\x18\x05 \x01(\tR\x06metric\x12\x1d\n" +
 	"\n" +
-	"span_names\x18\x06 \x03(\tR\tspanNames\"\x9f\x02\n" +
+	"span_names\x18\x06 \x03(\tR\tspanNames\x12!\n" +
+	"\ftemplate_ids\x18\a \x03(\tR\vtemplateIds\"\x9f\x02\n" +
 	"\rSecondOpinion\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x129\n" +
 	"\x06answer\x18\x02 \x01(\v2!.triflow.diagnosis.v1.ModelAnswerR\x06answer\x12\x14\n" +
@@ -2466,13 +2540,17 @@ const file_triflow_diagnosis_v1_diff_proto_rawDesc = "" +
 	"identities\x18\x01 \x03(\v2\x1e.triflow.diagnosis.v1.IdentityR\n" +
 	"identities\x128\n" +
 	"\x05links\x18\x02 \x03(\v2\".triflow.diagnosis.v1.IdentityLinkR\x05links\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc8\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x9c\x02\n" +
 	"\bIdentity\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
 	"\aaliases\x18\x03 \x03(\v2\x1e.triflow.diagnosis.v1.RelationR\aaliases\x12\x1a\n" +
 	"\breplicas\x18\x04 \x03(\tR\breplicas\x12B\n" +
-	"\fdependencies\x18\x05 \x03(\v2\x1e.triflow.diagnosis.v1.RelationR\fdependencies\":\n" +
+	"\fdependencies\x18\x05 \x03(\v2\x1e.triflow.diagnosis.v1.RelationR\fdependencies\x12R\n" +
+	"\x11unaddressed_calls\x18\x06 \x03(\v2%.triflow.diagnosis.v1.UnaddressedCallR\x10unaddressedCalls\"K\n" +
+	"\x0fUnaddressedCall\x12\x1b\n" +
+	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12\x1b\n" +
+	"\tserver_id\x18\x02 \x01(\tR\bserverId\":\n" +
 	"\bRelation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bevidence\x18\x02 \x01(\tR\bevidence\"\xa9\x01\n" +
@@ -2532,7 +2610,7 @@ func file_triflow_diagnosis_v1_diff_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diff_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_triflow_diagnosis_v1_diff_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_triflow_diagnosis_v1_diff_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_triflow_diagnosis_v1_diff_proto_goTypes = []any{
 	(Tone)(0),                            // 0: triflow.diagnosis.v1.Tone
 	(FactKind)(0),                        // 1: triflow.diagnosis.v1.FactKind
@@ -2560,17 +2638,18 @@ var file_triflow_diagnosis_v1_diff_proto_goTypes = []any{
 	(*ListIdentitiesRequest)(nil),        // 23: triflow.diagnosis.v1.ListIdentitiesRequest
 	(*ListIdentitiesResponse)(nil),       // 24: triflow.diagnosis.v1.ListIdentitiesResponse
 	(*Identity)(nil),                     // 25: triflow.diagnosis.v1.Identity
-	(*Relation)(nil),                     // 26: triflow.diagnosis.v1.Relation
-	(*IdentityLink)(nil),                 // 27: triflow.diagnosis.v1.IdentityLink
-	(*CreateIdentityLinkRequest)(nil),    // 28: triflow.diagnosis.v1.CreateIdentityLinkRequest
-	(*CreateIdentityLinkResponse)(nil),   // 29: triflow.diagnosis.v1.CreateIdentityLinkResponse
-	(*DeleteIdentityLinkRequest)(nil),    // 30: triflow.diagnosis.v1.DeleteIdentityLinkRequest
-	(*DeleteIdentityLinkResponse)(nil),   // 31: triflow.diagnosis.v1.DeleteIdentityLinkResponse
-	(*timestamppb.Timestamp)(nil),        // 32: google.protobuf.Timestamp
+	(*UnaddressedCall)(nil),              // 26: triflow.diagnosis.v1.UnaddressedCall
+	(*Relation)(nil),                     // 27: triflow.diagnosis.v1.Relation
+	(*IdentityLink)(nil),                 // 28: triflow.diagnosis.v1.IdentityLink
+	(*CreateIdentityLinkRequest)(nil),    // 29: triflow.diagnosis.v1.CreateIdentityLinkRequest
+	(*CreateIdentityLinkResponse)(nil),   // 30: triflow.diagnosis.v1.CreateIdentityLinkResponse
+	(*DeleteIdentityLinkRequest)(nil),    // 31: triflow.diagnosis.v1.DeleteIdentityLinkRequest
+	(*DeleteIdentityLinkResponse)(nil),   // 32: triflow.diagnosis.v1.DeleteIdentityLinkResponse
+	(*timestamppb.Timestamp)(nil),        // 33: google.protobuf.Timestamp
 }
 var file_triflow_diagnosis_v1_diff_proto_depIdxs = []int32{
-	32, // 0: triflow.diagnosis.v1.DiffRequest.start_time:type_name -> google.protobuf.Timestamp
-	32, // 1: triflow.diagnosis.v1.DiffRequest.end_time:type_name -> google.protobuf.Timestamp
+	33, // 0: triflow.diagnosis.v1.DiffRequest.start_time:type_name -> google.protobuf.Timestamp
+	33, // 1: triflow.diagnosis.v1.DiffRequest.end_time:type_name -> google.protobuf.Timestamp
 	6,  // 2: triflow.diagnosis.v1.DiffResponse.difference:type_name -> triflow.diagnosis.v1.Difference
 	17, // 3: triflow.diagnosis.v1.DiffResponse.second_opinion:type_name -> triflow.diagnosis.v1.SecondOpinion
 	11, // 4: triflow.diagnosis.v1.Difference.period:type_name -> triflow.diagnosis.v1.Period
@@ -2579,13 +2658,13 @@ var file_triflow_diagnosis_v1_diff_proto_depIdxs = []int32{
 	10, // 7: triflow.diagnosis.v1.Difference.entities:type_name -> triflow.diagnosis.v1.ComparedEntity
 	7,  // 8: triflow.diagnosis.v1.Difference.axis:type_name -> triflow.diagnosis.v1.Axis
 	8,  // 9: triflow.diagnosis.v1.Difference.flows:type_name -> triflow.diagnosis.v1.Flow
-	32, // 10: triflow.diagnosis.v1.Axis.start_time:type_name -> google.protobuf.Timestamp
+	33, // 10: triflow.diagnosis.v1.Axis.start_time:type_name -> google.protobuf.Timestamp
 	9,  // 11: triflow.diagnosis.v1.Flow.counts:type_name -> triflow.diagnosis.v1.FlowCounts
 	9,  // 12: triflow.diagnosis.v1.Flow.baseline_counts:type_name -> triflow.diagnosis.v1.FlowCounts
-	32, // 13: triflow.diagnosis.v1.Period.start_time:type_name -> google.protobuf.Timestamp
-	32, // 14: triflow.diagnosis.v1.Period.end_time:type_name -> google.protobuf.Timestamp
+	33, // 13: triflow.diagnosis.v1.Period.start_time:type_name -> google.protobuf.Timestamp
+	33, // 14: triflow.diagnosis.v1.Period.end_time:type_name -> google.protobuf.Timestamp
 	1,  // 15: triflow.diagnosis.v1.Fact.kind:type_name -> triflow.diagnosis.v1.FactKind
-	32, // 16: triflow.diagnosis.v1.Fact.onset_time:type_name -> google.protobuf.Timestamp
+	33, // 16: triflow.diagnosis.v1.Fact.onset_time:type_name -> google.protobuf.Timestamp
 	15, // 17: triflow.diagnosis.v1.Fact.figure:type_name -> triflow.diagnosis.v1.Figure
 	15, // 18: triflow.diagnosis.v1.Fact.baseline_figure:type_name -> triflow.diagnosis.v1.Figure
 	16, // 19: triflow.diagnosis.v1.Fact.source:type_name -> triflow.diagnosis.v1.FactSource
@@ -2593,25 +2672,26 @@ var file_triflow_diagnosis_v1_diff_proto_depIdxs = []int32{
 	0,  // 21: triflow.diagnosis.v1.FactRow.tone:type_name -> triflow.diagnosis.v1.Tone
 	14, // 22: triflow.diagnosis.v1.FactRow.series:type_name -> triflow.diagnosis.v1.Sparkline
 	18, // 23: triflow.diagnosis.v1.SecondOpinion.answer:type_name -> triflow.diagnosis.v1.ModelAnswer
-	32, // 24: triflow.diagnosis.v1.SecondOpinion.request_times:type_name -> google.protobuf.Timestamp
+	33, // 24: triflow.diagnosis.v1.SecondOpinion.request_times:type_name -> google.protobuf.Timestamp
 	11, // 25: triflow.diagnosis.v1.SecondOpinion.period:type_name -> triflow.diagnosis.v1.Period
 	12, // 26: triflow.diagnosis.v1.ModelAnswer.facts:type_name -> triflow.diagnosis.v1.Fact
 	11, // 27: triflow.diagnosis.v1.ModelAnswer.period:type_name -> triflow.diagnosis.v1.Period
 	2,  // 28: triflow.diagnosis.v1.ModelAnswer.agreement:type_name -> triflow.diagnosis.v1.Agreement
 	4,  // 29: triflow.diagnosis.v1.GetPromptRequest.diff:type_name -> triflow.diagnosis.v1.DiffRequest
-	32, // 30: triflow.diagnosis.v1.ListIdentitiesRequest.end_time:type_name -> google.protobuf.Timestamp
+	33, // 30: triflow.diagnosis.v1.ListIdentitiesRequest.end_time:type_name -> google.protobuf.Timestamp
 	25, // 31: triflow.diagnosis.v1.ListIdentitiesResponse.identities:type_name -> triflow.diagnosis.v1.Identity
-	27, // 32: triflow.diagnosis.v1.ListIdentitiesResponse.links:type_name -> triflow.diagnosis.v1.IdentityLink
-	26, // 33: triflow.diagnosis.v1.Identity.aliases:type_name -> triflow.diagnosis.v1.Relation
-	26, // 34: triflow.diagnosis.v1.Identity.dependencies:type_name -> triflow.diagnosis.v1.Relation
-	3,  // 35: triflow.diagnosis.v1.IdentityLink.kind:type_name -> triflow.diagnosis.v1.IdentityLinkKind
-	27, // 36: triflow.diagnosis.v1.CreateIdentityLinkRequest.link:type_name -> triflow.diagnosis.v1.IdentityLink
-	27, // 37: triflow.diagnosis.v1.CreateIdentityLinkResponse.link:type_name -> triflow.diagnosis.v1.IdentityLink
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	28, // 32: triflow.diagnosis.v1.ListIdentitiesResponse.links:type_name -> triflow.diagnosis.v1.IdentityLink
+	27, // 33: triflow.diagnosis.v1.Identity.aliases:type_name -> triflow.diagnosis.v1.Relation
+	27, // 34: triflow.diagnosis.v1.Identity.dependencies:type_name -> triflow.diagnosis.v1.Relation
+	26, // 35: triflow.diagnosis.v1.Identity.unaddressed_calls:type_name -> triflow.diagnosis.v1.UnaddressedCall
+	3,  // 36: triflow.diagnosis.v1.IdentityLink.kind:type_name -> triflow.diagnosis.v1.IdentityLinkKind
+	28, // 37: triflow.diagnosis.v1.CreateIdentityLinkRequest.link:type_name -> triflow.diagnosis.v1.IdentityLink
+	28, // 38: triflow.diagnosis.v1.CreateIdentityLinkResponse.link:type_name -> triflow.diagnosis.v1.IdentityLink
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diff_proto_init() }
@@ -2625,7 +2705,7 @@ func file_triflow_diagnosis_v1_diff_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diff_proto_rawDesc), len(file_triflow_diagnosis_v1_diff_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

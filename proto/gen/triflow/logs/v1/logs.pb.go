@@ -1073,7 +1073,10 @@ type AggregateLogsRequest struct {
 	// Time bucket width, 1 s to 24 h. Defaults to 1 minute.
 	Step *durationpb.Duration `protobuf:"bytes,3,opt,name=step,proto3" json:"step,omitempty"`
 	// Maximum groups to return, 1 to 10000. Defaults to 100.
-	MaxGroups     int32 `protobuf:"varint,4,opt,name=max_groups,json=maxGroups,proto3" json:"max_groups,omitempty"`
+	MaxGroups int32 `protobuf:"varint,4,opt,name=max_groups,json=maxGroups,proto3" json:"max_groups,omitempty"`
+	// The value of an attribute that is present but empty, at most 64 bytes. By default, such an
+	// attribute is grouped with a missing attribute.
+	EmptyValue    string `protobuf:"bytes,5,opt,name=empty_value,json=emptyValue,proto3" json:"empty_value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1134,6 +1137,13 @@ func (x *AggregateLogsRequest) GetMaxGroups() int32 {
 		return x.MaxGroups
 	}
 	return 0
+}
+
+func (x *AggregateLogsRequest) GetEmptyValue() string {
+	if x != nil {
+		return x.EmptyValue
+	}
+	return ""
 }
 
 // LogGroup counts the records with one combination of values.
@@ -2388,13 +2398,15 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
 	"confidence\x18\x04 \x01(\x01R\n" +
 	"confidence\x12\x1a\n" +
-	"\bkeywords\x18\x05 \x03(\tR\bkeywords\"\xb7\x01\n" +
+	"\bkeywords\x18\x05 \x03(\tR\bkeywords\"\xd8\x01\n" +
 	"\x14AggregateLogsRequest\x126\n" +
 	"\x04logs\x18\x01 \x01(\v2\".triflow.logs.v1.SearchLogsRequestR\x04logs\x12\x19\n" +
 	"\bgroup_by\x18\x02 \x03(\tR\agroupBy\x12-\n" +
 	"\x04step\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04step\x12\x1d\n" +
 	"\n" +
-	"max_groups\x18\x04 \x01(\x05R\tmaxGroups\"8\n" +
+	"max_groups\x18\x04 \x01(\x05R\tmaxGroups\x12\x1f\n" +
+	"\vempty_value\x18\x05 \x01(\tR\n" +
+	"emptyValue\"8\n" +
 	"\bLogGroup\x12\x16\n" +
 	"\x06values\x18\x01 \x03(\tR\x06values\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\"`\n" +
