@@ -75,11 +75,12 @@ func (p *parser) compare(key operand, op string, value operand) term {
 	case i == filter.Status || i == filter.Kind || i == errorField:
 		return p.compareKeyword(i, key, op, value)
 	case i == templateField:
-		if template := new(drain.ID); op != "=" || template.UnmarshalText([]byte(value.text)) != nil || *template == (drain.ID{}) {
+		var template drain.ID
+		if op != "=" || template.UnmarshalText([]byte(value.text)) != nil || template == (drain.ID{}) {
 			p.Fail(value.at, "want a template ID of 16 hex digits, got %q", value.text)
 		}
 
-		return term{field: string(i), value: value.text, topLevel: "a template"}
+		return term{field: string(i), templates: []drain.ID{template}, topLevel: "a template"}
 	}
 
 	return p.compareString(i, op, value)

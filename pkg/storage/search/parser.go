@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/filter"
 )
@@ -23,6 +24,8 @@ type term struct {
 	// topLevel, if set, names a value that expr does not fully express. Such a term cannot be negated
 	// or be part of a disjunction.
 	topLevel string
+	// templates is set, instead of expr, for a term that selects the records of some templates.
+	templates []drain.ID
 }
 
 // condition returns the term as a condition on one span or record.
@@ -54,19 +57,52 @@ func parse(signal otlp.Signal, text string) (*parser, []term) {
 }
 
 func (p *parser) disjunction() []term {
-	at, terms := p.Rest(), p.conjunction()
+	at := p.Rest()
+
+	alternatives := [][]term{p.conjunction()}
+	for p.acceptOr() {
+		alternatives = append(alternatives, p.conjunction())
+	}
+
+	if len(alternatives) == 1 {
+		return alternatives[0]
+	}
+
+	if t, ok := unionOfTemplates(alternatives); ok {
+		return []term{t}
+	}
+
 	var operands []filter.Expr
+
 	anySpan := true
-	for more := p.acceptOr(); more || len(operands) > 0; more = p.acceptOr() {
-		operand := p.combine(terms, "combined with OR")
-		operands, anySpan = append(operands, operand.expr), anySpan && operand.anySpan
-		if !more {
-			return []term{{at: at, expr: filter.AnyOf(operands...), anySpan: anySpan}}
+
+	for _, terms := range alternatives {
+		if len(terms[0].templates) > 0 {
+			p.Fail(terms[0].at, "a template cannot be combined with OR, except with other templates")
 		}
 
-		terms = p.conjunction()
+		operand := p.combine(terms, "combined with OR")
+		operands = append(operands, operand.expr)
+		anySpan = anySpan && operand.anySpan
 	}
-	return terms
+
+	return []term{{at: at, expr: filter.AnyOf(operands...), anySpan: anySpan}}
+}
+
+// unionOfTemplates joins alternatives into one term. It returns false unless each selects only templates.
+func unionOfTemplates(alternatives [][]term) (term, bool) {
+	union := alternatives[0][0]
+	union.templates = nil
+
+	for _, terms := range alternatives {
+		if len(terms) > 1 || len(terms[0].templates) == 0 {
+			return term{}, false
+		}
+
+		union.templates = append(union.templates, terms[0].templates...)
+	}
+
+	return union, true
 }
 
 func (p *parser) acceptOr() bool { return p.Accept("||") || p.acceptKeyword("OR") }

@@ -128,10 +128,10 @@ func usesOnly(e filter.Expr, accept func(filter.Field) bool) bool {
 
 // Logs is a parsed log search.
 type Logs struct {
-	// A record must match Service, a filter for entity.MatchService, Template and all Filters.
-	Service  string
-	Template drain.ID
-	Filters  []filter.Expr
+	// A record must match Service, a filter for entity.MatchService, one of Templates, if any, and all Filters.
+	Service   string
+	Templates []drain.ID
+	Filters   []filter.Expr
 	// Filters imply the remaining fields, which a store can evaluate faster. Text, in lower
 	// case, occurs in the body or in a string attribute of the record.
 	Trace       id.Trace
@@ -159,7 +159,7 @@ func ParseLogs(text string) (Logs, error) {
 			out.Service = t.value
 			continue
 		case templateField:
-			_ = out.Template.UnmarshalText([]byte(t.value))
+			out.Templates = t.templates
 			continue
 		case filter.TraceID:
 			out.Trace, _ = id.ParseTrace(t.value)

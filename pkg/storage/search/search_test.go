@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/filter"
 )
@@ -65,6 +66,12 @@ func TestParseLogs(t *testing.T) {
 	}
 }
 
+func TestParseLogsWithSeveralTemplates(t *testing.T) {
+	s, err := ParseLogs(`service=a ((template=0100000000000000 OR template=0200000000000000) OR template=0300000000000000)`)
+	require.NoError(t, err)
+	require.Equal(t, Logs{Service: "a", Templates: []drain.ID{{1}, {2}, {3}}}, s)
+}
+
 func TestRegularExpressionsAreLimitedTogether(t *testing.T) {
 	const condition = `a=~"[a-z]{1000}"`
 
@@ -115,10 +122,13 @@ func TestErrorsHavePositions(t *testing.T) {
 	}
 
 	for text, want := range map[string]string{
-		`{service_name="cart"} |= "x"`: "character 1: LogQL is not supported",
-		`severity=loud`:                "character 10: severity must be",
-		`service=a service=b`:          "character 11: a record has only one value",
-		`template=1`:                   "character 10: want a template ID",
+		`{service_name="cart"} |= "x"`:                              "character 1: LogQL is not supported",
+		`severity=loud`:                                             "character 10: severity must be",
+		`service=a service=b`:                                       "character 11: a record has only one value",
+		`template=0100000000000000 OR a=1`:                          "a template cannot be combined with OR",
+		`a=1 OR template=0100000000000000`:                          "a template cannot be combined with OR",
+		`-(template=0100000000000000 OR template=0200000000000000)`: "a template cannot be negated",
+		`template=1`:                                                "character 10: want a template ID",
 	} {
 		_, err := ParseLogs(text)
 		assert.ErrorContains(t, err, want, text)

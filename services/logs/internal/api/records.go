@@ -98,7 +98,8 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 		violations.Check("filter", err)
 	}
 	if in.GetTemplateId() != "" {
-		if err = q.Template.UnmarshalText([]byte(in.GetTemplateId())); err == nil && q.Template == (drain.ID{}) {
+		q.Templates = make([]drain.ID, 1)
+		if err = q.Templates[0].UnmarshalText([]byte(in.GetTemplateId())); err == nil && q.Templates[0] == (drain.ID{}) {
 			err = errors.New("must not be all zeros")
 		}
 		violations.Check("template_id", err)
@@ -123,6 +124,9 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	return q, violations
 }
 
+// maxEmptyValueBytes limits AggregateLogsRequest.empty_value.
+const maxEmptyValueBytes = 64
+
 // addSearch adds the conditions of a search text to q.
 func addSearch(q *logstore.Query, text string) error {
 	s, err := search.ParseLogs(text)
@@ -131,15 +135,15 @@ func addSearch(q *logstore.Query, text string) error {
 		return err
 	case s.Service != "" && q.Service != "":
 		return errors.New("must not select a service if the service field is set")
-	case s.Template != drain.ID{} && q.Template != drain.ID{}:
+	case len(s.Templates) > 0 && len(q.Templates) > 0:
 		return errors.New("must not select a template if the template_id field is set")
 	}
 
 	if q.Service == "" {
 		q.Service = s.Service
 	}
-	if q.Template == (drain.ID{}) {
-		q.Template = s.Template
+	if len(q.Templates) == 0 {
+		q.Templates = s.Templates
 	}
 	if q.Trace.IsZero() {
 		q.Trace = s.Trace
@@ -249,6 +253,9 @@ func (srv *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore
 	if n := len(in.GetGroupBy()); n > 4 {
 		violations.Add("group_by", fmt.Sprintf("must have at most 4 entries, got %d", n))
 	}
+
+	by.EmptyValue = in.GetEmptyValue()
+	violations.Check("empty_value", checkLength(by.EmptyValue, maxEmptyValueBytes))
 
 	for i, text := range in.GetGroupBy() {
 		k, err := logstore.ParseGroupKey(text)

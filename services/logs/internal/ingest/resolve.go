@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"math"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
@@ -10,7 +11,7 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-// ResolveTemplates makes q filter and group by current templates. q.Template may be a merged ID.
+// ResolveTemplates makes q filter and group by current templates. q.Templates may have merged IDs.
 func (t *Tenant) ResolveTemplates(q *logstore.Query) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -20,10 +21,16 @@ func (t *Tenant) ResolveTemplates(q *logstore.Query) {
 		committed = math.MaxUint64
 	}
 
+	q.Templates = slices.Clone(q.Templates) // the queries of other tenants share the slice
+
 	for service, m := range t.catalog.miners {
 		tables[service] = m.lineage.Table()
-		if found := m.lineage.Template(q.Template); found != nil {
-			q.Template, q.Merged = found.ID, len(found.Aliases) > 0 || found.ID == tables[service].Other
+
+		for i, template := range q.Templates {
+			if found := m.lineage.Template(template); found != nil {
+				q.Templates[i] = found.ID
+				q.Merged = q.Merged || len(found.Aliases) > 0 || found.ID == tables[service].Other
+			}
 		}
 	}
 

@@ -55,8 +55,8 @@ func TestCountsAgreeAfterMergesEvictionsAndRestarts(t *testing.T) {
 	require.True(t, merged && evicted)
 	logs := defaultTenant(t, in)
 	for _, row := range templates(t, in) {
-		q := logstore.Query{Limit: 1000, ScanLimit: 10_000}
-		require.NoError(t, q.Template.UnmarshalText([]byte(row.GetId())))
+		q := logstore.Query{Limit: 1000, ScanLimit: 10_000, Templates: make([]drain.ID, 1)}
+		require.NoError(t, q.Templates[0].UnmarshalText([]byte(row.GetId())))
 		logs.ResolveTemplates(&q)
 		page, err := logs.Records().Search(context.Background(), q)
 		require.NoError(t, err)

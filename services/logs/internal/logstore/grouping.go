@@ -17,6 +17,8 @@ type Grouping struct {
 	Keys []GroupKey
 	// Step is the bucket width for ByTime.
 	Step time.Duration
+	// EmptyValue is the value of an attribute that is present but empty. A missing attribute has the value "".
+	EmptyValue string
 }
 
 // KeyIndex returns the index of the first key with the given field, or -1.

@@ -199,10 +199,10 @@ type Query struct {
 	Trace       id.Trace
 	Span        id.Span
 	MinSeverity int32
-	// Template matches the result of Resolve. Merged must be set if its records may be stored under
-	// other IDs, which disables the index.
-	Template drain.ID
-	Merged   bool
+	// Templates, unless empty, must contain the result of Resolve. Merged must be set if their records may
+	// be stored under other IDs, which disables the index.
+	Templates []drain.ID
+	Merged    bool
 	// Resolve, if set, returns the template by which a record is filtered, grouped and scanned. It
 	// must be safe for concurrent use.
 	Resolve func(serviceID string, stored drain.ID, number uint64) drain.ID

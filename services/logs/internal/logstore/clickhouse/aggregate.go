@@ -35,7 +35,7 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 		add(groupValue(k, &by), &values[i])
 	}
 
-	byTemplate := q.Template != drain.ID{} || by.KeyIndex(logstore.ByTemplate) >= 0
+	byTemplate := len(q.Templates) > 0 || by.KeyIndex(logstore.ByTemplate) >= 0
 	if byTemplate {
 		add(clickhouse.SQL{Text: "ServiceId"}, &r.service)
 		add(clickhouse.SQL{Text: "TemplateId"}, &r.stored)
@@ -64,7 +64,12 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 // groupValue returns the expression for one value in the format that Grouping.Values decodes.
 func groupValue(k logstore.GroupKey, by *logstore.Grouping) clickhouse.SQL {
 	attribute := func(scope filter.Scope) clickhouse.SQL {
-		return clickhouse.Bind("substring(ifNull(?, ''), 1, ?)", filterColumns.Attributes[scope].Text(k.Attribute), logstore.MaxGroupValue)
+		text := filterColumns.Attributes[scope].Text(k.Attribute)
+		if by.EmptyValue != "" {
+			text = clickhouse.Bind("if(? = '', ?, ?)", text, by.EmptyValue, text)
+		}
+
+		return clickhouse.Bind("substring(ifNull(?, ''), 1, ?)", text, logstore.MaxGroupValue)
 	}
 	switch k.Field {
 	case logstore.BySeverity:

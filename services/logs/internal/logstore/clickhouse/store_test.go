@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/testing/clickhousetest"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"
@@ -73,7 +74,7 @@ func TestIntegrationRepeatedRecordsAreReadOnce(t *testing.T) {
 	var viewed []string
 	require.NoError(t, s.(*Store).provider.db.QueryRow(t.Context(), "SELECT groupUniqArray(Body) FROM otel_logs").Scan(&viewed))
 	require.ElementsMatch(t, bodies, viewed)
-	storetest.RequireCount(t, s, logstore.Query{Template: [8]byte{2}}, 3)
+	storetest.RequireCount(t, s, logstore.Query{Templates: []drain.ID{{2}}}, 3)
 }
 
 func TestIntegrationForeignTableIsRejected(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -116,19 +117,23 @@ func bodyContains(text string) clickhouse.SQL {
 	return clickhouse.Bind("match("+bodyExpression+", ?)", string(pattern))
 }
 
-// withTemplate limits c to the stored IDs that can resolve to the template of q.
+// withTemplate limits c to the stored IDs that can resolve to the templates of q.
 func (s *Store) withTemplate(ctx context.Context, c clickhouse.SQL, q *logstore.Query) (clickhouse.SQL, error) {
 	const maxIDs = 5000 // keeps the query within the server's size limit
-	if q.Template == (drain.ID{}) {
+	if len(q.Templates) == 0 {
 		return c, nil
 	}
 
-	ids := []string{q.Template.String()}
+	var ids []string
+	for _, template := range q.Templates {
+		ids = append(ids, template.String())
+	}
+
 	if q.Merged {
 		var service, stored string
 		err := s.provider.query(ctx, "SELECT DISTINCT ServiceId, TemplateId FROM "+recordsTable+" WHERE "+c.Text, c.Args, []any{&service, &stored}, func() error {
 			template, err := resolve(q, service, stored)
-			if template == q.Template && len(ids) <= maxIDs {
+			if matchesTemplate(q, template) && len(ids) <= maxIDs {
 				ids = append(ids, stored)
 			}
 			return err
@@ -153,7 +158,7 @@ func resolve(q *logstore.Query, service, stored string) (template drain.ID, err 
 }
 
 func matchesTemplate(q *logstore.Query, template drain.ID) bool {
-	return q.Template == drain.ID{} || q.Template == template
+	return len(q.Templates) == 0 || slices.Contains(q.Templates, template)
 }
 
 // after limits c to the records that follow a cursor.

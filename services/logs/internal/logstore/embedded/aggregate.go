@@ -74,7 +74,11 @@ func (c *aggregator) appendGroupKey(dst []byte, i int, at int64) []byte {
 	g, o := c.by, &c.chunk
 	v, r := &o.logs, &o.logs.Records[i]
 	for _, k := range g.Keys {
-		var value otlp.Value
+		var (
+			value     otlp.Value
+			isPresent bool
+		)
+
 		switch k.Field {
 		case logstore.ByTenant:
 			dst = codec.AppendBytes(dst, o.store.tenant)
@@ -105,14 +109,19 @@ func (c *aggregator) appendGroupKey(dst []byte, i int, at int64) []byte {
 			dst = binary.BigEndian.AppendUint64(append(dst, 8), uint64(at-at%int64(g.Step)))
 			continue
 		case logstore.ByResource:
-			value, _ = v.ResourceAttr(r.Resource, k.Attribute)
+			value, isPresent = v.ResourceAttr(r.Resource, k.Attribute)
 		case logstore.ByScope:
-			value, _ = v.ScopeAttr(r.Scope, k.Attribute)
+			value, isPresent = v.ScopeAttr(r.Scope, k.Attribute)
 		case logstore.ByRecord:
-			value, _ = v.RecordAttr(r, k.Attribute)
+			value, isPresent = v.RecordAttr(r, k.Attribute)
 		}
 
-		dst = codec.AppendBytes(dst, truncateValue(textOf(value)))
+		text := textOf(value)
+		if isPresent && len(text) == 0 {
+			text = []byte(g.EmptyValue)
+		}
+
+		dst = codec.AppendBytes(dst, truncateValue(text))
 	}
 	return dst
 }

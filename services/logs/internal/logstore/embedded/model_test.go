@@ -154,8 +154,9 @@ func (m *storeModel) query() (logstore.Query, func(storetest.Entry) bool) {
 	if rule("by span", func(e storetest.Entry) bool { return e.Span == q.Span }) {
 		q.Span = id.Span{rapid.ByteRange(1, 4).Draw(m.t, "span")}
 	}
-	if rule("by template", func(e storetest.Entry) bool { return q.Template == drain.ID{e.Template} }) {
-		q.Template, q.Merged = drain.ID{rapid.ByteRange(1, 2).Draw(m.t, "template")}, rapid.Bool().Draw(m.t, "merged")
+	if rule("by template", func(e storetest.Entry) bool { return slices.Contains(q.Templates, drain.ID{e.Template}) }) {
+		q.Templates = rapid.SampledFrom([][]drain.ID{{{1}}, {{2}}, {{2}, {1}}}).Draw(m.t, "templates")
+		q.Merged = rapid.Bool().Draw(m.t, "merged")
 	}
 	if rule("by severity", func(e storetest.Entry) bool { return e.Severity >= q.MinSeverity }) {
 		q.MinSeverity = rapid.Int32Range(1, 24).Draw(m.t, "severity")

@@ -3,6 +3,7 @@ package embedded
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
@@ -102,7 +103,7 @@ func (s *searcher) matches(i int) bool {
 		!q.Trace.IsZero() && r.Trace != q.Trace,
 		!q.Span.IsZero() && r.Span != q.Span,
 		q.MinSeverity > 0 && logstore.SeverityRank(v, r) < q.MinSeverity,
-		q.Template != drain.ID{} && s.template(i) != q.Template:
+		len(q.Templates) > 0 && !slices.Contains(q.Templates, s.template(i)):
 		return false
 	}
 

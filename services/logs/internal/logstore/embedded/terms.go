@@ -122,8 +122,8 @@ func queryTerms(q *logstore.Query) (all []uint64) {
 	if q.Service != "" {
 		all = append(all, serviceTerm(q.Service))
 	}
-	if q.Template != (drain.ID{}) && !q.Merged {
-		all = append(all, blockstore.Term(termTemplate, q.Template[:], nil))
+	if len(q.Templates) == 1 && !q.Merged {
+		all = append(all, blockstore.Term(termTemplate, q.Templates[0][:], nil))
 	}
 	if !q.Trace.IsZero() {
 		all = append(all, blockstore.Term(termTrace, q.Trace[:], nil))
