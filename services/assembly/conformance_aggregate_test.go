@@ -28,6 +28,9 @@ type refSpan struct {
 	from, to                 int
 }
 
+// emptyUser is the user of a span whose attribute is present but empty.
+const emptyUser = "(empty)"
+
 // groupValue returns the span's value for a group key.
 func (s *refSpan) groupValue(key string) string {
 	switch key {
@@ -95,7 +98,7 @@ var refTraceGen = rapid.Custom(func(t *rapid.T) refTrace {
 		from := rapid.IntRange(0, 3000).Draw(t, "from")
 		k.spans = append(k.spans, refSpan{
 			root: i == 0, service: rapid.SampledFrom([]string{"front", "cart"}).Draw(t, "service"), name: rapid.SampledFrom([]string{"get", "put"}).Draw(t, "name"),
-			user: rapid.SampledFrom([]string{"", "ann", "bob"}).Draw(t, "user"), err: rapid.SampledFrom([]string{"", "", "late", "lost"}).Draw(t, "error"),
+			user: rapid.SampledFrom([]string{"", "ann", "bob", emptyUser}).Draw(t, "user"), err: rapid.SampledFrom([]string{"", "", "late", "lost"}).Draw(t, "error"),
 			kind: tracev1.Span_SpanKind(rapid.IntRange(0, 5).Draw(t, "kind")), from: from, to: from + rapid.IntRange(0, 2000).Draw(t, "lasts"),
 		})
 	}
@@ -112,7 +115,7 @@ func (rt *refTrace) store(t *rapid.T, s tracestore.Store, number uint64) {
 			n := uint64(i*cut + j + 1)
 			sp := NewSpan(number, n, min(n-1, 1), ref.name, ref.kind, ref.from, ref.to)
 			if ref.user != "" {
-				WithAttrs(sp, StringAttr("user", ref.user))
+				WithAttrs(sp, StringAttr("user", strings.TrimPrefix(ref.user, emptyUser)))
 			}
 			if ref.err != "" {
 				exception := &tracev1.Span_Event{Name: "exception", Attributes: []*commonv1.KeyValue{StringAttr("exception.message", ref.err)}}
@@ -200,7 +203,7 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 
 		q.Filters, q.Excluded = parsed.Filters, parsed.Excluded
 
-		by := tracestore.Grouping{Step: time.Second, Traces: !slices.Contains(keys, "kind") && rapid.Bool().Draw(t, "traces")}
+		by := tracestore.Grouping{Step: time.Second, EmptyValue: emptyUser, Traces: !slices.Contains(keys, "kind") && rapid.Bool().Draw(t, "traces")}
 		for _, key := range keys {
 			k, err := tracestore.ParseGroupKey(key)
 			require.NoError(t, err)

@@ -7,20 +7,29 @@ export interface FacetValue {
   count: number;
 }
 
-/** Sums the counts of some groups by a value, and returns the largest sum first. It omits the empty value. */
+/** Sums the counts of some groups by a value, and returns the largest sum first. It omits groups without a value. */
 export function countBy<G>(
   groups: readonly G[],
-  value: (group: G) => string,
+  value: (group: G) => string | undefined,
   count: (group: G) => bigint,
 ): FacetValue[] {
   const sums = new Map<string, number>();
-  for (const g of groups) sums.set(value(g), (sums.get(value(g)) ?? 0) + Number(count(g)));
-  sums.delete("");
+
+  for (const g of groups) {
+    const key = value(g);
+    if (key !== undefined) sums.set(key, (sums.get(key) ?? 0) + Number(count(g)));
+  }
 
   return [...sums]
     .map(([value, count]) => ({ value, count }))
     .sort((a, b) => b.count - a.count || compare(a.value, b.value));
 }
 
+/** Stands for an empty attribute in an aggregation, whose groups have "" for a missing attribute. */
+export const emptyValue = "\u{FDD0}"; // a noncharacter
+
 /** Returns the value of an attribute that was grouped in several places, in the order in which a search looks it up. */
-export const firstValue = ({ values }: { values: string[] }): string => values.find(Boolean) ?? "";
+export function firstValue({ values }: { values: string[] }): string | undefined {
+  const value = values.find(Boolean);
+  return value === emptyValue ? "" : value;
+}

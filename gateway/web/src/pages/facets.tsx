@@ -45,7 +45,7 @@ export function Facet({
   title,
   values,
   conditionOf,
-  labelOf = (value) => value,
+  labelOf = (value) => value || <span class="muted">Empty</span>,
   isFailure,
   action,
   note,

@@ -2,7 +2,7 @@ import { logs } from "../api";
 import { ServiceName } from "../components/service";
 import { QueryView } from "../components/states";
 import type { LogGroup } from "../gen/triflow/logs/v1/logs_pb";
-import { countBy, firstValue } from "../model/facets";
+import { countBy, emptyValue, firstValue } from "../model/facets";
 import { formatCount } from "../model/number";
 import { searchTimes } from "../model/range";
 import { condition } from "../model/search";
@@ -15,7 +15,10 @@ const records = (group: LogGroup) => group.count;
 /** The facets of a log search. name identifies the search. */
 export function LogFacets({ name, query, range }: { name: string; query: string; range: PageRange }) {
   const aggregate = (groupBy: string[], maxGroups: number, signal: AbortSignal) =>
-    logs.aggregateLogs({ logs: { query, ...searchTimes(range, Date.now()) }, groupBy, maxGroups }, { signal });
+    logs.aggregateLogs(
+      { logs: { query, ...searchTimes(range, Date.now()) }, groupBy, maxGroups, emptyValue },
+      { signal },
+    );
 
   const counts = useQuery(`log counts ${name}`, (signal) => aggregate(["severity", "service_id"], 10_000, signal));
 
@@ -31,13 +34,14 @@ export function LogFacets({ name, query, range }: { name: string; query: string;
           <>
             <Facet
               title="Severity"
-              values={countBy(groups, (g) => g.values[0] ?? "", records)}
-              conditionOf={(severity) => condition("severity", severity)}
+              values={countBy(groups, (g) => g.values[0], records)}
+              conditionOf={(severity) => condition("severity", severity || "0")}
+              labelOf={(severity) => severity || "No severity"}
               isFailure={(severity) => severity === "error" || severity === "fatal"}
             />
             <Facet
               title="Service"
-              values={countBy(groups, (g) => g.values[1] ?? "", records)}
+              values={countBy(groups, (g) => g.values[1] || undefined, records)}
               conditionOf={(id) => condition("service", id)}
               labelOf={(id) => <ServiceName id={id} />}
               note={other > 0n && `The counts omit ${formatCount(other)} records of the smallest services`}

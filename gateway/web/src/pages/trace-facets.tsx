@@ -4,7 +4,7 @@ import { transport } from "../api";
 import { QueryView } from "../components/states";
 import type { SearchTracesRequestSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import { type AggregateGroup, AggregateUnit, StoreService } from "../gen/triflow/assembly/v1/store_pb";
-import { countBy, firstValue } from "../model/facets";
+import { countBy, emptyValue, firstValue } from "../model/facets";
 import { formatCount } from "../model/number";
 import { condition } from "../model/search";
 import { useQuery } from "../query";
@@ -45,7 +45,12 @@ export function TraceFacets({
   // A search matches an attribute on any span, so its facet counts spans.
   const countAttribute: AttributeCounter = async (key, signal) => {
     const groupBy = [`span.${key}`, `resource.${key}`, `event.${key}`];
-    const { groups, other } = await traceStore.aggregateTraces({ traces: search, groupBy, maxGroups: 200 }, { signal });
+
+    const { groups, other } = await traceStore.aggregateTraces(
+      { traces: search, groupBy, maxGroups: 200, emptyValue },
+      { signal },
+    );
+
     return { values: countBy(groups, firstValue, kept), other: other?.kept ?? 0n };
   };
 
@@ -64,12 +69,12 @@ export function TraceFacets({
             />
             <Facet
               title="Root service"
-              values={countBy(groups, (g) => g.values[1] ?? "", kept)}
+              values={countBy(groups, (g) => g.values[1] || undefined, kept)}
               conditionOf={(service) => condition("root.service", service)}
             />
             <Facet
               title="Root operation"
-              values={countBy(groups, (g) => g.values[2] ?? "", kept)}
+              values={countBy(groups, (g) => g.values[2], kept)}
               conditionOf={(operation) => condition("root.operation", operation)}
               note={omitted > 0n && `The counts omit ${formatCount(omitted)} traces of rare operations`}
             />

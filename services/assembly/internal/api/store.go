@@ -64,6 +64,9 @@ func (srv *Server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTrace
 	return &assemblyv1.DeleteTracesResponse{Traces: n}, nil
 }
 
+// maxEmptyValueBytes limits AggregateTracesRequest.empty_value.
+const maxEmptyValueBytes = 64
+
 // parseAggregation validates a request and returns all field violations.
 func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Query, by tracestore.Grouping, groups int, err error) {
 	var violations rpc.Violations
@@ -75,6 +78,12 @@ func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Quer
 	if _, known := assemblyv1.AggregateUnit_name[int32(req.GetUnit())]; !known {
 		violations.Add("unit", fmt.Sprintf("must be SPANS or TRACES, got %d", req.GetUnit()))
 	}
+
+	by.EmptyValue = req.GetEmptyValue()
+	if n := len(by.EmptyValue); n > maxEmptyValueBytes {
+		violations.Add("empty_value", fmt.Sprintf("must have at most %d bytes, got %d", maxEmptyValueBytes, n))
+	}
+
 	if n := len(req.GetGroupBy()); n > 4 {
 		violations.Add("group_by", fmt.Sprintf("must have at most 4 elements, got %d", n))
 	}

@@ -24,6 +24,8 @@ type Grouping struct {
 	Keys   []GroupKey
 	// Step is the bucket width when grouping by time.
 	Step time.Duration
+	// EmptyValue is the value of an attribute that is present but empty. A missing attribute has the value "".
+	EmptyValue string
 }
 
 // GroupKey is one dimension of a Grouping.
@@ -83,6 +85,9 @@ func (g *Grouping) ReadAttributes(v *otlp.Traces, s *otlp.Span, values [][]byte)
 		if k := &g.Keys[i]; values[i] == nil && k.Field >= ByResource {
 			if value, ok := k.value(v, s); ok {
 				values[i] = ValueText(value)
+				if len(values[i]) == 0 {
+					values[i] = []byte(g.EmptyValue)
+				}
 			}
 		}
 	}

@@ -98,6 +98,9 @@ func (s *selection) attributes(by *tracestore.Grouping) ch.SQL {
 		value := ch.Bind("''")
 		if scope, ok := scopes[k.Field]; ok {
 			value = s.filterColumns().Attributes[scope].Text(k.Attribute)
+			if by.EmptyValue != "" {
+				value = ch.Bind("if(? = '', ?, ?)", value, by.EmptyValue, value)
+			}
 		}
 		if by.Traces {
 			value = ch.Bind("argMin(?, (notEmpty(ParentSpanId), Precedence, WriteId, Ordinal))", value)
