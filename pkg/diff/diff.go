@@ -135,6 +135,8 @@ type Source struct {
 	Traces                              []id.Trace
 	// SpanNames has all names of the counted spans, sorted, if there are two to maxSourceNames.
 	SpanNames []string
+	// Templates has the IDs of the counted log templates, sorted, if there are several.
+	Templates []string
 }
 
 // comparison holds the state of one call of Compare.

@@ -1,9 +1,11 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 
 	"github.com/triflow/triflow/internal/phrase"
 	"github.com/triflow/triflow/pkg/eventtime"
@@ -94,12 +96,10 @@ func (c *comparison) reportLogs(found []*finding) {
 
 		fact := &Fact{
 			Kind: KindLog, Entities: c.withMentions([]*identity.Entity{source.sender}, source.sender, f.text),
-			Onset: f.onset(), Source: f.source(), Figure: Figure{Value: f.now.Count}, Baseline: Figure{Value: f.before.Count},
+			Onset: f.onset(), Source: f.recordSource(), Figure: Figure{Value: f.now.Count}, Baseline: Figure{Value: f.before.Count},
 			Notable: !source.isRoutine() && c.isNotable(f.group), weight: weightErrorLog,
 			quote: f.text, status: source.status, examples: f.examples, Row: c.logRow(f),
 		}
-		fact.Source.Template = fact.Source.SpanName
-		fact.Source.SpanName = ""
 
 		if source.isRoutine() {
 			fact.weight = weightRoutineLog
@@ -135,6 +135,26 @@ func (c *comparison) reportLogs(found []*finding) {
 
 		c.add(fact)
 	}
+}
+
+// maxSourceTemplates keeps the search for the records of a fact within the limits of a query and of a URL.
+const maxSourceTemplates = 100
+
+// recordSource locates the log records of g, whose rows have the ID of their template as their name.
+func (g *group) recordSource() Source {
+	named := g.source()
+	s := Source{Service: named.Service, Template: named.SpanName, Traces: named.Traces}
+
+	byTemplate := groupBy(g.current(), func(r *row) string { return r.Name })
+	templates := slices.DeleteFunc(byTemplate.keys, func(name string) bool { return name == "" || name == summary.Overflow })
+
+	slices.SortStableFunc(templates, func(a, b string) int { return cmp.Compare(byTemplate.get(b).now.Count, byTemplate.get(a).now.Count) })
+
+	if len(templates) > 1 {
+		s.Templates = slices.Sorted(slices.Values(templates[:min(len(templates), maxSourceTemplates)]))
+	}
+
+	return s
 }
 
 func (c *comparison) logRow(f *finding) Row {

@@ -164,3 +164,18 @@ func TestFirstSignIsANewErrorBeforeThePeriod(t *testing.T) {
 		})
 	}
 }
+
+func TestSourceOfLogsHasAllTemplatesOfThePeriod(t *testing.T) {
+	records := func(template string, count float64) *summary.Row {
+		r := &summary.Row{}
+		r.Name = template
+		r.Count = count
+
+		return r
+	}
+
+	var g group
+	g.add(&row{Row: records("b", 43)}, &row{Row: records("a", 30)}, &row{Row: records("c", 99), inBaseline: true})
+
+	require.Equal(t, Source{Template: "b", Templates: []string{"a", "b"}}, g.recordSource())
+}

@@ -65,9 +65,9 @@ func absorb(sum, part *diagnosisv1.Fact) {
 		sum.OnsetTime = part.GetOnsetTime()
 	}
 
-	// No single template selects the records any longer.
-	if sum.GetSource() != nil {
-		sum.Source.TemplateId = ""
+	if source := sum.GetSource(); source != nil {
+		all := slices.Concat(templateIDs(source), templateIDs(part.GetSource()))
+		source.TemplateIds = slices.Compact(slices.Sorted(slices.Values(all)))
 	}
 
 	sum.Text = strings.TrimSuffix(sentenceOf(row), ".") + `. Their error is "` + row.GetQuote() + `".`
@@ -77,6 +77,15 @@ func absorb(sum, part *diagnosisv1.Fact) {
 			values[step] += added[step]
 		}
 	}
+}
+
+// templateIDs returns the log templates that a fact counts.
+func templateIDs(source *diagnosisv1.FactSource) []string {
+	if len(source.GetTemplateIds()) == 0 && source.GetTemplateId() != "" {
+		return []string{source.GetTemplateId()}
+	}
+
+	return source.GetTemplateIds()
 }
 
 // markRepeatedErrors writes SameError in each row that has the error of the only candidate.

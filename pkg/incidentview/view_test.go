@@ -307,3 +307,13 @@ func TestBriefViewHasNoSeries(t *testing.T) {
 	assert.Nil(t, brief.GetImpact().GetFigures()[0].GetSeries())
 	assert.NotNil(t, v.GetImpact().GetFigures()[0].GetSeries())
 }
+
+func TestMergedLogsKeepAllTemplates(t *testing.T) {
+	first, second := errorLogs("web", "the disk is full", 30), errorLogs("web", "save: the disk is full", 43)
+	first.Source = &diagnosisv1.FactSource{TemplateId: "b"}
+	second.Source = &diagnosisv1.FactSource{TemplateId: "c", TemplateIds: []string{"a", "c"}}
+
+	merged := mergeLogs([]*diagnosisv1.Fact{first, second})
+	require.Len(t, merged, 1)
+	assert.Equal(t, []string{"a", "b", "c"}, merged[0].GetSource().GetTemplateIds())
+}

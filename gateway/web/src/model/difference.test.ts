@@ -66,6 +66,9 @@ test("links a fact to the data that its source names", () => {
 
   expect(link(undefined)).toBeUndefined();
   expect(link({ templateId: "0e" })).toEqual({ path: "/logs", query: { q: "template=0e" } });
+  expect(link({ serviceId: "cart", templateId: "0e", templateIds: ["0a", "0e"] })?.query).toEqual({
+    q: "service=cart (template=0a OR template=0e)",
+  });
   expect(link({ metric: "db.locks" })).toMatchObject({ path: "/explore", query: { filter: "db.locks" } });
   expect(link({ serviceId: "cart", spanName: "GET /", traceIds: ["ab"] })).toEqual({
     path: "/traces",
@@ -87,6 +90,12 @@ test("the link of a fact of failures selects the failed spans", () => {
     "service=cart operation=get status=error",
   );
   expect(query(FactKind.FAILURE, "8 of 9 are rejected with status 403.")).toBe(
-    "service=cart operation=get (status=error OR http.response.status_code=403 OR http.status_code=403)",
+    'service=cart operation=get (http.response.status_code=403 OR http.status_code=403 OR "status"=403)',
+  );
+  expect(query(FactKind.FAILURE, "8 of 9 are rejected with status NOT_FOUND after 3 ms.")).toContain(
+    'rpc.grpc.status_code=~"(?i)5|NOT_?FOUND"',
+  );
+  expect(query(FactKind.FAILURE, '8 of 9 record an error after 2 s: "timeout"')).toContain(
+    "(status=error OR event=exception OR error.message=*",
   );
 });

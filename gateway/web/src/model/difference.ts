@@ -4,7 +4,7 @@ import type { Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { type Difference, type Fact, FactKind, type Period, Tone } from "../gen/triflow/diagnosis/v1/diff_pb";
 import { escapeRegex, serviceOf } from "./promql";
 import type { Bounds } from "./range";
-import { condition, selectedService } from "./search";
+import { attributeCondition, condition, selectedService } from "./search";
 import { parseServiceId, serviceHref } from "./service";
 import { millis } from "./time";
 
@@ -139,30 +139,67 @@ export interface FactLink {
   query?: Record<string, string>;
 }
 
-/** Returns the condition for the failed spans of a fact. A response can count as a failure without a span error. */
-function failureCondition({ text }: Fact): string {
-  const [, status] = /^[^"“]* with status (\d{3})\b/.exec(text) ?? [];
+// These lists have every attribute from which pkg/trace/spanclass reads a status.
+const httpStatusKeys = ["http.response.status_code", "http.status_code", "status"];
 
-  return status
-    ? `(status=error OR http.response.status_code=${status} OR http.status_code=${status})`
-    : "status=error";
+const rpcStatusKeys = [
+  "rpc.status_code",
+  "rpc.response.status_code",
+  "rpc.grpc.status_code",
+  "rpc.connect_rpc.error_code",
+  "grpc.status_code",
+  "response_code",
+];
+
+/** The gRPC status codes, by their number. */
+const rpcStatuses = `OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS PERMISSION_DENIED
+  RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED INTERNAL UNAVAILABLE DATA_LOSS
+  UNAUTHENTICATED`.split(/\s+/);
+
+/** Returns the alternative conditions for a response with an HTTP or gRPC status. */
+function statusConditions(status: string): string[] {
+  if (/^\d{3}$/.test(status)) return httpStatusKeys.map((key) => attributeCondition(key, status));
+  if (!rpcStatuses.includes(status)) return [];
+
+  // Libraries record the number, or a name such as NOT_FOUND, not_found or NotFound.
+  const pattern = `(?i)${rpcStatuses.indexOf(status)}|${status.replaceAll("_", "_?").replace("LLED", "LL?ED")}`;
+  return rpcStatusKeys.map((key) => `${key}=~"${pattern}"`);
 }
+
+/** The alternative conditions for a span that records an error, but need not have the status error. */
+const recordedErrorConditions = ["event=exception", "error.message=*", "lettuce.command.error=*"];
+
+/** Returns the condition for the failed spans of a fact. A span can count as a failure without the status error. */
+function failureCondition({ kind, text }: Fact): string {
+  const [statement = ""] = text.split(/["“]/);
+  const [, status = ""] = / with status (\w+)/.exec(statement) ?? [];
+  const alternatives = statusConditions(status);
+
+  // All spans of a failure have its status, whereas a fact of entries names only the most frequent status.
+  if (kind !== FactKind.FAILURE || alternatives.length === 0) alternatives.unshift("status=error");
+  if (statement.includes(" record an error")) alternatives.push(...recordedErrorConditions);
+
+  return anyOf(alternatives);
+}
+
+const anyOf = (conditions: string[]) => (conditions.length > 1 ? `(${conditions.join(" OR ")})` : conditions.join(""));
 
 /** Returns the link to the logs, metric or traces of a fact, or else to its service. */
 export function factLink(fact: Fact): FactLink | undefined {
   const { kind, source, entityIds, row } = fact;
-  const { serviceId = "", spanName = "", spanNames = [], traceIds = [], templateId = "", metric = "" } = source ?? {};
+  const { serviceId = "", spanName = "", spanNames = [], traceIds = [], metric = "" } = source ?? {};
+  const { templateId = "", templateIds = [] } = source ?? {};
 
-  const search = (field: string, value: string) => ({
-    q: `${serviceId && condition("service", serviceId)} ${condition(field, value)}`.trim(),
-  });
+  const search = (field: string, mostFrequent: string, all: string[]) => {
+    const values = all.length > 0 ? all : [mostFrequent];
+    return `${serviceId && condition("service", serviceId)} ${anyOf(values.map((v) => condition(field, v)))}`.trim();
+  };
 
-  if (templateId) return { path: "/logs", query: search("template", templateId) };
+  if (templateId) return { path: "/logs", query: { q: search("template", templateId, templateIds) } };
   if (metric) return { path: "/explore", query: { service: serviceId, filter: metric } };
   if (spanName) {
     const countsFailures = kind === FactKind.FAILURE || (kind === FactKind.ENTRY && row?.tone === Tone.FAILED);
-    const operations = spanNames.map((name) => condition("operation", name)).join(" OR ");
-    const q = operations ? `${condition("service", serviceId)} (${operations})` : search("operation", spanName).q;
+    const q = search("operation", spanName, spanNames);
 
     return { path: "/traces", query: { q: countsFailures ? `${q} ${failureCondition(fact)}` : q } };
   }

@@ -70,7 +70,8 @@ function LogSearch({ view, range }: { view: string; range: PageRange }) {
   const templates = useTemplates(keyFor("templates"), query, range);
   const tail = useTail(view === "tail" ? query : undefined);
   const error = syntaxError(records.error ?? templates.error ?? tail.error);
-  const templateId = /(?:^|\s)template=([0-9a-f]{16})\b/.exec(query)?.[1];
+  const templateIds = query.match(/(?<=(?:^|[\s(])template=)[0-9a-f]{16}\b/g) ?? [];
+  const templateId = templateIds.length === 1 ? templateIds[0] : undefined;
 
   return (
     <>

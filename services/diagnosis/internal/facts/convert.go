@@ -120,6 +120,7 @@ func factToProto(f *diff.Fact) *diagnosisv1.Fact {
 		BaselineFigure: &diagnosisv1.Figure{Value: f.Baseline.Value, Total: f.Baseline.Total},
 		Source: &diagnosisv1.FactSource{
 			ServiceId: f.Source.Service, SpanName: redact.Telemetry(f.Source.SpanName), TemplateId: f.Source.Template, Metric: f.Source.Metric,
+			TemplateIds: f.Source.Templates,
 		},
 	}
 
