@@ -117,6 +117,15 @@ func TestUnnamedStore(t *testing.T) {
 		require.Equal(t, "postgresql@ledger", New(nil, []*summary.Row{failed}, nil).Callee(&failed.Key).Label)
 	})
 
+	t.Run("the store keeps the ID that spans give it", func(t *testing.T) {
+		named := query("")
+		named.Peer.ID = "shop"
+
+		store := New(both[:1], []*summary.Row{named}, nil).Callee(&named.Key)
+		require.Equal(t, "postgresql@orders", store.Label)
+		require.Equal(t, []UnaddressedCall{{CallerID: app, PeerID: "shop"}}, store.UnaddressedCalls)
+	})
+
 	t.Run("an error names a table", func(t *testing.T) {
 		failed := query("")
 		failed.Text = `relation "users" does not exist`

@@ -30,6 +30,8 @@ type Entity struct {
 	Replicas     map[string]bool
 	// PeerID is the ID that spans give a store without an address. Unlike an alias, it may stand for several stores.
 	PeerID string
+	// UnaddressedCalls lists the calls without an address that have been found to reach this store.
+	UnaddressedCalls []UnaddressedCall
 
 	// user is set for a store without an address.
 	user *Entity
@@ -37,6 +39,9 @@ type Entity struct {
 	system     string
 	mergedInto *Entity
 }
+
+// UnaddressedCall is a caller with the ID that its spans give a store without an address.
+type UnaddressedCall struct{ CallerID, PeerID string }
 
 // HostName returns the name of the entity that has the metrics of a host.
 func HostName(host string) string { return "host " + host }
@@ -278,4 +283,9 @@ func (e *Entity) mergeInto(target *Entity, evidence string) {
 	target.addAlias(e.ID(), evidence)
 	maps.Copy(target.Aliases, e.Aliases)
 	maps.Copy(target.Replicas, e.Replicas)
+
+	target.UnaddressedCalls = append(target.UnaddressedCalls, e.UnaddressedCalls...)
+	if e.PeerID != "" {
+		target.UnaddressedCalls = append(target.UnaddressedCalls, UnaddressedCall{CallerID: e.user.ID(), PeerID: e.PeerID})
+	}
 }

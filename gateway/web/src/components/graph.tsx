@@ -54,12 +54,12 @@ export function ServiceGraph({
     ...stateOf(s.id),
   }));
 
-  const longestName = Math.min(maxNameLength, Math.max(19, ...nodes.map((n) => n.name.length)));
+  const longestName = Math.min(maxNameLength, Math.max(17, ...nodes.map((n) => n.name.length)));
 
   const spacing = {
     nodeWidth: 54 + Math.ceil(longestName * characterWidth),
     nodeHeight: 58,
-    layerGap: 76,
+    layerGap: 64,
     nodeGap: 18,
   };
 
@@ -114,7 +114,7 @@ export function ServiceGraph({
           </path>
         ))}
         {calls
-          .filter(({ mark, edge }) => mark === "slow" || (mark === "failed" && edge.red?.errorRatio))
+          .filter(({ mark, edge }) => (mark === "slow" && edge.red) || (mark === "failed" && edge.red?.errorRatio))
           .map(({ edge, mark, bends }) => {
             const from = graph.nodes.get(edge.clientId)!;
             const next = bends[0] ?? graph.nodes.get(edge.serverId)!;
@@ -182,7 +182,7 @@ function Node({
           {name.length > maxNameLength ? `${name.slice(0, maxNameLength - 1)}…` : name}
         </text>
         <text x="45" y="34">
-          {formatRate(rate)} · p90 {formatDuration(durationMillis(p90))}
+          {service.red ? `${formatRate(rate)} · p90 ${formatDuration(durationMillis(p90))}` : "No spans"}
         </text>
         <text x="45" y="48" class={showsState ? "map-state" : undefined}>
           {showsState && `${label}${isCause || !errorRatio ? "" : " · "}`}
@@ -206,9 +206,9 @@ function Node({
 
 function describeCall({ clientId, serverId, red, transit, connectionWait }: Edge): string {
   const figures = [
-    formatRate(red?.rate ?? Number.NaN),
-    `${formatPercent(red?.errorRatio ?? Number.NaN)} errors`,
-    `p90 ${formatDuration(durationMillis(red?.p90))}`,
+    red ? formatRate(red.rate) : "no spans",
+    red && `${formatPercent(red.errorRatio)} errors`,
+    red && `p90 ${formatDuration(durationMillis(red.p90))}`,
     transit && `network and queueing p90 ${formatDuration(durationMillis(transit.p90))}`,
     connectionWait && `connection wait p90 ${formatDuration(durationMillis(connectionWait.p90))}`,
   ];

@@ -6,8 +6,9 @@ import type { Point } from "../model/graph";
 import { Icon } from "./icons";
 
 const margin = 14;
-/** Below this scale text is hard to read, so a larger drawing starts with a part of it. */
-const minReadableScale = 0.8;
+/** Below this scale text cannot be read, so a larger drawing starts with a part of it, at partScale. */
+const minReadableScale = 0.55;
+const partScale = 0.8;
 const zoomStep = 1.4;
 
 /**
@@ -50,10 +51,8 @@ export function ZoomPane({
   const fit = (minScale: number) => {
     const { clientWidth, clientHeight } = svg.current!;
 
-    const scale = Math.max(
-      minScale,
-      Math.min(1, (clientWidth - 2 * margin) / width, (clientHeight - 2 * margin) / height),
-    );
+    const wholeScale = Math.min(1, (clientWidth - 2 * margin) / width, (clientHeight - 2 * margin) / height);
+    const scale = wholeScale >= minScale ? wholeScale : partScale;
 
     // Center the content if it fits. Otherwise center the point, but leave no gap at an edge.
     const offset = (available: number, size: number, at: number) => {

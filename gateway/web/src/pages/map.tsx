@@ -1,4 +1,4 @@
-import { useId, useMemo } from "preact/hooks";
+import { useId, useMemo, useRef } from "preact/hooks";
 import { assembly, diagnosis } from "../api";
 import { lazy } from "../components/lazy";
 import { Page, Section } from "../components/page";
@@ -8,9 +8,11 @@ import { StatusIcon } from "../components/status";
 import { TimeRangePicker } from "../components/time-range";
 import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Identity } from "../gen/triflow/diagnosis/v1/diff_pb";
 import { causeHeading, isOnPath } from "../model/incident";
 import { healthLabels, type Tone } from "../model/labels";
 import { maxNodes, neighborhood } from "../model/map";
+import { addCauses, causeOf, identify, withoutNode } from "../model/map-causes";
 import { formatPercent } from "../model/number";
 import { last, refreshMillis, searchTimes, statisticsTimes } from "../model/range";
 import { serviceHref, serviceLabel } from "../model/service";
@@ -19,6 +21,7 @@ import { type Mark, viewOf } from "../model/view";
 import { useQuery } from "../query";
 import { type PageRange, useTelemetryRange } from "../range";
 import { href, setQuery, useRoute } from "../router";
+import { incidentHref } from "./incident/links";
 import { IncidentList } from "./incidents/list";
 
 const ServiceGraph = lazy("service graph", async () => (await import("../components/graph")).ServiceGraph);
@@ -34,9 +37,35 @@ export interface MapData {
   health: Map<string, ServiceState>;
 }
 
+/**
+ * Returns a function that reads the identities of the causes of some incidents, which are sorted newest first. The
+ * identity table is expensive, so the function keeps its latest result.
+ */
+function useCauseIdentities() {
+  const latest = useRef({ key: "", identities: [] as Identity[] });
+
+  return async (incidents: Incident[], signal: AbortSignal): Promise<Identity[]> => {
+    if (incidents.length === 0) return [];
+
+    const key = JSON.stringify(incidents.map((i) => [i.id, causeOf(i)]));
+
+    if (key !== latest.current.key) {
+      // Without the table, each cause has a node of its own until the next refresh.
+      const table = await diagnosis.listIdentities({ endTime: incidents[0]!.lastTime }, { signal }).catch(() => {});
+      if (!table) return [];
+
+      const causes = new Set(incidents.map(causeOf));
+      latest.current = { key, identities: table.identities.filter((identity) => causes.has(identity.id)) };
+    }
+
+    return latest.current.identities;
+  };
+}
+
 /** Loads the graph with the open incidents or, for a range in the past, with those of that range. */
 export function useMap(range: PageRange) {
   const current = range.to === "now";
+  const identifyCauses = useCauseIdentities();
 
   return useQuery(
     `graph ${range.key}`,
@@ -50,13 +79,14 @@ export function useMap(range: PageRange) {
         current ? diagnosis.listServiceStates({}, { signal }) : undefined,
       ]);
 
-      return { services, edges, incidents, health: new Map(listed?.states.map((s) => [s.serviceId, s])) };
+      const identities = await identifyCauses(withoutNode(incidents, services), signal);
+      const graph = identities.reduce(identify, { services, edges });
+
+      return { ...graph, incidents, health: new Map(listed?.states.map((s) => [s.serviceId, s])) };
     },
     { intervalMillis: refreshMillis(range, 5000) },
   );
 }
-
-const causeOf = (i: Incident) => i.feedback?.serviceId ?? i.causes[0]?.serviceId;
 
 const isCause = (data: MapData, id: string) => data.incidents.some((i) => causeOf(i) === id);
 
@@ -160,7 +190,8 @@ export function MapIncidents({ incidents }: { incidents: Incident[] }) {
   );
 }
 
-export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: string; depth?: number }) {
+export function Graph({ data: loaded, focus = "", depth = 1 }: { data: MapData; focus?: string; depth?: number }) {
+  const data = { ...loaded, ...addCauses(loaded, loaded.incidents) };
   const ranked = byImportance(data).map((s) => s.id);
 
   // Statistics change with every refresh, and selecting again each time would rearrange the graph. New calls of the
@@ -185,6 +216,12 @@ export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: 
     const incident = data.incidents.find((i) => isOnPath(i.causes[0]?.propagationPath ?? [], toLink(e)));
     if (!incident) return "usual";
     return incident.impact?.harm === "slow" ? "slow" : "failed";
+  };
+
+  // A cause that no span names need not have a service page.
+  const nodeHref = (id: string) => {
+    const caused = withoutNode(data.incidents, loaded.services).find((i) => causeOf(i) === id);
+    return href(caused ? incidentHref(caused.id) : serviceHref(id));
   };
 
   // The graph limits the neighbors of the focused service too. Its page lists all of them.
@@ -212,7 +249,7 @@ export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: 
           edges={data.edges.filter((e) => shown.has(e.clientId) && shown.has(e.serverId))}
           stateOf={nodeState}
           markOf={markOf}
-          href={(id) => href(serviceHref(id))}
+          href={nodeHref}
           focusHref={focusHref}
           focus={focus}
         />

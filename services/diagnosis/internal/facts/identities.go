@@ -96,6 +96,10 @@ func identityToProto(e *identity.Entity) *diagnosisv1.Identity {
 		out.Aliases = append(out.Aliases, &diagnosisv1.Relation{Name: alias, Evidence: e.Aliases[alias]})
 	}
 
+	for _, call := range e.UnaddressedCalls {
+		out.UnaddressedCalls = append(out.UnaddressedCalls, &diagnosisv1.UnaddressedCall{ClientId: call.CallerID, ServerId: call.PeerID})
+	}
+
 	for _, target := range slices.SortedFunc(maps.Keys(e.Dependencies), identity.Compare) {
 		out.Dependencies = append(out.Dependencies, &diagnosisv1.Relation{Name: target.Label, Evidence: e.Dependencies[target]})
 	}
