@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { EntitiesSchema, SeriesSchema } from "../gen/triflow/anomaly/v1/anomaly_pb";
-import { chartData, formatValue, seriesSubject, valueRange } from "./series";
+import { chartData, colorCount, formatValue, lineColors, seriesSubject, valueRange } from "./series";
 
 const samples = { times: Float64Array.of(0, 10, 20, 100, 110), values: Float64Array.of(1, 2, 3, 4, 5) };
 
@@ -39,4 +39,17 @@ test("names the entities of a series", () => {
   expect(seriesSubject(create(SeriesSchema, { labels }), entities)).toBe(
     "cart (shop) · pod cart-0 · host n1 · state=user",
   );
+});
+
+test("lines have different colors, and only the lowest of many lines are gray", () => {
+  const colorsOf = (count: number) =>
+    lineColors(
+      Array.from({ length: count }, (_, value) => ({ points: [{ value: Number.NaN }, { value }] })),
+      true,
+    );
+
+  expect(colorsOf(1)).toEqual(["--bad"]);
+  expect(new Set(colorsOf(12)).size).toBe(12);
+  expect(colorsOf(colorCount + 2).slice(0, 3)).toEqual(["--series-other", "--series-other", "--series-0"]);
+  expect(new Set(colorsOf(colorCount + 2).slice(2)).size).toBe(colorCount);
 });

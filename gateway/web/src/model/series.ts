@@ -12,7 +12,7 @@ export interface Samples {
 }
 
 /** The number of CSS properties --series-0, --series-1 and so on. */
-export const colorCount = 8;
+export const colorCount = 16;
 
 /** A series in a chart. */
 export interface Line {
@@ -134,9 +134,19 @@ export function seriesNameOf(title: string, unit: string, values: number[]): str
   return unit === "1" && values.every((v) => v <= 1) ? `${title} ratio` : title;
 }
 
-/** Returns the color of a line. A single line of failures is red. */
-export function lineColor(index: number, count: number, showsFailures: boolean): string {
-  return showsFailures && count === 1 ? "--bad" : `--series-${index % colorCount}`;
+/**
+ * Returns the colors of some lines. A single line of failures is red. No two lines share a color, except that the
+ * lines beyond the colorCount highest peaks are gray.
+ */
+export function lineColors(series: { points: { value: number }[] }[], showsFailures: boolean): string[] {
+  if (showsFailures && series.length === 1) return ["--bad"];
+
+  const peaks = series.map((s) => s.points.reduce((peak, p) => Math.max(peak, Math.abs(p.value) || 0), 0));
+  const highest = [...series.keys()].sort((a, b) => peaks[b]! - peaks[a]!).slice(0, colorCount);
+
+  // The colors follow the order of the lines, so that they stay when the peaks change.
+  highest.sort((a, b) => a - b);
+  return series.map((_, i) => (highest.includes(i) ? `--series-${highest.indexOf(i)}` : "--series-other"));
 }
 
 /** Reports whether the name of a series, or a query, is about failures. */

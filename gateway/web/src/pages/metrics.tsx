@@ -25,7 +25,7 @@ import {
   unitOf,
 } from "../model/promql";
 import { last, rangeLabel } from "../model/range";
-import { formatValue, lineColor, namesFailures, toLine } from "../model/series";
+import { formatValue, lineColors, namesFailures, toLine } from "../model/series";
 import { serviceLabel } from "../model/service";
 import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
@@ -88,12 +88,13 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
   const selected = useRoute().query.get("series");
   const matched = matchedLabels(expr);
   const names = distinctLabels(data.series.map((s) => s.labels));
+  const colors = lineColors(data.series, namesFailures(expr));
 
   const rows = data.series.map((series, i) => ({
     series,
     id: formatLabels(series.labels),
     name: formatLabels(names[i]!),
-    color: lineColor(i, data.series.length, namesFailures(expr)),
+    color: colors[i]!,
     labels: { ...matched, ...series.labels },
   }));
 

@@ -27,7 +27,7 @@ import { formatPercent, formatRate, formatShort } from "../model/number";
 import { dependencyCondition, serviceSelector } from "../model/promql";
 import { allTime, last, refreshMillis, searchTimes, statisticsTimes, type TimeRange } from "../model/range";
 import { condition } from "../model/search";
-import { formatValue, lineColor, namesFailures, seriesTitle, toLine } from "../model/series";
+import { formatValue, lineColors, namesFailures, seriesTitle, toLine } from "../model/series";
 import { parseServiceId, serviceHref, serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { type QueryResult, useQuery } from "../query";
@@ -363,10 +363,10 @@ function ServiceChart({
           ) : (
             <Chart
               label={`${seriesTitle(name)} of ${serviceLabel(id)}`}
-              lines={series.map((s, i) => ({
-                ...toLine(s.points),
-                label: s.labels.client,
-                color: lineColor(i, series.length, namesFailures(name)),
+              lines={lineColors(series, namesFailures(name)).map((color, i) => ({
+                ...toLine(series[i]!.points),
+                label: series[i]!.labels.client,
+                color,
               }))}
               format={(value) => formatValue(name, value, unit)}
               bounds={bounds}

@@ -14,7 +14,7 @@ import {
   unitOf,
 } from "../../model/promql";
 import { absolute, type Bounds, rangeLabel } from "../../model/range";
-import { formatValue, type Line, lineColor, namesFailures, toLine } from "../../model/series";
+import { formatValue, type Line, lineColors, namesFailures, toLine } from "../../model/series";
 import { serviceLabel } from "../../model/service";
 import { useQuery } from "../../query";
 import { fetchChart, maxPoints, minStepMillis } from "../metric-chart";
@@ -74,10 +74,12 @@ async function fetchMetricPanel(facts: Fact[], bounds: Bounds, signal: AbortSign
 function toLines(title: string, series: ChartSeries[]): Line[] {
   const labels = series.length > 1 ? distinctLabels(series.map((s) => s.labels)).map(formatLabels) : [];
 
+  const colors = lineColors(series, namesFailures(title));
+
   return series.map((s, i) => ({
     ...toLine(s.points),
     label: labels[i],
-    color: lineColor(i, series.length, namesFailures(title)),
+    color: colors[i],
   }));
 }
 
