@@ -108,15 +108,18 @@ export function AnomalyTable({ rows, entity }: { rows: Anomaly[]; entity?: strin
         {
           title: "Series",
           cell: (a) => (
-            <>
+            <span class="name">
               <strong>
                 {!entity && `${entityLabel(a)}: `}
                 {seriesTitle(a.series?.name ?? "")}
               </strong>{" "}
               <span class="muted" title={qualifier(a)}>
-                {qualifier(a)}
+                {/* A narrow column breaks a label after its equals sign. */}
+                {qualifier(a)
+                  .split(/(?<==)/)
+                  .flatMap((part, i) => [part, <wbr key={i} />])}
               </span>
-            </>
+            </span>
           ),
         },
         { title: "Kind", width: "150px", hideSmall: true, cell: (a) => kindLabel(a) },

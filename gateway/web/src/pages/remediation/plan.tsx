@@ -98,13 +98,13 @@ function Audit({ entries }: { entries: AuditEntry[] }) {
       rows={entries}
       id={(e) => String(e.sequence)}
       columns={[
-        { title: "#", width: "64px", hideSmall: true, cell: (e) => String(e.sequence) },
-        { title: "Event", width: "150px", cell: (e) => e.event.replaceAll("_", " ") },
-        { title: "Actor", width: "150px", hideSmall: true, cell: (e) => e.actor },
-        { title: "Details", cell: (e) => e.detail },
+        { title: "#", width: "56px", hideSmall: true, cell: (e) => String(e.sequence) },
+        { title: "Event", width: "110px", cell: (e) => e.event.replaceAll("_", " ") },
+        { title: "Actor", width: "110px", hideSmall: true, cell: (e) => e.actor },
+        { title: "Details", isText: true, cell: (e) => <span class="name">{e.detail}</span> },
         {
           title: "Hash",
-          width: "110px",
+          width: "90px",
           hideSmall: true,
           cell: (e) => <code title={e.hash}>{e.hash.slice(0, 8)}</code>,
         },
