@@ -114,6 +114,30 @@ test("a facet of logs opens what it counts", async () => {
   await expect.poll(() => rows("Log records").allInnerTexts()).toEqual([expect.stringContaining("certificate")]);
 });
 
+test("facets have a row for an empty value, which omits the missing values", async () => {
+  const start = Date.now() - 6000;
+  const tiers: Record<string, string>[] = [{ tier: "" }, { tier: "" }, { tier: "gold" }, {}];
+
+  await sendSpans(
+    tiers.flatMap((attributes, i) => call(i + 1, start, 20, "web", "cart", { attributes })),
+    "tiers",
+  );
+  await sendLogs(
+    tiers.map((attributes) => ({ service: "web", time: start, body: "served", attributes })),
+    "tiers",
+  );
+  await vi.waitFor(async () => expect(await api("ledger", "tiers")).toMatchObject({ tracesKept: "4" }), 30_000);
+
+  for (const [path, table] of [
+    ["/traces", "Traces"],
+    ["/logs", "Log records"],
+  ] as const) {
+    await page.goto(`${path}?tenant=tiers&by=tier`);
+    await facetValue("tier", "Empty 2").click();
+    await expect.poll(() => rows(table).count()).toBe(2);
+  }
+});
+
 test("new and growing templates are found among more than 1,000 others", async () => {
   await page.goto("/logs?view=templates");
   await page.getByRole("link", { name: /^All 1\s102$/ }).waitFor();
@@ -305,6 +329,26 @@ test("the map has arrows, marks failing calls, dims the rest and zooms", async (
   await page.getByRole("heading", { name: "tax (shop, test)" }).waitFor();
 });
 
+test("a map of six layers opens whole", async () => {
+  const chain = ["storefront", "checkout", "order-queue", "shipping", "parcel-queue", "mailer"];
+  await sendSpans(
+    chain.slice(1).flatMap((callee, i) => call(i + 1, Date.now() - 6000, 20, chain[i]!, callee)),
+    "chain",
+  );
+  await page.goto("/map?tenant=chain");
+
+  const graph = page.getByRole("group", { name: "Service graph" });
+  await expect.poll(() => graph.getByRole("link").count(), { timeout: 30_000 }).toBe(chain.length);
+
+  const pane = (await graph.boundingBox())!;
+
+  for (const node of await graph.getByRole("link").all()) {
+    const { x, width } = (await node.boundingBox())!;
+    expect(x).toBeGreaterThanOrEqual(pane.x);
+    expect(x + width).toBeLessThanOrEqual(pane.x + pane.width);
+  }
+});
+
 test("a focused map draws a new dependency, and opens the neighbors that it counts", async () => {
   await sendSpans(
     [...call(1, Date.now() - 6000, 20, "web", "cart"), ...call(2, Date.now() - 6000, 20, "mobile", "cart")],
@@ -328,6 +372,7 @@ test.each([1280, 390])("at %i px, all text is readable and axe-core reports no v
     "/",
     "/services/checkout",
     "/map?from=now-15m",
+    "/instrumentation",
     "/traces?by=plan",
     `/traces/${traceId(failedTrace)}`,
     "/logs?q=service=cart",
