@@ -1,5 +1,6 @@
 import { anomaly } from "../api";
 import { ServiceFilter, UnknownService } from "../components/entity-picker";
+import { LabelText } from "../components/label-text";
 import { DateTime, Page, Section } from "../components/page";
 import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
@@ -114,10 +115,7 @@ export function AnomalyTable({ rows, entity }: { rows: Anomaly[]; entity?: strin
                 {seriesTitle(a.series?.name ?? "")}
               </strong>{" "}
               <span class="muted" title={qualifier(a)}>
-                {/* A narrow column breaks a label after its equals sign. */}
-                {qualifier(a)
-                  .split(/(?<==)/)
-                  .flatMap((part, i) => [part, <wbr key={i} />])}
+                <LabelText text={qualifier(a)} />
               </span>
             </span>
           ),

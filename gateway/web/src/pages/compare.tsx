@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { assembly } from "../api";
+import { LabelText } from "../components/label-text";
 import { Operation } from "../components/operation";
 import { Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
@@ -154,7 +155,7 @@ const maxVisibleFacts = 3;
 function FactLines({ facts }: { facts: Fact[] }) {
   return facts.map((f) => (
     <div key={`${f.kind} ${f.serviceId} ${factText(f)}`}>
-      <strong>{serviceLabel(f.serviceId)}</strong> {factText(f)}
+      <strong>{serviceLabel(f.serviceId)}</strong> <LabelText text={factText(f)} />
     </div>
   ));
 }
@@ -208,7 +209,7 @@ function Instead({ label, facts }: { label: string; facts: Fact[] }) {
   if (text.length <= maxUnfoldedCharacters)
     return (
       <div class="secondary">
-        {label}: {text}
+        {label}: <LabelText text={text} />
       </div>
     );
 
