@@ -16,7 +16,7 @@ const (
 	Traces  Signal = "traces"
 	Logs    Signal = "logs"
 	Metrics Signal = "metrics"
-	// Kubernetes is for the log records that are Kubernetes events or reports of the watcher, and that name no service.
+	// Kubernetes is for the log records that are Kubernetes events or reports of the watcher, and that name no other service.
 	Kubernetes Signal = "kubernetes"
 )
 

@@ -21,12 +21,19 @@ type Explained struct {
 	Group
 	// CauseID is the entity of the cause. Error is its error text, and Node the node of its only faulty replica. Both may be empty.
 	CauseID, Error, Node string
+	// Object identifies the Kubernetes object whose edit is the cause, and may be empty.
+	Object string
 }
 
 // FindExplained returns the index of the incident to which a group belongs that is about to send its first page, and the reason,
 // or -1. It knows the links that the alerts alone do not show. facts is the input of the explanation of next.
 func FindExplained(earlier []Explained, next Explained, facts cause.Input, graph alert.Graph) (index int, reason string) {
 	for i, other := range earlier {
+		// Each has its own thing to fix, which says more than a shared node or resolver does.
+		if other.Object != "" && next.Object != "" && other.Object != next.Object {
+			continue
+		}
+
 		reason := cmp.Or(
 			timesOut(other, next, graph), sameAddress(other, next), sameNode(other, next),
 			hiddenStore(other, next, facts, graph), widespreadSlowdown(other, next, facts),

@@ -15,11 +15,11 @@ import (
 // diagnosed is a harm with the fields of its cause, which defaults to its owner.
 type diagnosed struct {
 	harm
-	causeID, errorText, node string
+	causeID, errorText, node, object string
 }
 
 func (d diagnosed) explainedAt(present time.Duration) Explained {
-	e := Explained{Group: Group{d.at(present)}, CauseID: d.owner, Error: d.errorText, Node: d.node}
+	e := Explained{Group: Group{d.at(present)}, CauseID: d.owner, Error: d.errorText, Node: d.node, Object: d.object}
 	if d.causeID != "" {
 		e.CauseID = d.causeID
 	}
@@ -67,6 +67,11 @@ func TestExplanationLinksAFirstPage(t *testing.T) {
 			first: diagnosed{harm: failing("orders"), node: "node-3"},
 			next:  diagnosed{harm: failing("billing"), node: "node-3"},
 			want:  "The only faulty replicas of billing and orders run on node-3.",
+		},
+		{
+			name:  "such replicas with an edit each",
+			first: diagnosed{harm: failing("orders"), node: "node-3", object: "ConfigMap/shop/orders"},
+			next:  diagnosed{harm: failing("billing"), node: "node-3", object: "Deployment/shop/billing"},
 		},
 		{
 			name:  "a service without spans for its queries",

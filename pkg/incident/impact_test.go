@@ -72,7 +72,8 @@ func TestRecovery(t *testing.T) {
 	for name, tc := range map[string]struct {
 		after               detect.Tally
 		hasResolved, isHeld bool
-		newOwner, logger    string
+		newOwner, newClient string
+		logger              string
 		want                RecoveryState
 		isImproved, isWorse bool
 	}{
@@ -88,6 +89,7 @@ func TestRecovery(t *testing.T) {
 		"another service logs errors": {after: detect.Tally{Requests: 100}, hasResolved: true, logger: "search", want: Recovered},
 		"a new alert fires":           {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "payment", want: NotRecovered},
 		"a caller has another fault":  {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "search", want: Recovered},
+		"a call of the owner fails":   {after: detect.Tally{Requests: 100}, hasResolved: true, newOwner: "bank", newClient: "payment", want: NotRecovered},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := webAlert("GET /", "", detect.Harm{Kind: detect.Failed}, detect.Tally{Requests: 1200, Harmed: 600, UsualRequests: 1200})
@@ -114,6 +116,7 @@ func TestRecovery(t *testing.T) {
 			if tc.newOwner != "" {
 				other := webAlert("GET /", "", detect.Harm{Kind: detect.Slow}, detect.Tally{})
 				other.OwnerID = tc.newOwner
+				other.ClientID = tc.newClient
 				other.Start = 150 * second
 				other.Last = check.Now
 				check.Others = Group{other}

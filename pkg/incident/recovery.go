@@ -134,8 +134,9 @@ func (c RecoveryCheck) newAlerts() (found Group) {
 	}
 
 	for _, a := range c.Others {
-		// A shared caller may wait for another fault.
-		isRelated := c.Group.hasParty(a.OwnerID) || a.IsSymptom() && c.Group.hasParty(a.ServiceID)
+		// A shared caller may wait for another fault, but the calls of a repaired service show what the fix has done.
+		isCallOfOwner := slices.ContainsFunc(c.Group, func(own *alert.Alert) bool { return a.ClientID != "" && own.OwnerID == a.ClientID })
+		isRelated := isCallOfOwner || c.Group.hasParty(a.OwnerID) || a.IsSymptom() && c.Group.hasParty(a.ServiceID)
 
 		if a.Pages() && a.IsFiring() && a.Start >= since && isRelated {
 			found = append(found, a)

@@ -25,6 +25,9 @@ const (
 	EditType, ProblemType = "edit", "problem"
 )
 
+// WatcherService is the service.name of the records of the watcher, which are about other objects.
+const WatcherService = "triflow-watcher"
+
 // maxDescribedFields and maxDescribedBytes keep a description short.
 const maxDescribedFields, maxDescribedBytes = 3, 80
 
@@ -124,7 +127,7 @@ func (e Edit) Settings() (settings []FieldChange) {
 	return settings
 }
 
-// Record returns the log record of e. Its resource must not have a service name.
+// Record returns the log record of e. Its resource must have no service name other than WatcherService.
 func (e Edit) Record() *logspb.LogRecord {
 	body := e.String()
 	if !e.Repeated.IsZero() {
@@ -136,7 +139,7 @@ func (e Edit) Record() *logspb.LogRecord {
 	return r
 }
 
-// Record returns the log record of p. Its resource must not have a service name.
+// Record returns the log record of p. Its resource must have no service name other than WatcherService.
 func (p Problem) Record() *logspb.LogRecord {
 	if p.Resolved {
 		r := newRecord(ProblemType, p, p.Object, "Resolved: "+p.Message)

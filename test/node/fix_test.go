@@ -54,7 +54,7 @@ func (c *cluster) interfere(t *testing.T, s scenario, i *diagnosisv1.Incident) {
 
 // fixPartly removes the faulty object, and checks that the answer stays while the controller waits for its next attempt.
 func (c *cluster) fixPartly(t *testing.T, s scenario) {
-	const length = 30 * time.Second
+	const length = 45 * time.Second
 
 	s.run(t, s.partialFix)
 

@@ -14,7 +14,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/kube"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
@@ -132,6 +136,7 @@ func (c *cluster) run(t *testing.T, s scenario) {
 
 	c.record(t, s)
 	require.Empty(t, s.mismatch(incidents))
+	c.checkWatcherIsNoService(t)
 
 	// A rollout that is stuck harms no request, so its time counts from the edit.
 	harmed := injected
@@ -295,4 +300,16 @@ func count(items []string, item string) (n int) {
 		}
 	}
 	return n
+}
+
+func (c *cluster) checkWatcherIsNoService(t *testing.T) {
+	for _, name := range []string{entity.UnknownService, kube.WatcherService} {
+		var entities assemblyv1.ListEntitiesResponse
+		c.call(t, "entities?service="+name, "", &entities)
+		assert.Empty(t, entities.GetEntities(), name)
+
+		var records logsv1.SearchLogsResponse
+		c.call(t, "logs?pageSize=1&service="+name, "", &records)
+		assert.Equal(t, name == kube.WatcherService, len(records.GetLogs()) > 0, name)
+	}
 }

@@ -100,6 +100,16 @@ func revertScenarios() []scenario {
 			inject: "kubectl delete service api; kubectl expose deployment api --port 80 --target-port 8080",
 		},
 		{
+			name: "service-deleted-after-release", object: "Service/api", isFixed: true,
+			harmless: "kubectl set image deployment web app=test.example/app:1.1.0; sleep 8", inject: "kubectl delete service api",
+			kept: `[ "$(kubectl get deployment web -o 'jsonpath={..containers[0].image}')" = test.example/app:1.1.0 ]`,
+		},
+		{
+			name: "limit-removed-late", object: "LimitRange/floor", observation: 4 * time.Minute, partialFix: "kubectl delete limitrange floor", isPasted: true,
+			inject: apply(`{"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "floor"},
+				"spec": {"limits": [{"type": "Container", "min": {"memory": "64Mi"}}]}}`) + "; sleep 3" + replace,
+		},
+		{
 			name: "mutating-webhook", harmless: newGreeting, kept: hasNewGreeting, object: "MutatingWebhookConfiguration/mutating-webhook", isPasted: true,
 			command: "kubectl rollout restart deployment/web --namespace mutating-webhook",
 			inject:  unreachableWebhook("MutatingWebhookConfiguration", "mutating-webhook") + "; kubectl delete pod --all --wait=false",

@@ -146,6 +146,8 @@ func (a *analysis) supportOf(s assessment, t timing) (support, string) {
 	var trace string
 
 	switch {
+	case e.Operation == kube.Deleted && e.Object.Kind == "Service" && a.failsLookupOf(e.Object):
+		trace = "The lookup of its name fails."
 	case isOwn, isClient && effectOf(e.Edit, s.field) == behavior:
 		trace = a.traceOf(e, s.field, t)
 	case a.calls(a.cause.Entity, e.Entity) && !t.isLate && namesSetting(s.field, a.errors):

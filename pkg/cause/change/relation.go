@@ -94,6 +94,17 @@ func (a *analysis) failsLookups(resolver evidence.Workload) bool {
 	return a.hasFailedLookups() && (!isKnown || slices.Contains(resolver.Target.Addresses, named.String()))
 }
 
+// failsLookupOf reports whether lookups fail, and the errors quote the DNS name of a Service.
+func (a *analysis) failsLookupOf(service kube.Object) bool {
+	for _, match := range quotedHost.FindAllStringSubmatch(a.errors, -1) {
+		host := match[1] + match[2]
+		if host == service.Name || strings.HasPrefix(host+".", service.Name+"."+service.Namespace+".") {
+			return a.hasFailedLookups()
+		}
+	}
+	return false
+}
+
 // mayWaitForLookups reports whether the calls to the cause time out before they arrive, for no known reason.
 func (a *analysis) mayWaitForLookups() bool {
 	isUnreachable := a.cause.Mechanism == knowledge.Down || a.cause.Mechanism == knowledge.UnavailableDependency

@@ -311,14 +311,18 @@ func candidatesOf(suspects []assessment) (candidates []result.ObjectField) {
 	return candidates
 }
 
-var variable = regexp.MustCompile(`\.env\[[^]]+\]`)
+var (
+	variable = regexp.MustCompile(`\.env\[[^]]+\]`)
+	// schedulingRule matches a path below an affinity, whose full form is too long for a title. Its group is the affinity.
+	schedulingRule = regexp.MustCompile(`^(affinity\.\w+)\..*`)
+)
 
 func title(suspects []assessment) string {
 	e, candidates := suspects[0].edit, candidatesOf(suspects)
 
 	var names []string
 	for _, c := range candidates {
-		name := cmp.Or(shortPath(c.Path), c.Object.Kind+" "+c.Object.Name)
+		name := cmp.Or(schedulingRule.ReplaceAllString(shortPath(c.Path), "$1"), c.Object.Kind+" "+c.Object.Name)
 		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}

@@ -68,7 +68,7 @@ func Decode(filter proto.Message, token string) (string, error) {
 	return string(b[8:]), nil
 }
 
-// hashFilter hashes the request without its page_size and page_token fields and the values of its times.
+// hashFilter hashes the type of a request, and the request without its page_size and page_token fields and the values of its times.
 func hashFilter(filter proto.Message) uint64 {
 	m := proto.Clone(filter)
 	r := m.ProtoReflect()
@@ -85,7 +85,7 @@ func hashFilter(filter proto.Message) uint64 {
 	if err != nil {
 		return 0
 	}
-	return xxhash.Sum64(b)
+	return xxhash.Sum64(append(b, r.Descriptor().FullName()...))
 }
 
 // clearTimes sets every timestamp in m to zero. A relative time such as "now-2h" has another value

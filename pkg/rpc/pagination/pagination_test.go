@@ -35,6 +35,9 @@ func TestTokenIsBoundToFilter(t *testing.T) {
 	_, err = pagination.Decode(&logsv1.SearchLogsRequest{Service: "stock"}, token)
 	require.ErrorIs(t, err, pagination.ErrInvalidToken)
 
+	_, err = pagination.Decode(new(logsv1.ListTemplatesRequest), pagination.Encode(new(logsv1.SearchLogsRequest), "k"))
+	require.ErrorIs(t, err, pagination.ErrInvalidToken)
+
 	for _, bad := range []string{"x", "!", token[:8], token + "="} {
 		_, err = pagination.Decode(first, bad)
 		require.ErrorIs(t, err, pagination.ErrInvalidToken, bad)

@@ -32,3 +32,15 @@ func TestEditLosesARevertWithACredential(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadersOfVariablesAreNoCredentials(t *testing.T) {
+	const name = "OTEL_EXPORTER_OTLP_HEADERS"
+
+	for _, value := range []string{"authorization=Bearer%20$(TOKEN)", "x-tenant=$(TENANT),api-key=$(KEY)", "Basic $(LOGIN)"} {
+		require.Equal(t, value, Value(name, value))
+	}
+
+	for _, value := range []string{"authorization=Bearer%20hunter2", "x-tenant=$(TENANT),api-key=hunter2", "authorization=$(PREFIX)hunter2"} {
+		require.NotContains(t, Value(name, value), "hunter2")
+	}
+}

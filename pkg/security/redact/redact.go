@@ -96,6 +96,9 @@ var (
 	digestName  = regexp.MustCompile(`(?i)checksum|hash|digest|sha|commit|revision|version`)
 	digest      = regexp.MustCompile(`^[0-9a-f]{32,}$`)
 
+	// referenceHeaders matches headers whose values are all Kubernetes variables, such as "authorization=Bearer%20$(TOKEN)".
+	referenceHeaders = regexp.MustCompile(`^(?:(?:[A-Za-z-]+=)?(?:(?i:bearer|basic)(?: |%20))?\$\(\w+\)(?:,|$))+$`)
+
 	mysqlProgram = regexp.MustCompile(`(?:^|/)(?:mysql|mariadb)[\w-]*$`)
 	longToken    = regexp.MustCompile(`[\w+/-]{20,}={0,2}`)
 	longRun      = regexp.MustCompile(`[A-Za-z0-9]{32,}`)
@@ -192,6 +195,8 @@ func maskUnambiguous(s, lower string) string {
 func Value(name, value string) string {
 	isDigest := digest.MatchString(value)
 	switch {
+	case referenceHeaders.MatchString(value):
+		return value
 	case isDigest && strings.Contains(name, "checksum"): // such as Helm's checksum/secret
 		return value
 	case isCredential(name, value):

@@ -97,6 +97,10 @@ type observation struct {
 
 func (inv *inventory) addResource(s *series) {
 	r, signal := entity.FromLabels(s.GetLabels())
+	if signal == entity.Kubernetes && !r.IsUnnamed() { // the watcher is no part of the observed system
+		return
+	}
+
 	o := observation{inv, s, signal}
 	found := inv.index.Resolve(r)
 

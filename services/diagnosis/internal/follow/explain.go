@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 	causeexplain "github.com/triflow/triflow/pkg/cause/explain"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/incident"
+	"github.com/triflow/triflow/pkg/kube"
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/services/diagnosis/internal/bundle"
 	"github.com/triflow/triflow/services/diagnosis/internal/explain"
 	"github.com/triflow/triflow/services/diagnosis/internal/lifecycle"
@@ -30,6 +33,8 @@ const (
 	firstInterval         = 30 * time.Second
 	intervalFactor        = 2
 	scheduledExplanations = 5
+	// rejectionExplanations limits the explanations, one for each firstInterval, while Kubernetes rejects pods.
+	rejectionExplanations = 120
 	// retryInterval is the time after which an incident that still lacks a cause is explained again.
 	retryInterval = 10 * time.Minute
 	// maxQuickRetries limits the explanations that follow a transient failure without waiting for an update.
@@ -99,7 +104,17 @@ func (s *step) isDue(c *change) bool {
 
 	hasNewHarm := last > state.GetExplanationTime()
 
+	// The next step changes when a user removes the policy, because the controller then still waits for its next attempt.
+	if isRejection(report.FirstCause(c.incident()).GetProblem()) && state.GetExplanations() < rejectionExplanations {
+		return hasNewHarm && elapsed >= firstInterval
+	}
+
 	return hasNewHarm && state.GetExplanations() < scheduledExplanations && elapsed >= interval(state.GetExplanations())
+}
+
+// isRejection reports whether a Kubernetes problem is that pods cannot be created.
+func isRejection(problem string) bool {
+	return slices.Contains([]kube.Reason{kube.RejectedPod, kube.ExceededQuota, kube.MissingServiceAccount}, kube.Reason(problem))
 }
 
 // hasNewKindOfHarm reports whether an alert has fired after a time, and no earlier alert has its owner and its kind of harm.
@@ -273,6 +288,10 @@ func explained(c *change, scene *evidence.Snapshot) incident.Explained {
 
 	if instances := cause.GetInstances(); len(instances) == 1 {
 		e.Node = causeexplain.HostOf(scene, e.CauseID, instances[0])
+	}
+
+	if edit := playbook.EditOf(c.incident(), cause); edit != nil {
+		e.Object = path.Join(edit.GetObject().GetKind(), edit.GetObject().GetNamespace(), edit.GetObject().GetName())
 	}
 
 	return e

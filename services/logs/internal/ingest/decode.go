@@ -171,7 +171,7 @@ func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, receive
 
 // signalOf recognizes the records of the watcher, and of the k8sevents and k8sobjects receivers of the Collector.
 func signalOf(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved) entity.Signal {
-	if !resource.IsUnnamed() {
+	if !resource.IsUnnamed() && resource.Service.Name != kube.WatcherService {
 		return entity.Logs
 	}
 

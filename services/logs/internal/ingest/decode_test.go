@@ -44,6 +44,8 @@ func TestKubernetesRecordsWithoutAServiceAreNotLogs(t *testing.T) {
 	}{
 		{"", kube.TypeKey, entity.Kubernetes},
 		{"", "k8s.event.reason", entity.Kubernetes},
+		{kube.WatcherService, "k8s.event.reason", entity.Kubernetes},
+		{kube.WatcherService, "log.iostream", entity.Logs},
 		{"", "k8s.resource.name", entity.Kubernetes},
 		{"", "log.iostream", entity.Logs},
 		{"operator", "k8s.event.reason", entity.Logs},

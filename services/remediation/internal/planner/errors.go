@@ -2,9 +2,11 @@ package planner
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
@@ -42,7 +44,7 @@ func stateError(p *remediationv1.Remediation) error {
 	}
 
 	if p.GetReason() != "" {
-		err.Message += ": " + p.GetReason()
+		err.Message += ": " + strings.TrimPrefix(p.GetReason(), action.ErrRefused.Error()+": ")
 	}
 	return &err
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/kube"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/watcher/internal/object"
 )
@@ -45,8 +46,10 @@ type Sender struct {
 // New returns a Sender without connecting. cluster is the k8s.cluster.name of all records, and may be empty.
 func New(endpoint export.Endpoint, cluster string, log *slog.Logger) (*Sender, error) {
 	s := &Sender{resource: &resourcepb.Resource{}, log: log, queue: make(chan []byte, maxQueueRecords)}
+	s.resource.Attributes = []*commonpb.KeyValue{{Key: "service.name", Value: stringValue(kube.WatcherService)}}
+
 	if cluster != "" {
-		s.resource.Attributes = []*commonpb.KeyValue{{Key: "k8s.cluster.name", Value: stringValue(cluster)}}
+		s.resource.Attributes = append(s.resource.Attributes, &commonpb.KeyValue{Key: "k8s.cluster.name", Value: stringValue(cluster)})
 	}
 
 	var err error
