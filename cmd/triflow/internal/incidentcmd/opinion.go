@@ -249,5 +249,5 @@ func (c correctIncidentCmd) acceptOpinion(ctx context.Context, out io.Writer) er
 	c.Comment = cmp.Or(c.Comment, "Accepted from the language model "+answer.GetModel()+".")
 	service := append(answer.GetEntityIds(), answer.GetEntity())[0]
 
-	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: service, FaultType: cmp.Or(c.Type, "unknown")})
+	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: service, FaultType: cmp.Or(c.Type, "unknown"), AllowUnknown: true})
 }

@@ -241,7 +241,7 @@ func resolveCause(r *diagnosisv1.IncidentRecord, in *diagnosisv1.SubmitFeedbackR
 	}
 
 	// A name alone is more likely to be mistyped.
-	if kind == "" || kind == knowledge.Unknown {
+	if kind == "" {
 		return "", false, fmt.Errorf("%w; give the fault type to record it nevertheless", err)
 	}
 
