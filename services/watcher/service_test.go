@@ -36,6 +36,7 @@ type receiver struct {
 	mu       sync.Mutex
 	output   strings.Builder // all requests and log lines
 	edits    []kube.Edit
+	reverts  []*kube.Revert // removed from the edits
 	problems []kube.Problem
 }
 
@@ -79,7 +80,10 @@ func (r *receiver) add(record *logspb.LogRecord) {
 
 	data := []byte(attributes[kube.DataKey])
 	if e, err := kube.ParseEdit(data); err == nil && attributes[kube.TypeKey] == kube.EditType {
+		r.reverts = append(r.reverts, e.Revert)
+
 		e.Time = time.Time{}
+		e.Revert = nil
 		r.edits = append(r.edits, e)
 	}
 	if p, err := kube.ParseProblem(data); err == nil {
@@ -219,6 +223,11 @@ func TestIntegrationWatcherReportsEditsProblemsAndEvents(t *testing.T) {
 	defer r.mu.Unlock()
 	limited.mu.Lock()
 	defer limited.mu.Unlock()
+
+	for _, revert := range r.reverts {
+		require.NotEmpty(t, revert.UID)
+		require.NotEmpty(t, revert.Patch)
+	}
 
 	for _, p := range r.problems {
 		require.Equal(t, []any{kube.NoMatchingPods, service, "spec.selector", targets}, []any{p.Reason, p.Object, p.Field, p.Targets})
