@@ -13,11 +13,11 @@ const MaxRevertBytes = 16 << 10
 
 // Revert describes the write that undoes an edit. It has no masked value.
 type Revert struct {
-	// APIVersion is that of the object, such as "apps/v1".
+	// APIVersion is the API version of the object, such as "apps/v1".
 	APIVersion string `json:"api_version"`
 	// UID identifies the object that has resulted from the edit. It is empty for a deletion.
 	UID string `json:"uid,omitempty"`
-	// ResourceVersion is that of the write that has ended the previous state. For some minutes, the API server still serves
+	// ResourceVersion identifies the write that has ended the previous state. For some minutes, the API server still serves
 	// that state. It is empty if there was no previous state.
 	ResourceVersion string `json:"resource_version,omitempty"`
 	// Patch is a JSON Patch that undoes an update. It fails if its fields were edited again.
@@ -45,7 +45,7 @@ func (r *Revert) validate(o Object) error {
 	case r == nil:
 		return nil
 	case !apiVersionForm.MatchString(r.APIVersion) || !kindForm.MatchString(o.Kind):
-		return fmt.Errorf("revert.api_version and object.kind must be those of a Kubernetes resource, got %q and %q", r.APIVersion, o.Kind)
+		return fmt.Errorf("revert.api_version and object.kind must identify a Kubernetes resource, got %q and %q", r.APIVersion, o.Kind)
 	case strings.EqualFold(o.Kind, "Secret"):
 		return errors.New("a Secret cannot be reverted")
 	case len(r.Patch)+len(r.Manifest) > MaxRevertBytes || len(r.Omitted) > MaxFields:

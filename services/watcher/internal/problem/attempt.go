@@ -11,7 +11,7 @@ import (
 // attempt is a rejected attempt of a controller to create a pod.
 type attempt struct {
 	message string
-	// time and count are those of its event, if there is one.
+	// time and count come from its event, if there is one.
 	time  time.Time
 	count int64
 	// policies are the objects to which the message refers, and states their desired states at that time.

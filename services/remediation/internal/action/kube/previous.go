@@ -174,7 +174,7 @@ func applyPatch(o *liveObject, operations []objectdiff.Operation) (manifest map[
 }
 
 // confirmManager checks that the manager of an edit is among some owners, if the edit has replaced a value and both are known.
-// The manager of a replacement is that of the workload.
+// The manager of a replacement is the manager of the workload.
 func confirmManager(e *diagnosisv1.Change, owners []metav1.ManagedFieldsEntry) error {
 	// The fields of a renamed list item are reported as new, but keep their managers.
 	hasWritten := slices.ContainsFunc(e.GetFields(), func(f *diagnosisv1.FieldChange) bool { return f.GetBefore() != "" && f.GetAfter() != "" })

@@ -285,7 +285,7 @@ func (p recovery) awaitsRetry(ctx context.Context, w *workload) (bool, error) {
 		return false, nil
 	}
 
-	// The condition of a Deployment can be that of an old ReplicaSet. The other kinds have none.
+	// The condition of a Deployment can come from an old ReplicaSet. The other kinds have none.
 	if w.Kind == kindDeployment {
 		return findCondition(s.current().conditions, "ReplicaFailure").Status == "True", nil
 	}

@@ -235,7 +235,7 @@ func (v objectRevert) approvalReason() string {
 	return "only telemetry relates the edit to the incident"
 }
 
-// deniedByRole matches the errors of the RBAC authorizer, as opposed to those of admission.
+// deniedByRole matches the errors of the RBAC authorizer, as opposed to the errors of admission.
 var deniedByRole = regexp.MustCompile(`cannot \w+ resource|attempting to grant RBAC permissions`)
 
 // explainForbidden replaces an error of RBAC with one that names the missing right.

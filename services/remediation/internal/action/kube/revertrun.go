@@ -61,7 +61,7 @@ func (a revertObject) precondition(ctx context.Context, c objectCall, o *liveObj
 			return nil, err
 		}
 
-		// The first reload is that of the cause. The others restart only workloads that lack pods.
+		// The first reload is for the cause. The others restart only workloads that lack pods.
 		if total.GetTotalReplicas() == 0 && radius != nil {
 			total = radius
 		}
