@@ -3,7 +3,6 @@ package kube
 import (
 	"cmp"
 	"context"
-	"crypto/cipher"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -29,6 +28,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/seal"
 )
 
 const (
@@ -117,7 +117,7 @@ type cluster struct {
 	entities Entities
 	client   *rest.RESTClient // nil if no namespace is allowed
 	now      func() time.Time
-	sealer   cipher.AEAD
+	key      seal.Key
 }
 
 func newClient(kubeconfig string) (*rest.RESTClient, error) {

@@ -16,6 +16,7 @@ import (
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/deployer"
 )
 
 // evictAction replaces one pod through the Eviction API, which respects PodDisruptionBudgets.
@@ -81,7 +82,7 @@ func (a evictAction) DryRun(ctx context.Context, r action.Request) (*remediation
 		BlastRadius: radius,
 		Undo:        fmt.Sprintf("An eviction cannot be undone. %s creates a new pod.", w.ref()),
 		Snapshot:    snapshot,
-		ManagedBy:   managerOf(w).name,
+		ManagedBy:   deployer.Of(w).Name,
 	}, err
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/seal"
 )
 
 // Config selects the cluster and the parts of it that each tenant may change.
@@ -84,7 +85,7 @@ func New(cfg Config, entities Entities) (action.Set, error) {
 
 // NewWithClient is like New, but uses client instead of cfg.Kubeconfig.
 func NewWithClient(cfg Config, entities Entities, client *rest.RESTClient) action.Set {
-	c := &cluster{cfg: cfg, entities: entities, client: client, now: time.Now, sealer: newSealer()}
+	c := &cluster{cfg: cfg, entities: entities, client: client, now: time.Now, key: seal.NewKey()}
 	return action.Set{
 		remediationv1.ActionKind_ACTION_KIND_REVERT:      revertAction{c},
 		remediationv1.ActionKind_ACTION_KIND_ROLLBACK:    workloadAction{c, rollback{rollout{c}}},

@@ -17,6 +17,9 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/deployer"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/seal"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/stepdiff"
 )
 
 // maxSnapshotBytes limits what a plan stores of an object.
@@ -33,7 +36,7 @@ type objectSnapshot struct {
 	Before, After string
 	// Writers is the result of liveObject.writers before the step.
 	Writers     string
-	Write, Undo sealed
+	Write, Undo seal.Value
 	// Deployer is the argument of releaseFields.
 	Deployer string
 	Reloads  []reloadSnapshot
@@ -155,8 +158,8 @@ func (v objectRevert) describe(result *liveObject, s objectSnapshot) *remediatio
 		ApprovalReason: v.approvalReason(), Undoable: true,
 	}
 
-	for _, c := range manifestDiff(v.current.manifest(), result.manifest()) {
-		step.Diff = append(step.Diff, byLine(c)...)
+	for _, c := range stepdiff.Manifests(v.current.manifest(), result.manifest()) {
+		step.Diff = append(step.Diff, stepdiff.ByLine(c)...)
 	}
 
 	switch {
@@ -181,7 +184,7 @@ func (v objectRevert) describe(result *liveObject, s objectSnapshot) *remediatio
 	v.addWarnings(step, s)
 
 	if object := cmp.Or(v.current, result); object != nil {
-		managerOf(object).describe(step, target)
+		deployer.Of(object).Describe(step, target)
 	}
 	return step
 }
@@ -265,7 +268,7 @@ func explainForbidden(err error, v objectRevert) error {
 
 // changedKeys returns the keys of a ConfigMap that the step changes.
 func (v objectRevert) changedKeys() (keys []string) {
-	for _, f := range manifestDiff(v.current.manifest(), v.manifest) {
+	for _, f := range stepdiff.Manifests(v.current.manifest(), v.manifest) {
 		if root, key, _ := strings.Cut(f.GetPath(), "."); root == "data" || root == "binaryData" {
 			keys = append(keys, key)
 		}

@@ -12,6 +12,7 @@ import (
 	watched "github.com/triflow/triflow/pkg/kube"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/seal"
 )
 
 // grant binds an optional role of Triflow in the namespace, and waits until it applies to an object.
@@ -147,11 +148,11 @@ func TestIntegrationRestoresCredentialsFromHistoryWithoutStoringThem(t *testing.
 	require.Contains(t, p.changes(), "data.DB_PASSWORD:  -> "+watched.Mask)
 	require.NotContains(t, p.String(), "hunter2")
 
-	sealer := f.cluster.sealer
-	f.cluster.sealer = newSealer()
+	key := f.cluster.key
+	f.cluster.key = seal.NewKey()
 	require.ErrorIs(t, p.check(), action.ErrTargetChanged, "after a restart")
 
-	f.cluster.sealer = sealer
+	f.cluster.key = key
 	p.run()
 	require.Equal(t, "hunter2hunter2", f.values(settings)["DB_PASSWORD"])
 	require.Equal(t, "shop", f.find(settings).Labels["team"])

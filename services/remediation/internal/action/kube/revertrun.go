@@ -10,6 +10,7 @@ import (
 	watched "github.com/triflow/triflow/pkg/kube"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/seal"
 )
 
 // admissionDelay is the time after which the API server applies a changed policy. It reads its policies every second.
@@ -115,7 +116,7 @@ func (a revertObject) Undo(ctx context.Context, call action.Call) (string, error
 }
 
 // move brings the object of a step from one state to another, unless it is already there. check can prevent the write.
-func (a revertObject) move(ctx context.Context, c objectCall, from, to string, s sealed, check func(*liveObject) error) (hasWritten bool, err error) {
+func (a revertObject) move(ctx context.Context, c objectCall, from, to string, s seal.Value, check func(*liveObject) error) (hasWritten bool, err error) {
 	err = retryOnConflict(func() error {
 		o, err := a.findObject(ctx, c.at)
 		if err != nil || o.state() == to {
@@ -150,7 +151,7 @@ func (a revertObject) move(ctx context.Context, c objectCall, from, to string, s
 }
 
 // finish makes the idempotent changes that follow a write.
-func (a revertObject) finish(ctx context.Context, c objectCall, s sealed, hasWritten bool, reload func(context.Context, action.Call, reloadSnapshot) error) error {
+func (a revertObject) finish(ctx context.Context, c objectCall, s seal.Value, hasWritten bool, reload func(context.Context, action.Call, reloadSnapshot) error) error {
 	err := a.release(ctx, c, s)
 
 	if err == nil && hasWritten && watched.IsAdmission(c.at.Kind) && slices.ContainsFunc(c.Reloads, reloadSnapshot.restarts) {
@@ -171,7 +172,7 @@ func (a revertObject) finish(ctx context.Context, c objectCall, s sealed, hasWri
 }
 
 // release gives up the ownership of the fields that a write has set. A created object gets the managers that it had.
-func (a revertObject) release(ctx context.Context, c objectCall, s sealed) error {
+func (a revertObject) release(ctx context.Context, c objectCall, s seal.Value) error {
 	w, _ := a.unseal(s) // without the managers, the fields are released as after an update
 
 	return retryOnConflict(func() error {

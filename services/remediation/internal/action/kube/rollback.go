@@ -9,6 +9,7 @@ import (
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/stepdiff"
 )
 
 // rollback replaces the pod template with that of an earlier revision. Its values are template
@@ -88,7 +89,7 @@ func (r rollback) check(ctx context.Context, w *workload, value string) (*remedi
 
 // addsFields reports whether after has a field that before lacks.
 func addsFields(before, after podTemplate) bool {
-	for _, c := range diff("", before, after) {
+	for _, c := range stepdiff.Fields("", before, after) {
 		if c.GetBefore() == "" {
 			return true
 		}

@@ -13,6 +13,8 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/deployer"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/stepdiff"
 )
 
 // edit is a change to one field in the spec of a workload. Values of the field are represented as
@@ -157,8 +159,8 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 	}
 
 	step.Parameters, step.Target = in.Parameters, w.ref().target(w.ref())
-	step.Diff = append(diff("spec", w.Spec.raw, result.Spec.raw), step.Diff...)
-	managerOf(w).describe(step, w.ref())
+	step.Diff = append(stepdiff.Fields("spec", w.Spec.raw, result.Spec.raw), step.Diff...)
+	deployer.Of(w).Describe(step, w.ref())
 	if usesServerSideApply(w) {
 		step.Warnings = append(step.Warnings, conflictWarning)
 	}
@@ -352,4 +354,13 @@ func (a workloadAction) Progress(ctx context.Context, call action.Call) (action.
 		return progress, nil
 	}
 	return progress, a.checkStart(ctx, call, w)
+}
+
+// checkManager returns an error if the manager of w has changed since the dry run, because it
+// determines whether the plan requires approval.
+func checkManager(call action.Call, w *workload) error {
+	if deployer.Of(w).Name != call.Step().GetManagedBy() {
+		return changed("the tool that manages %s has changed since the dry run", targetOf(call))
+	}
+	return nil
 }

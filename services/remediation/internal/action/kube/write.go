@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/triflow/triflow/pkg/kube/objectdiff"
 	"github.com/triflow/triflow/pkg/security/redact"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/seal"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube/stepdiff"
 )
 
 // objectWrite leads from one state of an object to another. Unless it is an update, it removes the object if that exists, and then
@@ -40,7 +43,7 @@ func patchWrite(from, to map[string]any) objectWrite {
 
 		switch {
 		case o.Op == "test": // the resource version makes it redundant
-		case isData && isFile(old) && isFile(file):
+		case isData && stepdiff.IsFile(old) && stepdiff.IsFile(file):
 			w.Files[key] = udiff.Lines(old, file)
 
 			masked := redact.Value(key, file)
@@ -51,7 +54,7 @@ func patchWrite(from, to map[string]any) objectWrite {
 	}
 
 	if len(w.Patch) > 0 {
-		others := filter(manifestDiff(from, to), func(c *remediationv1.FieldChange) bool {
+		others := filter(stepdiff.Manifests(from, to), func(c *remediationv1.FieldChange) bool {
 			return w.Files[strings.TrimPrefix(c.GetPath(), dataPath)] == nil
 		})
 		w.hasCredentials = w.hasCredentials || isAnyRedacted(others)
@@ -76,7 +79,7 @@ func (w objectWrite) operations(o *liveObject) ([]objectdiff.Operation, error) {
 
 // replacingWrite returns the write that replaces any object with the one of a manifest, or removes it if manifest is nil.
 func replacingWrite(manifest map[string]any, managers []metav1.ManagedFieldsEntry) objectWrite {
-	return objectWrite{Manifest: manifest, Managers: managers, hasCredentials: isAnyRedacted(manifestDiff(nil, manifest))}
+	return objectWrite{Manifest: manifest, Managers: managers, hasCredentials: isAnyRedacted(stepdiff.Manifests(nil, manifest))}
 }
 
 func isAnyRedacted(changes []*remediationv1.FieldChange) bool {
@@ -117,4 +120,26 @@ func (c *cluster) write(ctx context.Context, mode writeMode, at address, current
 		return &liveObject{Kind: at.Kind, ObjectMeta: metav1.ObjectMeta{Namespace: at.Namespace, Name: at.Name}, raw: w.Manifest}, nil
 	}
 	return result, err
+}
+
+// seal returns w for a snapshot, encrypted if it has credentials.
+func (c *cluster) seal(w objectWrite) (seal.Value, error) {
+	data, err := json.Marshal(w)
+	if err != nil || !w.hasCredentials {
+		return seal.Value{Plain: data}, err
+	}
+	return c.key.Encrypt(data), nil
+}
+
+// unseal returns action.ErrTargetChanged if another process has encrypted the value.
+func (c *cluster) unseal(v seal.Value) (w objectWrite, err error) {
+	data, err := c.key.Open(v)
+	if err != nil {
+		return w, changed("the step writes credentials, which Triflow does not keep across a restart")
+	}
+
+	if err := json.Unmarshal(data, &w); err != nil {
+		return w, refused("invalid snapshot: %v", err)
+	}
+	return w, nil
 }
