@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// A misspelling has one edit per lettersPerEdit letters, and at most maxEdits. Two swapped letters are two edits.
+	// A misspelling has one edit per lettersPerEdit letters, and at most maxEdits.
 	lettersPerEdit = 3
 	maxEdits       = 2
 	// maxQuoted limits the names in an error.
@@ -202,8 +202,23 @@ func (e *entry) isMisspelledAs(text string) bool {
 	for _, known := range []string{e.folded.name, e.folded.label} {
 		hasSimilarLength := max(len(known)-len(text), len(text)-len(known)) <= allowed
 
-		if hasSimilarLength && withoutDigits(known) != withoutDigits(text) && levenshtein.ComputeDistance(known, text) <= allowed {
+		if !hasSimilarLength || withoutDigits(known) == withoutDigits(text) {
+			continue
+		}
+		if levenshtein.ComputeDistance(known, text) <= allowed || allowed > 0 && isSwapped(known, text) {
 			return true
+		}
+	}
+
+	return false
+}
+
+// isSwapped reports whether two texts differ only in the order of two adjacent bytes. That is one mistake, although the
+// Levenshtein distance is 2.
+func isSwapped(a, b string) bool {
+	for i := 0; i+1 < min(len(a), len(b)); i++ {
+		if a[i] != b[i] {
+			return a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
 		}
 	}
 

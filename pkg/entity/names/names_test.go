@@ -54,6 +54,7 @@ func TestCheckSpelling(t *testing.T) {
 
 	for text, want := range map[string]string{
 		"paymnet":              `"paymnet" is unknown; did you mean "payment"?`,
+		"mial":                 `did you mean "Mail" or "mail"?`,
 		"paymnet (shop, demo)": `did you mean "payment"?`,
 		"payment (shop, prod)": `did you mean "payment (shop, demo)"?`,
 		"MAIL":                 `"MAIL" is ambiguous; use "Mail" or "mail"`,
