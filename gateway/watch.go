@@ -114,7 +114,8 @@ func (w *watch) start() error {
 	var violations rpc.Violations
 
 	for _, kind := range w.request.GetKinds() {
-		if !slices.ContainsFunc(w.sources[:], func(s source) bool { return s.kind == kind }) {
+		// RESYNC and BOOKMARK are valid, although every stream has them.
+		if _, isKnown := gatewayv1.ChangeKind_name[int32(kind)]; !isKnown || kind == gatewayv1.ChangeKind_CHANGE_KIND_UNSPECIFIED {
 			violations.Add("kinds", fmt.Sprintf("must be INCIDENT, REMEDIATION or ANOMALY, got %v", kind))
 			break
 		}

@@ -116,7 +116,7 @@ func TestWatchRejectsInvalidRequests(t *testing.T) {
 
 	for query, want := range map[string]string{
 		"resume_token=abc":            "resume_token: must be the resume_token of an event",
-		"kinds=resync":                "kinds: must be INCIDENT, REMEDIATION or ANOMALY",
+		"kinds=0":                     "kinds: must be INCIDENT, REMEDIATION or ANOMALY",
 		strings.Repeat("ids=a&", 101): "ids: must have at most 100 IDs, got 101",
 	} {
 		code, _, body := get(t, base+"/api/v1/live?"+query)
