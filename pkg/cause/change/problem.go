@@ -30,6 +30,8 @@ func describe(p *evidence.Problem) description {
 		return description{knowledge.Down, "is evicted from a node under pressure", "Read the conditions of the node, and compare the requests of its pods with their usage."}
 	case p.Reason == kube.Unschedulable && strings.HasSuffix(p.Field, ".priorityClassName"):
 		return description{knowledge.Unschedulable, "preempts the pods of " + entity.ServiceName(p.Entity), "Lower its priority or its requests, or add capacity."}
+	case p.Reason == kube.RejectedPod && strings.Contains(p.Message, "failed calling webhook"):
+		return description{config, "has pods that the cluster rejects", "Restore the server of the webhook that the message names, or remove its configuration."}
 	case p.Reason == kube.Unschedulable && p.Object.Kind == "Node":
 		return description{knowledge.Unschedulable, "has a taint that keeps pods from running", "Remove the taint, or let the pods tolerate it."}
 	}
