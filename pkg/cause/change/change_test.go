@@ -44,3 +44,23 @@ func TestCausesThatOneEditExplainsAreNoRivals(t *testing.T) {
 	require.Equal(t, "coredns", rivals.Causes[0].Entity)
 	require.Equal(t, result.Inconclusive, rivals.Verdict)
 }
+
+func TestScalingBesideAReleaseIsAnotherChange(t *testing.T) {
+	now := time.Unix(3600, 0)
+	source := kube.Source{Tool: kube.Helm, Object: kube.Object{Kind: "Release", Namespace: "shop", Name: "cart"}}
+
+	release := &evidence.Edit{Edit: kube.Edit{
+		Time: now, Operation: kube.Updated, Object: kube.Object{Kind: "ConfigMap", Namespace: "shop", Name: "cart"},
+		Manager: "helm", Released: true, Source: source,
+	}}
+
+	withoutManager := func(f kube.FieldChange) *evidence.Edit {
+		return &evidence.Edit{Edit: kube.Edit{
+			Time: now.Add(-10 * time.Second), Operation: kube.Updated, Object: kube.Object{Kind: "Deployment", Namespace: "shop", Name: "cart"},
+			Source: source, Fields: []kube.FieldChange{f},
+		}}
+	}
+
+	require.False(t, isSameChange(release, withoutManager(kube.FieldChange{Path: "spec.replicas", Before: "2", After: "3"})))
+	require.True(t, isSameChange(release, withoutManager(kube.FieldChange{Path: "spec.minReadySeconds", Before: "5"})))
+}

@@ -26,7 +26,7 @@ func isSameChange(x, y *evidence.Edit) bool {
 	}
 
 	gap := x.Time.Sub(y.Time).Abs()
-	isSameManager := x.Manager == y.Manager || x.Manager == "" || y.Manager == "" // a deletion has no manager
+	isSameManager := x.Manager == y.Manager || hidesManager(x) || hidesManager(y)
 
 	switch {
 	case x.Operation == kube.Restarted || y.Operation == kube.Restarted:
@@ -45,6 +45,13 @@ func isSameChange(x, y *evidence.Edit) bool {
 		return x.Source.Revision == y.Source.Revision && x.UndoneRevert.IsZero() == y.UndoneRevert.IsZero() && gap <= evidence.MaxRollout
 	}
 	return gap <= releaseTime
+}
+
+// hidesManager reports whether any client may have made an edit. The API records no manager for a deletion or for the removal
+// of fields. It does for a deployment tool that sets a value, so such an edit without a manager is from another client.
+func hidesManager(e *evidence.Edit) bool {
+	setsValue := slices.ContainsFunc(e.Fields, func(f kube.FieldChange) bool { return f.After != "" })
+	return e.Manager == "" && (e.Operation != kube.Updated || !setsValue)
 }
 
 // withWholeReleases returns a copy of edits in which the deletions and the hooks of a release have its source. The API does
