@@ -143,7 +143,11 @@ func (in Input) checkIdle() error {
 }
 
 func (in Input) checkCooldown() error {
-	var end time.Time
+	var (
+		end  time.Time
+		last string
+	)
+
 	for p := range in.runs {
 		// A user may try another fix for the same incident without waiting.
 		exempt := Unsuccessful(p) && p.GetIncidentId() == in.Plan.GetIncidentId() && in.Plan.GetMode() != remediationv1.Mode_MODE_AUTOMATIC
@@ -154,11 +158,12 @@ func (in Input) checkCooldown() error {
 		t := p.GetUpdateTime().AsTime().Add(in.Cooldown)
 		if t.After(end) && shareTarget(p, in.Plan) {
 			end = t
+			last = p.GetId()
 		}
 	}
 
 	if in.Now.Before(end) {
-		return fmt.Errorf("the target was changed recently, and its cooldown ends at %s", end.Format(time.RFC3339))
+		return fmt.Errorf("plan %s has recently changed the target or an object that it uses, and the cooldown ends at %s", last, end.Format(time.RFC3339))
 	}
 	return nil
 }
