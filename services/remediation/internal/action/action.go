@@ -73,6 +73,8 @@ type Request struct {
 	Signals Signals
 	// LastVoid is the latest time at which a plan of the incident became void, or zero.
 	LastVoid time.Time
+	// IsOwnEdit is true if a plan or its undo has made the edit of the cause.
+	IsOwnEdit bool
 }
 
 // Signals measures the harm of an incident.

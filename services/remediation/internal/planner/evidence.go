@@ -17,8 +17,12 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
-// maxVersions is the largest page of entities.
-const maxVersions = 1000
+const (
+	// maxVersions is the largest page of entities.
+	maxVersions = 1000
+	// editTolerance is the time by which the watcher's report of an edit may differ from the write. It is a guess.
+	editTolerance = 2 * time.Second
+)
 
 // request returns the input of a dry run, without its parameters.
 func (pl *Planner) request(tenant string, incident *diagnosisv1.Incident) action.Request {
@@ -30,7 +34,32 @@ func (pl *Planner) request(tenant string, incident *diagnosisv1.Incident) action
 		}
 	}
 
+	if e := r.Edit(); e != nil && e.GetManager() == "" {
+		r.IsOwnEdit = slices.ContainsFunc(pl.deps.Store.Plans(tenant), func(p *remediationv1.Remediation) bool { return hasMade(p, e) })
+	}
+
 	return r
+}
+
+// hasMade reports whether p was changing the object of an edit at the time of the edit. Kubernetes records no manager for a
+// deletion or for the removal of fields, so the manager does not show every edit of a plan.
+func hasMade(p *remediationv1.Remediation, e *diagnosisv1.Change) bool {
+	edited := e.GetTime().AsTime()
+
+	hasStarted := p.GetStartTime() != nil && !edited.Before(p.GetStartTime().AsTime().Add(-editTolerance))
+	hasEnded := plan.IsFinal(p.GetState()) && edited.After(p.GetUpdateTime().AsTime().Add(editTolerance))
+
+	if !hasStarted || hasEnded {
+		return false
+	}
+
+	for _, s := range p.GetSteps() {
+		t, o := s.GetTarget(), e.GetObject()
+		if t.GetKind() == o.GetKind() && t.GetNamespace() == o.GetNamespace() && t.GetName() == o.GetName() {
+			return true
+		}
+	}
+	return false
 }
 
 // incidentSignals implements action.Signals.

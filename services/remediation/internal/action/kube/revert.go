@@ -49,7 +49,7 @@ func (a revertAction) DryRun(ctx context.Context, r action.Request) (*remediatio
 	switch {
 	case e.GetOperation() == string(watched.Restarted):
 		return nil, notApplicable("Triflow does not read or change Secrets")
-	case e.GetManager() == watched.RemediationManager:
+	case e.GetManager() == watched.RemediationManager || r.IsOwnEdit:
 		return nil, refused("the edit of %s was made by a plan or its undo", target)
 	case isUpdate && len(e.GetFields()) == 0:
 		return nil, refused("the changed fields of %s are unknown", target)
