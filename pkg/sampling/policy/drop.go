@@ -19,8 +19,8 @@ const (
 )
 
 // DropsAll reports whether a set keeps no trace, whatever the traffic, at now or after some of its policies have
-// expired. from is now, or else the first such expiry. Of the conditions of different policies, it compares only
-// the status codes.
+// expired. from is now, or else the first such expiry. Of the conditions of different policies, it compares the
+// status codes, and otherwise only whether they are equal.
 func DropsAll(set *samplingv1.PolicySet, now time.Time) (from time.Time, drops bool) {
 	times := []time.Time{now}
 
@@ -62,10 +62,28 @@ func mayKeep(policies []*samplingv1.Policy, status samplingv1.StatusCode) (keeps
 			return false
 		}
 
-		keepsSome = keepsSome || !p.GetDrop() && covered != coversNone
+		keepsSome = keepsSome || !p.GetDrop() && covered != coversNone && !isOverruled(p, policies)
 	}
 
 	return keepsSome
+}
+
+// isOverruled reports whether a drop policy has the rule of p, for the same traces.
+func isOverruled(p *samplingv1.Policy, policies []*samplingv1.Policy) bool {
+	name, rule := ruleOf(p)
+
+	for _, other := range policies {
+		hasService := other.GetService() == "" || other.GetService() == p.GetService()
+		if !other.GetDrop() || other.GetOtherwise() || !hasService {
+			continue
+		}
+
+		if otherName, otherRule := ruleOf(other); otherName == name && proto.Equal(otherRule, rule) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // coverageOf returns the part of the traces with a status, or of their spans, that a Policy or Condition matches.

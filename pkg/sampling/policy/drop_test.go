@@ -30,6 +30,9 @@ func TestDropsAll(t *testing.T) {
 		keepAll + ", {name: a, any_of: {conditions: [{status: {codes: [ok]}}, {none_of: {conditions: [{status: {codes: [ok]}}]}}]}, drop: true}": true,
 		keepAll + ", {name: a, all_of: {conditions: [{span_count: {min: 1}}, {span: {operation: /health}}]}, drop: true}":                        false,
 		keepErrors + ", {name: a, all_of: {scope: root, conditions: [{status: {codes: [error]}}]}, drop: true}":                                  false,
+		"{name: a, span: {operation: /pay}}, {name: b, span: {operation: /pay}, drop: true}":                                                     true,
+		"{name: a, span: {operation: /pay}}, {name: b, span: {operation: /health}, drop: true}":                                                  false,
+		"{name: a, span: {operation: /pay}}, {name: b, span: {operation: /pay}, drop: true, service: cart}":                                      false,
 	} {
 		set, err := Read([]byte("policies: [" + policies + "]"))
 		require.NoError(t, err)
