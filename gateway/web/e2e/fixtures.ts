@@ -1,7 +1,5 @@
 // API fixtures for a small shop with a slow cart database.
 
-import { create } from "@bufbuild/protobuf";
-import { AnyValueSchema, type KeyValue, KeyValueSchema } from "../src/gen/opentelemetry/proto/common/v1/common_pb";
 import { RetentionLimit } from "../src/gen/triflow/gateway/v1/disk_pb";
 import { duration, timestamp } from "../src/model/time";
 import { diffHandlers } from "./diff-fixtures";
@@ -10,10 +8,9 @@ import { ingestionHandlers } from "./ingestion-fixtures";
 import { remediationHandlers } from "./remediation-fixtures";
 import { samplingHandlers } from "./sampling-fixtures";
 import type { Handlers } from "./server";
+import { frame, resourceSpans, segment, span, start, text, traceId } from "./trace-fixtures";
 
-const start = Date.parse("2026-01-02T10:00:00Z");
 const at = (seconds: number) => timestamp(start + seconds * 1000);
-export const traceId = "0af7651916cd43dd8448eb211c80319c";
 const otherTraceId = "1bf7651916cd43dd8448eb211c80319d";
 
 const red = {
@@ -108,52 +105,6 @@ const summary = {
   policy: "errors",
   adjustedCount: 1,
 };
-
-function text(key: string, value: string): KeyValue {
-  return create(KeyValueSchema, { key, value: create(AnyValueSchema, { value: { case: "stringValue", value } }) });
-}
-
-function span(id: number, parent: number, name: string, from: number, to: number, failed = false) {
-  const nano = (ms: number) => BigInt(start + 30_000 + ms) * 1_000_000n;
-
-  return {
-    traceId: Uint8Array.from(Buffer.from(traceId, "hex")),
-    spanId: new Uint8Array(8).fill(id),
-    parentSpanId: parent ? new Uint8Array(8).fill(parent) : new Uint8Array(),
-    name,
-    kind: 2,
-    startTimeUnixNano: nano(from),
-    endTimeUnixNano: nano(to),
-    attributes: [text("http.route", "/cart")],
-    events: failed
-      ? [{ name: "exception", timeUnixNano: nano(to), attributes: [text("exception.type", "Timeout")] }]
-      : [],
-    status: { code: failed ? 2 : 0, message: failed ? "lock wait timeout" : "" },
-  };
-}
-
-const resourceSpans = (service: string, ...spans: ReturnType<typeof span>[]) => ({
-  resource: { attributes: [text("service.name", service)] },
-  scopeSpans: [{ scope: { name: "go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp" }, spans }],
-});
-
-const segment = (id: string, operation: string, from: number, length: number) => ({
-  spanId: id.repeat(8),
-  service: "cart",
-  serviceId: "cart",
-  operation,
-  startTime: timestamp(start + 30_000 + from),
-  duration: duration(length),
-});
-
-const frame = (serviceId: string, operation: string, depth: number, self: number, total: number) => ({
-  serviceId,
-  operation,
-  depth,
-  self: duration(self),
-  total: duration(total),
-  spans: 1,
-});
 
 const record = {
   id: "0e".repeat(16),

@@ -3,10 +3,11 @@ import { expect, test } from "vitest";
 import { ChangeKind } from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
 import { timestamp } from "../src/model/time";
 import { openPage, waitForData } from "./browser";
-import { shopHandlers, traceId } from "./fixtures";
+import { shopHandlers } from "./fixtures";
 import { browser, mock, startSuite } from "./mock-suite";
 import { remediationHandlers, rollbackPlan } from "./remediation-fixtures";
 import { type Handlers, RpcError } from "./server";
+import { traceId } from "./trace-fixtures";
 
 startSuite();
 
