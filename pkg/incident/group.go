@@ -1,7 +1,3 @@
-// Package incident groups alerts into incidents.
-//
-// An incident is a set of alerts. An alert joins one when it fires, for a reason that the user can read, and never moves
-// afterward, except for a notice that begins to page and an error log that outlasts its fault. The functions of the package are pure.
 package incident
 
 import (

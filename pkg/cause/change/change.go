@@ -1,9 +1,3 @@
-// Package change answers the fifth question of a diagnosis: what changed?
-//
-// It lists the changes that can reach the cause, each rollout and release once. On Kubernetes it also names the object and the
-// field at fault: those of a problem that the watcher reports, or the changed field with the best evidence. It may go
-// deeper than the earlier answers, but the harm, the owner and the mechanism stay as they are. All functions are
-// deterministic and safe for concurrent use.
 package change
 
 import (

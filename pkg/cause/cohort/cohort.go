@@ -1,9 +1,3 @@
-// Package cohort answers the fourth question of a diagnosis: which requests are harmed?
-//
-// It compares the attributes of the harmed and the unharmed sampled requests of the most harmed entry, and
-// names the value to which the harm is confined. It also finds a feature flag variant that began with the
-// harm. The harm, the owner and the mechanism stay as they are. All functions are deterministic and safe for
-// concurrent use.
 package cohort
 
 import (

@@ -1,5 +1,3 @@
-// Package memory keeps a process within its memory limit. It tunes the garbage collector, reports the memory pressure
-// to the budget that the services share, and limits queries.
 package memory
 
 import (

@@ -1,4 +1,3 @@
-// Package offline reads telemetry from files or backends and sends it to services in the same process.
 package offline
 
 import (

@@ -1,9 +1,3 @@
-// Package follow turns the updates of the alert loops into incidents and their messages.
-//
-// One goroutine reads the updates of each tenant in order. For each update it groups the new alerts (group.go), explains
-// the incidents that need it (explain.go), and adds the messages that are due (batch.go). The position of a tenant is stored
-// in one transaction with its incidents, so a crash neither loses nor repeats a message. All decisions use event time, so a
-// live run sends the messages of its replay.
 package follow
 
 import (

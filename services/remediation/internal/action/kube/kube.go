@@ -1,9 +1,3 @@
-// Package kube implements the Kubernetes actions: revert, rollback, restart, scale, pod eviction and
-// node cordon.
-//
-// Every write is preceded by a read that detects whether it has already been made, and is conditional
-// on that read. A call can therefore be repeated after a lost response. See
-// docs/design.md#kubernetes.
 package kube
 
 import (
