@@ -46,13 +46,52 @@ func TestDocumentationLinks(t *testing.T) {
 			}
 
 			file, anchor, _ := strings.Cut(m[1], "#")
-			target := filepath.Join(filepath.Dir(doc), cmp.Or(file, filepath.Base(doc)))
-			if _, err := os.Stat(filepath.Join(root, target)); err != nil {
-				t.Errorf("link in %s: %v", doc, err)
-			} else if anchor != "" && !slices.Contains(anchors(read(t, target)), anchor) {
-				t.Errorf("link in %s: %s has no heading #%s", doc, target, anchor)
+			checkLink(t, doc, filepath.Join(filepath.Dir(doc), cmp.Or(file, filepath.Base(doc))), anchor)
+		}
+	}
+}
+
+// Comments and manifests name a page by its path from the root of the repository.
+func TestSourceLinksToDocumentation(t *testing.T) {
+	link := regexp.MustCompile(`\s(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+	extensions := []string{".go", ".proto", ".ts", ".tsx", ".yaml"}
+	links := 0
+
+	visit := func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+
+		if d.Name() == "node_modules" {
+			return fs.SkipDir
+		}
+
+		if slices.Contains(extensions, filepath.Ext(path)) {
+			for _, m := range link.FindAllStringSubmatch(read(t, path), -1) {
+				links++
+
+				checkLink(t, path, m[1], m[2])
 			}
 		}
+
+		return nil
+	}
+
+	for _, dir := range []string{"cmd", "deploy", "gateway", "pkg", "proto/triflow", "services"} {
+		require.NoError(t, fs.WalkDir(os.DirFS(root), dir, visit))
+	}
+
+	require.Positive(t, links)
+}
+
+// checkLink reports a link in source whose target or, if it is not empty, anchor does not exist.
+func checkLink(t *testing.T, source, target, anchor string) {
+	t.Helper()
+
+	if _, err := os.Stat(filepath.Join(root, target)); err != nil {
+		t.Errorf("link in %s: %v", source, err)
+	} else if anchor != "" && !slices.Contains(anchors(read(t, target)), anchor) {
+		t.Errorf("link in %s: %s has no heading #%s", source, target, anchor)
 	}
 }
 
@@ -83,8 +122,9 @@ func TestDocumentationCommands(t *testing.T) {
 	c := checker{t, read(t, "Makefile"), read(t, "docs/reference/commands.md"), apiPaths(t), compile(t)}
 	block := regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
 	for _, doc := range documents(t) {
-		if strings.HasPrefix(doc, "docs/tutorials/") {
-			continue // test/system runs them
+		isShellSession := strings.HasPrefix(doc, "docs/tutorials/") && doc != "docs/tutorials/past-incident.md"
+		if isShellSession {
+			continue // test/system runs these tutorials, or their configuration
 		}
 
 		for _, m := range block.FindAllStringSubmatch(read(t, doc), -1) {
