@@ -257,7 +257,7 @@ bench-compare: build ## Compare CPU per span with another triflow binary (BASELI
 	go -C test run ./bench -baseline "$(abspath $(BASELINE))" -duration 5s -rate 100000
 
 .PHONY: eval
-eval: build build-virtualclock ## Score diagnosis on the recordings of the testbed (DATA=dir adds data sets, UPDATE=1 writes docs/accuracy.md)
+eval: build build-virtualclock ## Score diagnosis on the recordings of the testbed (DATA=dir adds data sets, UPDATE=1 writes docs/reference/accuracy-report.md)
 	go -C test run ./eval -binary $(BIN)/triflow -virtual-binary $(BIN)/triflow-virtualclock $(if $(DATA),-data "$(abspath $(DATA))") $(if $(UPDATE),-update)
 
 RECORDINGS := $(wildcard test/lab/recordings/*)

@@ -134,7 +134,7 @@ func TestSchemaAgreesWithGoTypes(t *testing.T) {
 }
 
 func TestDocumentedExamplesAreValid(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/how-to/playbooks.md")
+	text, err := os.ReadFile("../../../docs/how-to/remediation.md")
 	require.NoError(t, err)
 
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1)

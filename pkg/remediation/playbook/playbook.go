@@ -1,5 +1,5 @@
 // Package playbook maps the cause of an incident to remediation steps. Playbooks are YAML files in
-// the format of Schema, which docs/how-to/playbooks.md describes.
+// the format of Schema, which docs/how-to/remediation.md#playbooks describes.
 package playbook
 
 import (
