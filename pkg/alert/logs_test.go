@@ -69,3 +69,44 @@ func TestOneExceptionDoesNotMakeALastingNoticePage(t *testing.T) {
 	assert.True(t, notice.IsFiring())
 	assert.False(t, exception.IsFiring())
 }
+
+func TestAnotherRareMessageDoesNotKeepAnAlertOpen(t *testing.T) {
+	const (
+		fault = "SMTPException: relay access denied"
+		stray = "NotFoundException: no such order"
+	)
+
+	s := afterHealthyTime(checkout())
+
+	s.logs = []string{fault, stray}
+	s.run(5*time.Second, checkout())
+	s.logs = []string{fault}
+	s.run(90*time.Second, checkout())
+
+	a := only(t, s.alerts)
+	faultEnd := a.Last
+
+	for range 2 {
+		s.logs = nil
+		s.run(30*time.Second, checkout())
+		s.logs = []string{stray}
+		s.run(5*time.Second, checkout())
+	}
+
+	assert.False(t, a.IsFiring())
+	assert.InDelta(t, faultEnd, a.Last, float64(youngInterval.Milliseconds()))
+	assert.Len(t, s.alerts, 1)
+}
+
+func TestMessageThatReturnsAfterAPauseKeepsItsAlertOpen(t *testing.T) {
+	s := afterHealthyTime(checkout())
+
+	for range 4 {
+		s.logs = []string{"SMTPException: relay access denied"}
+		s.run(time.Minute, checkout())
+		s.logs = nil
+		s.run(35*time.Second, checkout())
+	}
+
+	assert.True(t, only(t, s.alerts).IsFiring())
+}

@@ -46,6 +46,9 @@ const (
 	// Harm is steady if its pauses are at most maxSteadyPause. A longer time without any telemetry is a gap.
 	maxSteadyPause = 15 * time.Second
 
+	// minMessageShare is the share of the log records of an alert from which a message belongs to its fault. It is a guess.
+	minMessageShare = 0.1
+
 	// recoveredSlowdown is the factor below which a slowdown has ended. It is halfway to noticeSlowdown.
 	recoveredSlowdown = 1.5
 
@@ -150,7 +153,7 @@ func (t *test) observe(o *detect.Observation, now int64) {
 	}
 
 	// Once an alert fires, a bad window counts only while the evidence is still there. So ordinary errors do not keep it open.
-	if !o.IsBad || t.isFiring() && t.strength() < detect.Threshold/2 {
+	if !o.IsBad || t.isFiring() && (t.strength() < detect.Threshold/2 || t.isStrayLog(o, now)) {
 		t.Healthy.Add(o.Tally, 1)
 		return
 	}
@@ -164,6 +167,26 @@ func (t *test) observe(o *detect.Observation, now int64) {
 	t.RecentPause = max(min(t.pauseAt(now), minQuietTime), seconds(recentKept*t.RecentPause.Seconds()))
 	t.IsProven = t.IsProven || t.strength() >= detect.Threshold && t.BadWindows >= minBadWindows
 	t.addHarm(o, now)
+}
+
+// isStrayLog reports whether the log records of an alert have stopped, and an observation has only other messages. One alert covers
+// all rare messages of a service, which is not learned meanwhile, so its ordinary rare messages would keep the alert open.
+func (t *test) isStrayLog(o *detect.Observation, now int64) bool {
+	if t.Kind != detect.NewErrorLog || t.pauseAt(now) <= Aftermath {
+		return false
+	}
+
+	var total, same float64
+
+	for _, p := range t.Parts {
+		total += p.Count
+
+		if slices.ContainsFunc(o.Examples, func(e detect.Example) bool { return e.Template == p.Template && e.Status == p.Status }) {
+			same += p.Count
+		}
+	}
+
+	return same < minMessageShare*total
 }
 
 func (t *test) strength() float64 { return slices.Max(t.Evidence[:]) }
