@@ -247,7 +247,7 @@ test("every example of the query syntax works, and a service can be deselected",
   }
 
   await page.goto("/traces?q=service=cart AND status=error");
-  await page.getByRole("combobox", { name: "Service" }).selectOption("");
+  await page.getByRole("combobox", { name: "Service" }).fill("");
   await rows("Traces").getByText("storefront").waitFor();
   expect(parameter("q")).toBe("status=error");
 });

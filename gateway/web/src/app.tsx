@@ -14,12 +14,8 @@ import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { modifierName, moveRow, useKeys } from "./keys";
 import { isSilenceKnown } from "./latest";
 import { incidentsPlace, locate, places } from "./navigation";
-import { ChangesPage } from "./pages/changes";
-import { IncidentsPage } from "./pages/incidents/page";
-import { MapPage } from "./pages/map";
 import { usePlansAwaitingApproval } from "./pages/remediation/awaiting";
 import { StopBanner } from "./pages/remediation/stop-switch";
-import { ServicePage } from "./pages/service";
 import { ServicesPage } from "./pages/services";
 import { useQuery } from "./query";
 import { href, listHref, navigate, useRoute } from "./router";
@@ -36,7 +32,7 @@ export function App() {
     ...Object.fromEntries(places.map((p) => [`g ${p.key}`, () => navigate(href(p.pages[0].path))])),
     j: () => moveRow(1),
     k: () => moveRow(-1),
-    "/": () => document.querySelector<HTMLElement>("main [data-search]")?.focus(),
+    "/": () => document.querySelector<HTMLElement>("main :is([data-search], [data-search-within] input)")?.focus(),
     "Mod+k": () => setPalette(true),
     "?": () => setHelp(true),
     d: toggleTheme,
@@ -156,11 +152,25 @@ const AnomaliesPage = lazy(
   pageFallback("Anomalies"),
 );
 
+const ChangesPage = lazy("changes", async () => (await import("./pages/changes")).ChangesPage, pageFallback("Changes"));
+const MapPage = lazy("map", async () => (await import("./pages/map")).MapPage, pageFallback("Service map"));
 const LogsPage = lazy("logs", async () => (await import("./pages/logs")).LogsPage, pageFallback("Logs"));
 const MutesPage = lazy("mutes", async () => (await import("./pages/mutes")).MutesPage, pageFallback("Mutes"));
 const SystemPage = lazy("system", async () => (await import("./pages/system")).SystemPage, pageFallback("System"));
 const TracePage = lazy("trace", async () => (await import("./pages/trace")).TracePage, pageFallback("Trace"));
 const TracesPage = lazy("traces", async () => (await import("./pages/traces")).TracesPage, pageFallback("Traces"));
+
+const ServicePage = lazy(
+  "service",
+  async () => (await import("./pages/service/page")).ServicePage,
+  pageFallback("Service"),
+);
+
+const IncidentsPage = lazy(
+  "incidents",
+  async () => (await import("./pages/incidents/page")).IncidentsPage,
+  pageFallback("Incidents"),
+);
 
 const IncidentPage = lazy(
   "incident",

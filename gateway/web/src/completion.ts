@@ -49,7 +49,7 @@ const traceqlNames: Record<string, string> = {
 const unquote = (field: string) => field.replace(/^"|"$/g, "");
 
 /** Returns the names of the services with spans in a range. */
-export function serviceNames(range: TimeRange): Promise<string[]> {
+function serviceNames(range: TimeRange): Promise<string[]> {
   return cached(["services", range.from, range.to], async () => {
     const { services } = await assembly.listServices(statisticsTimes(range, Date.now()));
     return services.filter((s) => s.kind === NodeKind.SERVICE).map((s) => s.name);

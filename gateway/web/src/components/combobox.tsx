@@ -19,6 +19,7 @@ export function Combobox({
   placeholder,
   required,
   note,
+  onFocus,
   onInput,
   onSelect,
   onCommit,
@@ -30,6 +31,7 @@ export function Combobox({
   required?: boolean;
   /** Follows the options, for example to say that there are more. */
   note?: ComponentChildren;
+  onFocus?: () => void;
   /** Called on every keystroke. */
   onInput: (text: string) => void;
   onSelect: (option: Option) => void;
@@ -80,7 +82,7 @@ export function Combobox({
     <div class="field combobox" {...api.getRootProps()}>
       {/* biome-ignore lint/a11y/noLabelWithoutControl: the properties include the ID of the input */}
       <label {...api.getLabelProps()}>{label}</label>
-      <div {...api.getControlProps()}>
+      <div {...api.getControlProps()} onFocusIn={onFocus}>
         <input
           {...input}
           value={text}

@@ -1,5 +1,5 @@
 import { createClient } from "@connectrpc/connect";
-import { useMemo, useRef } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { transport } from "../api";
 import { useDraft } from "../draft";
 import { NameKind, NameService, type ResolveNameResponse } from "../gen/triflow/gateway/v1/names_pb";
@@ -13,7 +13,12 @@ export const names = createClient(NameService, transport);
 
 /** Returns what the server makes of a name, or undefined until it has answered. */
 export function useResolvedName(text: string, kind = NameKind.UNSPECIFIED): ResolveNameResponse | undefined {
-  return useQuery(`name ${kind} ${text}`, (signal) => names.resolveName({ text, kind }, { signal })).data;
+  return useAnswer(text, kind, true);
+}
+
+function useAnswer(text: string, kind: NameKind, isNeeded: boolean): ResolveNameResponse | undefined {
+  return useQuery(isNeeded ? `name ${kind} ${text}` : "", (signal) => names.resolveName({ text, kind }, { signal }))
+    .data;
 }
 
 /**
@@ -55,7 +60,10 @@ export function EntityPicker({
 }) {
   const [value, setValue] = useDraft(name, defaultValue);
   const initial = useRef(value).current;
-  const answer = useResolvedName(value, kind);
+
+  // In a large system the names are costly, so an empty field does not load them with its page.
+  const [wasFocused, setFocused] = useState(false);
+  const answer = useAnswer(value, kind, wasFocused || value !== "");
 
   // The previous suggestions stay until the next arrive, so that the list does not flicker.
   const shown = useRef(answer);
@@ -78,6 +86,7 @@ export function EntityPicker({
         placeholder={placeholder}
         required={required}
         note={omittedSuggestions > 0 && `${formatCount(omittedSuggestions)} more. Type to narrow the list.`}
+        onFocus={() => setFocused(true)}
         onInput={(text) => {
           setValue(text.trim());
           onInput?.(text);
@@ -105,18 +114,34 @@ export function allowsUnknown(form: FormData): boolean {
   return form.has("allowUnknown");
 }
 
-/** An EntityPicker that sets the query parameter "service". */
-export function ServiceFilter({ value }: { value: string }) {
+/** An EntityPicker for a value in the URL. By default, it sets the query parameter "service". */
+export function ServiceFilter({
+  value,
+  label,
+  onChange = (service) => setQuery({ service }),
+}: {
+  value: string;
+  label?: string;
+  onChange?: (service: string) => void;
+}) {
   // A link or the history replaces the field. Its own changes do not, because it would lose the focus.
   const field = useRef({ value, key: 0 });
   if (field.current.value !== value) field.current = { value, key: field.current.key + 1 };
 
   const select = (service: string) => {
     field.current.value = service;
-    setQuery({ service });
+    onChange(service);
   };
 
-  return <EntityPicker key={field.current.key} defaultValue={value} placeholder="All services" onChange={select} />;
+  return (
+    <EntityPicker
+      key={field.current.key}
+      label={label}
+      defaultValue={value}
+      placeholder="All services"
+      onChange={select}
+    />
+  );
 }
 
 /** Explains an empty result if the service filter of the page names nothing, and offers the closest names. */

@@ -27,7 +27,7 @@ import { href, setQuery, useRoute } from "../router";
 import { Undetected } from "./gaps";
 import { GettingStarted } from "./getting-started";
 import { Infrastructure } from "./infrastructure";
-import { byImportance, Graph, MapIncidents, stateOf, useMap } from "./map";
+import { byImportance, Graph, MapIncidents, stateOf, useMap } from "./map-graph";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 import { trendMillis, useTrends } from "./service-trends";
 

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { assembly } from "../api";
-import { serviceNames } from "../completion";
+import { ServiceFilter } from "../components/entity-picker";
 import { lazy } from "../components/lazy";
 import { Page, Section, Tabs } from "../components/page";
 import { Paged, usePages } from "../components/paged";
@@ -12,11 +12,9 @@ import { formatRegion, parseRegion, type Region, regionBounds } from "../model/h
 import { pluralize } from "../model/labels";
 import { last, searchTimes } from "../model/range";
 import { isStructural, selectedService, withService } from "../model/search";
-import { useQuery } from "../query";
 import { type PageRange, useTelemetryRange } from "../range";
 import { href, navigate, setQuery, useRoute, useView, withQuery } from "../router";
 import { WithFacets } from "./facets";
-import { ServiceSelect } from "./filters";
 import { NoMatches, SearchBar, useSearchText } from "./search";
 import { SpanTailView } from "./span-tail";
 import { TraceFacets, useTraceCounts } from "./trace-facets";
@@ -90,10 +88,6 @@ function TraceSearch({ range }: { range: PageRange }) {
   const pages = useTraces(view ? "" : `${name} ${includesLive}`, query, !includesLive, range, region);
   const heatMap = useHeatMap(isListOnly ? "" : wholeName, query, range);
   const counts = useTraceCounts(isListOnly ? "" : name, search);
-
-  // In a large system the names of the services are costly, so they wait for the charts.
-  const hasCharts = !heatMap.loading && !counts.loading;
-  const services = useQuery(hasCharts ? `service names ${range.key}` : "", () => serviceNames(range));
   const error = syntaxError(view ? counts.error : pages.error);
 
   const submit = (text: string) => {
@@ -108,9 +102,8 @@ function TraceSearch({ range }: { range: PageRange }) {
     <>
       <SearchBar signal="traces" range={range} error={error} onSubmit={submit}>
         {!isListOnly && (
-          <ServiceSelect
+          <ServiceFilter
             value={selectedService(query)}
-            options={services.data ?? []}
             onChange={(service) => setQuery({ q: withService(query, service) })}
           />
         )}

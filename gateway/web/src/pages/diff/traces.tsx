@@ -13,7 +13,7 @@ import { condition } from "../../model/search";
 import { useQuery } from "../../query";
 import { setQuery, useRoute } from "../../router";
 import { Comparison } from "../compare";
-import { spanCondition } from "../service";
+import { spanCondition } from "../service/conditions";
 
 /** Returns the search condition for the spans of a service, or for the calls to a dependency. */
 async function fetchServiceCondition(name: string, period: Bounds, signal: AbortSignal): Promise<string> {
