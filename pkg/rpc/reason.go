@@ -30,6 +30,9 @@ const (
 	ReasonIncidentResolved Reason = "INCIDENT_RESOLVED"
 )
 
+// ReasonTraceDropped means that sampling dropped a requested trace. The metadata "decision" explains why.
+const ReasonTraceDropped Reason = "TRACE_DROPPED"
+
 // Reasons of approvals and rejections.
 const (
 	ReasonPlanHashMismatch       Reason = "PLAN_HASH_MISMATCH"
@@ -44,7 +47,12 @@ const (
 
 // Error returns an error with the given code and a google.rpc.ErrorInfo detail.
 func Error(c codes.Code, reason Reason, message string) error {
-	return withDetail(status.New(c, message), &errdetails.ErrorInfo{Domain: Domain, Reason: string(reason)})
+	return ErrorWithMetadata(c, reason, message, nil)
+}
+
+// ErrorWithMetadata is like Error, and sets the metadata of the detail.
+func ErrorWithMetadata(c codes.Code, reason Reason, message string, metadata map[string]string) error {
+	return withDetail(status.New(c, message), &errdetails.ErrorInfo{Domain: Domain, Reason: string(reason), Metadata: metadata})
 }
 
 // ReasonOf returns the reason of the google.rpc.ErrorInfo of err, or "" if it has none.

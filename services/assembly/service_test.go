@@ -16,6 +16,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -126,6 +127,7 @@ func TestDroppedTraceIsCountedAndExplained(t *testing.T) {
 	_, err := h.trace(7)
 	require.Equal(t, codes.NotFound, status.Code(err))
 	require.ErrorContains(t, err, "was dropped: no policy matched")
+	require.Equal(t, rpc.ReasonTraceDropped, rpc.ReasonOf(err))
 	_, err = h.trace(8)
 	require.ErrorContains(t, err, "was never seen")
 	require.Equal(t, uint64(4), h.checkLedger().GetDropped()[0].GetSpans())

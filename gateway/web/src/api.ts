@@ -1,7 +1,6 @@
 // Same-origin Connect clients, one per API service. The sampling clients are in sampling.ts so that
 // they load lazily with the Sampling page.
 
-import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { tenantHeader, withSession } from "./auth";
@@ -14,6 +13,7 @@ import { MemoryService } from "./gen/triflow/gateway/v1/memory_pb";
 import { IngestionService } from "./gen/triflow/ingestion/v1/ingestion_pb";
 import { LogsService } from "./gen/triflow/logs/v1/logs_pb";
 import { RemediationService } from "./gen/triflow/remediation/v1/remediation_pb";
+import { type ErrorInfo, errorInfoOf, violationsOf } from "./model/error-details";
 
 // Binary encoding: in JSON a 10,000-span trace is three times larger and 64-bit timestamps become
 // strings.
@@ -47,6 +47,8 @@ export interface ApiError {
   message: string;
   /** Field violations from google.rpc.BadRequest. */
   fields: { field: string; description: string }[];
+  /** The reason and the metadata from google.rpc.ErrorInfo. */
+  info?: ErrorInfo;
   /** Whether a retry may succeed. */
   retryable: boolean;
 }
@@ -68,41 +70,12 @@ export function toApiError(caught: unknown): ApiError {
   return {
     code: (Code[err.code] ?? "Unknown").replace(/(?<=[a-z])[A-Z]/g, (c) => ` ${c}`).toLowerCase(),
     message: err.rawMessage || "no error message",
-    fields: err.details.flatMap((d) => ("type" in d && d.type === "google.rpc.BadRequest" ? violations(d.value) : [])),
+    fields: violationsOf(err),
+    info: errorInfoOf(err),
     retryable: retryableCodes.has(err.code),
   };
 }
 
 export function isNotFound(p: ApiError): boolean {
   return p.code === "not found";
-}
-
-// Decodes google.rpc.BadRequest by hand, because it is the only google.rpc message the UI needs.
-function violations(bytes: Uint8Array): ApiError["fields"] {
-  const out: ApiError["fields"] = [];
-  try {
-    const reader = new BinaryReader(bytes);
-    while (reader.pos < reader.len) {
-      const [number, wire] = reader.tag();
-      if (number === 1) out.push(violation(reader.bytes()));
-      else reader.skip(wire, number);
-    }
-  } catch {
-    // Ignore malformed details; the error is still displayed without them.
-  }
-
-  return out;
-}
-
-function violation(bytes: Uint8Array): ApiError["fields"][number] {
-  const out = { field: "", description: "" };
-  const reader = new BinaryReader(bytes);
-  while (reader.pos < reader.len) {
-    const [number, wire] = reader.tag();
-    if (number === 1) out.field = reader.string();
-    else if (number === 2) out.description = reader.string();
-    else reader.skip(wire, number);
-  }
-
-  return out;
 }

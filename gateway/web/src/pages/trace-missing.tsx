@@ -3,12 +3,10 @@ import { Empty } from "../components/states";
 
 /** Explains why a trace is not stored. error is the NOT_FOUND error of GetTrace. */
 export function MissingTrace({ id, error, onRetry }: { id: string; error: ApiError; onRetry: () => void }) {
-  const [, reason] = / was dropped: (.*)$/s.exec(error.message) ?? [];
-
-  if (reason !== undefined) {
+  if (error.info?.reason === "TRACE_DROPPED") {
     return (
       <Empty title="Sampling dropped this trace">
-        <p>Reason: {reason}.</p>
+        <p>Reason: {error.info.metadata.get("decision")}.</p>
         <p>Its spans count in all metrics, but were not stored. Its log records are below.</p>
         <p>
           <a class="button" href={`/sampling?trace=${id}`}>

@@ -154,7 +154,10 @@ func traceNotFound(ctx context.Context, t id.Trace, d *samplingv1.Decision, err 
 	case err != nil:
 		return status.Errorf(codes.NotFound, "trace %s is not stored and its sampling decision is unavailable", t)
 	case d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP:
-		return status.Errorf(codes.NotFound, "trace %s was dropped: %s", t, explainDecision(d))
+		decision := explainDecision(d)
+		message := fmt.Sprintf("trace %s was dropped: %s", t, decision)
+
+		return rpc.ErrorWithMetadata(codes.NotFound, rpc.ReasonTraceDropped, message, map[string]string{"decision": decision})
 	case d.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP:
 		return status.Errorf(codes.NotFound, "trace %s was kept but later deleted by retention or tenant deletion, "+
 			"or each of its spans exceeded the size limit of a trace", t)
