@@ -9,6 +9,9 @@ import (
 	"github.com/triflow/triflow/pkg/stats/exphist"
 )
 
+// MaxEmptyValueBytes limits the text that a request may choose for the group of an attribute with an empty value.
+const MaxEmptyValueBytes = 64
+
 // Sample is one observed span or log record.
 type Sample struct {
 	// Weight is the adjusted count: the number of items that this sample represents.

@@ -64,9 +64,6 @@ func (srv *Server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTrace
 	return &assemblyv1.DeleteTracesResponse{Traces: n}, nil
 }
 
-// maxEmptyValueBytes limits AggregateTracesRequest.empty_value.
-const maxEmptyValueBytes = 64
-
 // parseAggregation validates a request and returns all field violations.
 func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Query, by tracestore.Grouping, groups int, err error) {
 	var violations rpc.Violations
@@ -80,8 +77,8 @@ func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Quer
 	}
 
 	by.EmptyValue = req.GetEmptyValue()
-	if n := len(by.EmptyValue); n > maxEmptyValueBytes {
-		violations.Add("empty_value", fmt.Sprintf("must have at most %d bytes, got %d", maxEmptyValueBytes, n))
+	if n := len(by.EmptyValue); n > groupby.MaxEmptyValueBytes {
+		violations.Add("empty_value", fmt.Sprintf("must have at most %d bytes, got %d", groupby.MaxEmptyValueBytes, n))
 	}
 
 	if n := len(req.GetGroupBy()); n > 4 {

@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/storage/filter"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 	"github.com/triflow/triflow/pkg/storage/search"
 	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -123,9 +124,6 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	}
 	return q, violations
 }
-
-// maxEmptyValueBytes limits AggregateLogsRequest.empty_value.
-const maxEmptyValueBytes = 64
 
 // addSearch adds the conditions of a search text to q.
 func addSearch(q *logstore.Query, text string) error {
@@ -255,7 +253,7 @@ func (srv *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore
 	}
 
 	by.EmptyValue = in.GetEmptyValue()
-	violations.Check("empty_value", checkLength(by.EmptyValue, maxEmptyValueBytes))
+	violations.Check("empty_value", checkLength(by.EmptyValue, groupby.MaxEmptyValueBytes))
 
 	for i, text := range in.GetGroupBy() {
 		k, err := logstore.ParseGroupKey(text)
