@@ -153,7 +153,8 @@ type telemetryServices struct {
 func (c *allCmd) addServices(p *process) (*telemetryServices, error) {
 	// These messages are large or frequent, and are built for each call.
 	local := rpc.NewLocal(p.interceptors, rpcTimeout,
-		&evidencev1.ReadSeriesResponse{}, &evidencev1.SampleTracesResponse{}, &anomalyv1.ReportProgressRequest{}, &assemblyv1.GetTraceResponse{})
+		&evidencev1.ReadSeriesResponse{}, &evidencev1.SampleTracesResponse{}, &anomalyv1.ReportProgressRequest{}, &assemblyv1.GetTraceResponse{},
+		&anomalyv1.ReadIncrementsResponse{})
 	conn := local.Conn()
 	p.conn = func(string) grpc.ClientConnInterface { return conn }
 

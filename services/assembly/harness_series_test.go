@@ -75,9 +75,7 @@ func (a *fakeAnomaly) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncr
 		return nil, err
 	}
 
-	series, err := a.store.ReadIncrements(ctx, metricstore.IncrementQuery{
-		Matchers: matchers, Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration(),
-	})
+	series, err := a.store.ReadIncrements(ctx, metricstore.NewIncrementQuery(in, matchers))
 	return &anomalyv1.ReadIncrementsResponse{Series: series}, err
 }
 

@@ -1,12 +1,26 @@
 package metricstore
 
-import "github.com/triflow/triflow/pkg/spanseries"
+import (
+	"iter"
+
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+)
 
 // AddWithBuckets adds the increments in the range to windows, with the buckets from which quantiles are computed.
 func (s DerivedSeries) AddWithBuckets(windows *spanseries.Windows, start, end int64) {
+	s.addPoints(windows, s.reader.Points(s.Series, start, end, 1))
+}
+
+// AddWithoutBuckets is like AddWithBuckets for callers that need no quantiles.
+func (s DerivedSeries) AddWithoutBuckets(windows *spanseries.Windows, start, end int64) {
+	s.addPoints(windows, s.reader.PointsWithoutBuckets(s.Series, start, end))
+}
+
+func (s DerivedSeries) addPoints(windows *spanseries.Windows, points iter.Seq[pointdb.Point]) {
 	var class spanseries.Class
 	classified := false
-	for p := range s.reader.Points(s.Series, start, end, 1) {
+	for p := range points {
 		if !classified { // many series have no points in a short range
 			class = spanseries.Classify(s.Labels.Get)
 			classified = true

@@ -227,6 +227,18 @@ type IncrementQuery struct {
 	// zero, each series has one increment, at the time of its last increase. Zero and multiples of
 	// 5 minutes, 1 hour or 6 hours are served from rollups.
 	Step time.Duration
+	// OmitValues applies if Step is zero, and leaves only the time of each increment. It is much cheaper.
+	OmitValues bool
+	// OmitFirstTime leaves IncrementSeries.FirstTime unset.
+	OmitFirstTime bool
+}
+
+// NewIncrementQuery returns the query of a request whose selectors have been parsed.
+func NewIncrementQuery(in *anomalyv1.ReadIncrementsRequest, matchers [][]*labels.Matcher) IncrementQuery {
+	return IncrementQuery{
+		Matchers: matchers, Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration(),
+		OmitValues: in.GetOmitValues(), OmitFirstTime: in.GetOmitFirstTime(),
+	}
 }
 
 // ReadIncrements returns the exact increases of the series written by AddIncrements, sorted by
@@ -283,15 +295,22 @@ func (s DerivedSeries) describe(q IncrementQuery, increments []*anomalyv1.Increm
 	if q.Step == 0 {
 		writes := s.reader.Writes(s.Series)
 		out.UpdateTime, out.UpdateInterval = writes.Last, writes.Interval()
-		for first := range s.reader.Points(s.Series, q.Start.UnixMilli(), q.End.UnixMilli(), 1) {
-			out.FirstTime = first.Time
-			break
-		}
+	}
+
+	if q.Step == 0 && !q.OmitFirstTime {
+		out.FirstTime, _ = s.reader.First(s.Series, q.Start.UnixMilli(), q.End.UnixMilli())
 	}
 	return out
 }
 
 func (s DerivedSeries) sumIntervals(q IncrementQuery) (sums []*anomalyv1.Increment) {
+	if q.Step == 0 && q.OmitValues {
+		if last, ok := s.Last(q.Start.UnixMilli(), q.End.UnixMilli()); ok {
+			return []*anomalyv1.Increment{{Time: last}}
+		}
+		return nil
+	}
+
 	var sum pointdb.Point
 	step := q.Step.Milliseconds()
 	for p := range s.reader.Points(s.Series, q.Start.UnixMilli(), q.End.UnixMilli(), step) {

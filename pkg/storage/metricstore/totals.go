@@ -17,6 +17,12 @@ type DerivedSeries struct {
 	reader *pointdb.Reader
 }
 
+// Last returns the end of the last window with an increase. It usually reads nothing from disk if the series has no
+// later one.
+func (s DerivedSeries) Last(start, end int64) (at int64, ok bool) {
+	return s.reader.Last(s.Series, start, end)
+}
+
 // ViewDerived calls view with the series that match any of the sets, in the order of their positions on
 // disk. They are valid during the call. It is cheaper than ReadIncrements for callers that need no buckets.
 func (s *Store) ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view func([]DerivedSeries) error) error {

@@ -60,7 +60,7 @@ func (s *seriesServer) ReadIncrements(ctx context.Context, in *anomalyv1.ReadInc
 	violations.Check("selectors", err)
 	violations.Check("start_time", in.GetStartTime().CheckValid())
 	violations.Check("end_time", in.GetEndTime().CheckValid())
-	q := metricstore.IncrementQuery{Matchers: matchers, Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}
+	q := metricstore.NewIncrementQuery(in, matchers)
 	if q.End.Before(q.Start) {
 		violations.Add("end_time", "must not be before start_time")
 	}

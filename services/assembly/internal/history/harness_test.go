@@ -56,9 +56,7 @@ func (h *harness) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncremen
 	h.flush()
 	matchers, err := h.store.ParseSelectors(in.GetSelectors())
 	require.NoError(h.t, err)
-	found, err := h.store.ReadIncrements(ctx, metricstore.IncrementQuery{
-		Matchers: matchers, Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration(),
-	})
+	found, err := h.store.ReadIncrements(ctx, metricstore.NewIncrementQuery(in, matchers))
 	return &anomalyv1.ReadIncrementsResponse{Series: found}, err
 }
 

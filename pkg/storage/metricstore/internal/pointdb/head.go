@@ -136,6 +136,8 @@ func (t *Table) apply(record []byte, now int64) (err error) {
 		if len(e.pending) == 0 {
 			t.head.series = append(t.head.series, e)
 		}
+		e.extent.addWrite(windows.first().at)
+
 		if t.saveForReaders(e) {
 			e.pending = slices.Concat(e.pending, windows)[:len(e.pending)] // with room for the sum
 		}

@@ -24,6 +24,10 @@ type Point struct {
 type Reader struct {
 	table *Table
 	it    *pebble.Iterator
+	// rollups is a clone of it, which NewReader allows and the first read of a rollup creates. Each of the two
+	// then stays near its position, instead of loading its blocks again for each series.
+	rollups  *pebble.Iterator
+	mayClone bool
 	// saved holds the pending windows of the series that have changed since the snapshot. It is guarded
 	// by Table.mu.
 	saved   map[*entry]chunk
@@ -42,7 +46,7 @@ func (t *Table) NewReader() (*Reader, error) {
 		return nil, err
 	}
 
-	r := &Reader{table: t, it: it}
+	r := &Reader{table: t, it: it, mayClone: true}
 	t.readers = append(t.readers, r)
 	return r, nil
 }
@@ -53,7 +57,24 @@ func (r *Reader) Close() error {
 	t.mu.Lock()
 	t.readers = slices.DeleteFunc(t.readers, func(open *Reader) bool { return open == r })
 	t.mu.Unlock()
+
+	if r.rollups != nil {
+		r.err = errors.Join(r.err, r.rollups.Close())
+	}
 	return errors.Join(r.err, r.it.Close())
+}
+
+// iterator returns the iterator for the rows of a level.
+func (r *Reader) iterator(level byte) *pebble.Iterator {
+	if level > 0 && r.mayClone {
+		r.mayClone = false
+		r.rollups, _ = r.it.Clone(pebble.CloneOptions{}) // fails only if it is closed
+	}
+
+	if level > 0 && r.rollups != nil {
+		return r.rollups
+	}
+	return r.it
 }
 
 // Points yields the points of s in (from, to] in time order. It may yield a sum in place of points
@@ -61,6 +82,11 @@ func (r *Reader) Close() error {
 // step of 1 none. A histogram is valid until the next iteration. Loops must not be nested.
 func (r *Reader) Points(s Series, from, to, step int64) iter.Seq[Point] {
 	return func(yield func(Point) bool) { r.read(s, from, to, step, ReadValue, yield) }
+}
+
+// PointsWithoutBuckets is like Points with a step of 1, but a histogram has only its count and its sum.
+func (r *Reader) PointsWithoutBuckets(s Series, from, to int64) iter.Seq[Point] {
+	return func(yield func(Point) bool) { r.read(s, from, to, 1, readWithoutBuckets, yield) }
 }
 
 // HasPoints reports whether s has a point in (from, to].
@@ -77,7 +103,13 @@ type decoder func(r *codec.Reader, h *histogram.FloatHistogram) Value
 
 func (r *Reader) read(s Series, from, to, step int64, decode decoder, yield func(Point) bool) {
 	from, to = min(max(from, -1), MaxTime), min(to, MaxTime)
-	w := walker{Reader: r, state: r.stateOf(s.entry), decode: decode}
+
+	current, cached := r.stateOf(s.entry)
+	if cached.excludes(from, to) {
+		return
+	}
+
+	w := walker{Reader: r, state: current, decode: decode}
 	w.head = w.pending.first()
 	w.head.skipThrough(from)
 
@@ -102,15 +134,17 @@ func (r *Reader) read(s Series, from, to, step int64, decode decoder, yield func
 	w.walkPartitions(0, from, to, yield)
 }
 
-func (r *Reader) stateOf(e *entry) state {
+// stateOf returns the state and the extent of a series in the snapshot of r.
+func (r *Reader) stateOf(e *entry) (state, extent) {
 	r.table.mu.RLock()
 	defer r.table.mu.RUnlock()
 
 	s := e.state
 	if pending, changed := r.saved[e]; changed {
 		s.pending = pending
+		return s, extent{}
 	}
-	return s
+	return s, e.extent
 }
 
 // walker covers ascending time ranges of one series with the coarsest rows available. Its methods
@@ -254,14 +288,15 @@ func (w *walker) scan(level byte, from int64) iter.Seq2[int64, []byte] {
 			return
 		}
 
+		it := w.iterator(level)
 		p, key := partitionOf(from+1), w.table.rowKey(level, w.id, from+1)
 		prefix := key[:len(key)-4]
-		for ok := w.it.SeekGE(key); ok && bytes.HasPrefix(w.it.Key(), prefix); ok = w.it.Next() {
-			if !yield(p.rowTime(w.it.Key()[len(prefix):]), w.it.Value()) {
+		for ok := it.SeekGE(key); ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
+			if !yield(p.rowTime(it.Key()[len(prefix):]), it.Value()) {
 				return
 			}
 		}
-		if err := w.it.Error(); err != nil {
+		if err := it.Error(); err != nil {
 			w.err = err
 		}
 	}

@@ -44,6 +44,7 @@ func (s Series) IsDelta() bool { return s.entry.kind == kindDelta }
 type entry struct {
 	labels labels.Labels
 	writes Writes
+	extent extent // unlike the other fields, it is also set by readers
 	state
 }
 
@@ -260,6 +261,7 @@ func (t *Table) unindex(p partition) {
 		if i, found := slices.BinarySearch(e.partitions, p); found {
 			e.partitions = slices.Concat(e.partitions[:i], e.partitions[i+1:])
 			e.newest = notLoaded
+			e.extent = extent{}
 		}
 		if len(e.partitions) == 0 {
 			delete(t.byID, id)

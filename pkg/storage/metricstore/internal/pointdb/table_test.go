@@ -3,6 +3,7 @@ package pointdb
 import (
 	"maps"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -89,10 +90,18 @@ func (m *model) checkPoints(t *rapid.T) {
 	from, to := drawTime(t)-rapid.Int64Range(0, 1).Draw(t, "inclusive"), 2*drawTime(t)
 	step := rapid.SampledFrom([]int64{window, 7 * minute, 10 * minute, hour, 24 * hour}).Draw(t, "step")
 	want, got := map[int64]float64{}, map[int64]float64{}
+
+	var times, wantEnds, gotEnds []int64
+
 	for at, v := range m.windows {
 		if at > from && at <= to && v > 0 {
 			want[IntervalEnd(at, step)] += v
+			times = append(times, at)
 		}
+	}
+
+	if len(times) > 0 {
+		wantEnds = []int64{slices.Min(times), slices.Max(times)}
 	}
 
 	r, err := m.table.NewReader()
@@ -110,9 +119,18 @@ func (m *model) checkPoints(t *rapid.T) {
 		for p := range r.Points(s, from, to, step) {
 			got[IntervalEnd(p.Time, step)] += p.F
 		}
+
+		// These calls fill the extent, which the later checks use.
+		if first, ok := r.First(s, from, to); ok {
+			gotEnds = append(gotEnds, first)
+		}
+		if last, ok := r.Last(s, from, to); ok {
+			gotEnds = append(gotEnds, last)
+		}
 	}
 	require.NoError(t, r.Close())
 	require.Equal(t, want, got)
+	require.Equal(t, wantEnds, gotEnds)
 }
 
 // checkTotals expects a sample in each window from just before an increase to idleLimit after it.

@@ -843,7 +843,11 @@ type ReadIncrementsRequest struct {
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// Length of the returned intervals, which are aligned to the Unix epoch. It must be a multiple of
 	// 5 s. If unset, each series has one increment, at the time of its last increase in the range.
-	Step          *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
+	Step *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
+	// Without a step, allows the server to set only the time of each increment, which is much cheaper.
+	OmitValues bool `protobuf:"varint,5,opt,name=omit_values,json=omitValues,proto3" json:"omit_values,omitempty"`
+	// Allows the server to leave first_time unset.
+	OmitFirstTime bool `protobuf:"varint,6,opt,name=omit_first_time,json=omitFirstTime,proto3" json:"omit_first_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -904,6 +908,20 @@ func (x *ReadIncrementsRequest) GetStep() *durationpb.Duration {
 		return x.Step
 	}
 	return nil
+}
+
+func (x *ReadIncrementsRequest) GetOmitValues() bool {
+	if x != nil {
+		return x.OmitValues
+	}
+	return false
+}
+
+func (x *ReadIncrementsRequest) GetOmitFirstTime() bool {
+	if x != nil {
+		return x.OmitFirstTime
+	}
+	return false
 }
 
 // ReadIncrementsResponse lists the series that increased.
@@ -1177,13 +1195,16 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\"\x17\n" +
-	"\x15AddIncrementsResponse\"\xd6\x01\n" +
+	"\x15AddIncrementsResponse\"\x9f\x02\n" +
 	"\x15ReadIncrementsRequest\x12\x1c\n" +
 	"\tselectors\x18\x01 \x03(\tR\tselectors\x129\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
 	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12-\n" +
-	"\x04step\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04step\"U\n" +
+	"\x04step\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04step\x12\x1f\n" +
+	"\vomit_values\x18\x05 \x01(\bR\n" +
+	"omitValues\x12&\n" +
+	"\x0fomit_first_time\x18\x06 \x01(\bR\romitFirstTime\"U\n" +
 	"\x16ReadIncrementsResponse\x12;\n" +
 	"\x06series\x18\x01 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series\"\x12\n" +
 	"\x10GetLedgerRequest\"\xab\t\n" +
