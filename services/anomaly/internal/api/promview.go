@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,6 +58,9 @@ func queryOf(hints storage.SelectHints, matchers []*labels.Matcher) monitor.Quer
 		case "service", "client", "server", "service_id", "client_id", "server_id":
 			if m.Type == labels.MatchEqual {
 				out.Service = m.Value
+			}
+			if values := m.SetMatches(); m.Type == labels.MatchRegexp && !slices.Contains(values, "") {
+				out.AnyOf = values
 			}
 		case "template_id", "severity":
 		default: // the label depends only on the name

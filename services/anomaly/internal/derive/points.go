@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/spanseries"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // allInputs lists the names of the stored series from which any series is derived.
@@ -85,21 +84,22 @@ func (s Sums) Windows(name string, label func(name string) string) *spanseries.W
 // Series holds points by series, oldest first.
 type Series map[Key][]detect.Point
 
-// Compute returns the points of the windows in stored, as Sums.Compute does.
-func Compute(stored []*anomalyv1.IncrementSeries, earlier map[Key]int64) Series {
-	sums := Sums{}
-	for _, s := range stored {
-		sums.Windows(s.GetName(), func(name string) string { return s.GetLabels()[name] }).Add(s)
-	}
-	return sums.Compute(earlier)
-}
-
 // Compute returns the points of the windows in s. Rates have no points where they are zero. earlier
 // holds the time of the last point of each rate before these windows.
 func (s Sums) Compute(earlier map[Key]int64) Series {
+	return s.compute(func(string) bool { return true }, earlier)
+}
+
+// ComputeOnly is like Compute, but may omit the series with other names.
+func (s Sums) ComputeOnly(names []string, earlier map[Key]int64) Series {
+	needsAll := slices.Contains(names, EdgeFanout) // it is computed from other series
+	return s.compute(func(name string) bool { return needsAll || slices.Contains(names, name) }, earlier)
+}
+
+func (s Sums) compute(isNeeded func(name string) bool, earlier map[Key]int64) Series {
 	out := Series{}
 	for name, d := range definitions {
-		if d.measure == nil {
+		if d.measure == nil || !isNeeded(name) {
 			continue
 		}
 

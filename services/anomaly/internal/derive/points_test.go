@@ -10,6 +10,14 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
+func compute(stored []*anomalyv1.IncrementSeries, earlier map[Key]int64) Series {
+	sums := Sums{}
+	for _, s := range stored {
+		sums.Windows(s.GetName(), func(name string) string { return s.GetLabels()[name] }).Add(s)
+	}
+	return sums.Compute(earlier)
+}
+
 func TestComputeValuesAndWeights(t *testing.T) {
 	// stored returns count durations of just under 2^exponent seconds.
 	stored := func(name string, count float64, exponent int32, flag string) *anomalyv1.IncrementSeries {
@@ -20,7 +28,7 @@ func TestComputeValuesAndWeights(t *testing.T) {
 			}},
 		}
 	}
-	got := Compute([]*anomalyv1.IncrementSeries{
+	got := compute([]*anomalyv1.IncrementSeries{
 		stored(spanseries.InstanceRequests, 20, 0, spanseries.Failed), stored(spanseries.InstanceRequests, 80, 6, spanseries.LongRunning),
 		stored(spanseries.RequestVariance, 100, 0, ""), // 50 spans with an adjusted count of 2
 		stored(spanseries.SelfTime, 10, -1, spanseries.OwnError), stored(spanseries.SelfTime, 90, -1, spanseries.Root),

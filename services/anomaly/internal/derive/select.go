@@ -3,6 +3,7 @@ package derive
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -64,8 +65,8 @@ func OwnedBy(signal handoffv1.Signal, serviceID string) (selectors [][]*labels.M
 }
 
 // Inputs returns selectors for the stored series that determine the values, but not the weights, of
-// the named series that involve a service filter. They may select more.
-func Inputs(name, service string) (selectors [][]*labels.Matcher, err error) {
+// the named series that involve one of the service filters, or all without any. They may select more.
+func Inputs(name string, services ...string) (selectors [][]*labels.Matcher, err error) {
 	input, by := definitions[name].input, []string{spanseries.Service}
 	if (Key{Name: name}).IsEdge() {
 		by = []string{spanseries.Client, spanseries.Server}
@@ -73,13 +74,19 @@ func Inputs(name, service string) (selectors [][]*labels.Matcher, err error) {
 	if name == EdgeFanout {
 		selectors = append(selectors, selector(spanseries.InstanceRequests))
 	}
-	if service == "" {
+	if len(services) == 0 {
 		return append(selectors, selector(input)), nil
 	}
 
 	quote := func(name string) string { return regexp.QuoteMeta(entity.Service{Name: name}.ID()) }
+
+	var names []string
+	for _, service := range services {
+		names = append(names, quote(service), quote(entity.ServiceName(service)))
+	}
+
 	for _, label := range by {
-		m, err := labels.NewMatcher(labels.MatchRegexp, label, "("+quote(service)+"|"+quote(entity.ServiceName(service))+")(,.*)?")
+		m, err := labels.NewMatcher(labels.MatchRegexp, label, "("+strings.Join(slices.Compact(names), "|")+")(,.*)?")
 		if err != nil {
 			return nil, err
 		}

@@ -115,6 +115,23 @@ func (k Key) ZeroFill() time.Duration {
 	return 0
 }
 
+// RatesOf returns the names of the rates whose earlier points the named series need: for their zeros, or to know that
+// an edge exists.
+func RatesOf(names []string) (rates []string) {
+	for _, name := range names {
+		switch {
+		case name == EdgeFanout:
+			rates = append(rates, EdgeRate)
+		case Key{Name: name}.ZeroFill() > 0:
+			rates = append(rates, name)
+		}
+	}
+	return rates
+}
+
+// NeedsBuckets reports whether the named series is a quantile.
+func NeedsBuckets(name string) bool { return definitions[name].kind == detect.Duration }
+
 // Unit returns the UCUM unit of the values.
 func (k Key) Unit() string { return definitions[k.Name].unit }
 

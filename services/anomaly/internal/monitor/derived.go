@@ -118,7 +118,7 @@ func (m *Monitor) readWindows(ctx context.Context, g *group, from, to int64) (de
 	sums := derive.Sums{}
 	err := m.opts.Store.ViewDerived(tenant.NewContext(ctx, g.Tenant), g.selectors, func(stored []metricstore.DerivedSeries) error {
 		for _, s := range stored {
-			s.AddWithBuckets(sums.Windows(s.Labels.Get("__name__"), s.Labels.Get), (from-step)/millisecond, to/millisecond)
+			s.AddWithBuckets(windowsOf(s, sums), (from-step)/millisecond, to/millisecond)
 		}
 		return nil
 	})

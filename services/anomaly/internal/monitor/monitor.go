@@ -51,7 +51,6 @@ const (
 
 // MetricStore is the part of metricstore.Store that a Monitor reads.
 type MetricStore interface {
-	ReadIncrements(ctx context.Context, q metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
 	ViewDerived(ctx context.Context, sets [][]*labels.Matcher, view func([]metricstore.DerivedSeries) error) error
 	Updates() (logs map[string]metricstore.UpdateLogs, revision uint64)
 	ListStreams(ctx context.Context, start, end int64) ([]*metricstore.StreamRef, error)

@@ -1,27 +1,39 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"math"
 	"slices"
-	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/membudget"
+	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
 const maxQueryPoints = 2_000_000
 
-// bytesPerPoint is the memory of a detect.Point in a slice that grows by doubling.
-const bytesPerPoint = 64
+const (
+	// bytesPerPoint is the memory of a detect.Point in a slice that grows by doubling.
+	bytesPerPoint = 64
+	// bytesPerWindow is the memory of a spanseries.Window in such a slice.
+	bytesPerWindow = 160
+	// bytesPerWindowWithBuckets adds about 20 buckets.
+	bytesPerWindowWithBuckets = 512
+	// bytesPerLastPoint is the memory of the sums and the points of one stored series in LastPoints.
+	bytesPerLastPoint = 1024
+)
 
 // ErrTooManyPoints is returned for a query whose result is too large.
 var ErrTooManyPoints = errors.New("result exceeds 2000000 points; select fewer series or a shorter range")
@@ -30,6 +42,8 @@ var ErrTooManyPoints = errors.New("result exceeds 2000000 points; select fewer s
 type Query struct {
 	Names   []string // from derive.Names
 	Service string   // as in derive.Key.Involves
+	// AnyOf, if set, allows the omission of the series that involve none of these services.
+	AnyOf []string
 	// After and Until select the windows that end in (After, Until].
 	After, Until int64
 	// Limit is the maximum number of series, or 0 for all.
@@ -70,6 +84,7 @@ func (m *Monitor) DefaultStart(tenant, service string, until int64) int64 {
 // are still open. Errors: ErrTooManyPoints and those of the store.
 func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 	before := q
+	before.Names = derive.RatesOf(q.Names)
 	before.After = max(0, q.After-int64(derive.MaxZeroFill))
 	before.Until = q.After
 	last, err := m.LastPoints(ctx, before)
@@ -82,7 +97,7 @@ func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 		earlier[key] = points[len(points)-1].At
 	}
 
-	computed, err := m.compute(ctx, q, eventtime.Step, earlier)
+	computed, err := m.compute(ctx, q, earlier)
 	if err != nil {
 		return nil, err
 	}
@@ -120,30 +135,89 @@ func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 // LastPoints returns the selected series, and possibly others, with points whose values are
 // unspecified. The last is in the last window with data. Unlike Derived, it is cheap for long ranges.
 func (m *Monitor) LastPoints(ctx context.Context, q Query) (derive.Series, error) {
-	return m.compute(ctx, q, 0, nil)
+	// Any increment gives a point to each series that the stored series determines.
+	anyIncrement := &anomalyv1.Increment{Count: 1, Distribution: &anomalyv1.Distribution{ZeroCount: 1}}
+
+	sums, err := m.sumInputs(ctx, q, func(s metricstore.DerivedSeries, sums derive.Sums, start, end int64) error {
+		if last, ok := s.Last(start, end); ok {
+			windowsOf(s, sums).Ensure(last).Add(spanseries.Classify(s.Labels.Get), anyIncrement)
+			return membudget.Hold(ctx, bytesPerLastPoint)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return sums.Compute(nil), nil
 }
 
-func (m *Monitor) compute(ctx context.Context, q Query, resolution time.Duration, earlier map[derive.Key]int64) (derive.Series, error) {
-	read := metricstore.IncrementQuery{
-		Start: time.Unix(0, q.After), End: time.Unix(0, min(q.Until, m.now()+int64(eventtime.MaxSkew))), Step: resolution,
+func (m *Monitor) compute(ctx context.Context, q Query, earlier map[derive.Key]int64) (derive.Series, error) {
+	add, windowBytes := metricstore.DerivedSeries.AddWithoutBuckets, bytesPerWindow
+	if slices.ContainsFunc(q.Names, derive.NeedsBuckets) {
+		add, windowBytes = metricstore.DerivedSeries.AddWithBuckets, bytesPerWindowWithBuckets
 	}
+
+	total := 0
+
+	sums, err := m.sumInputs(ctx, q, func(s metricstore.DerivedSeries, sums derive.Sums, start, end int64) error {
+		windows := windowsOf(s, sums)
+		before := len(*windows)
+		add(s, windows, start, end)
+
+		added := len(*windows) - before
+		if total += added; total > maxQueryPoints {
+			return ErrTooManyPoints
+		}
+		return membudget.Hold(ctx, int64(added*windowBytes))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return sums.ComputeOnly(q.Names, earlier), nil
+}
+
+// windowsOf returns the windows in sums to which a stored series is added.
+func windowsOf(s metricstore.DerivedSeries, sums derive.Sums) *spanseries.Windows {
+	return sums.Windows(s.Labels.Get("__name__"), s.Labels.Get)
+}
+
+// addFunc adds the range (start, end] of a stored series to sums. Times are in Unix milliseconds.
+type addFunc func(s metricstore.DerivedSeries, sums derive.Sums, start, end int64) error
+
+// sumInputs calls add for each stored series from which the series of q are computed.
+func (m *Monitor) sumInputs(ctx context.Context, q Query, add addFunc) (derive.Sums, error) {
+	services := q.AnyOf
+	if q.Service != "" {
+		services = []string{q.Service}
+	}
+
+	var matchers [][]*labels.Matcher
+
 	for _, name := range q.Names {
-		selectors, err := derive.Inputs(name, q.Service)
+		selectors, err := derive.Inputs(name, services...)
 		if err != nil {
 			return nil, err
 		}
 
-		read.Matchers = append(read.Matchers, selectors...)
-	}
-	if len(read.Matchers) == 0 || !read.Start.Before(read.End) {
-		return derive.Compute(nil, nil), nil
+		matchers = append(matchers, selectors...)
 	}
 
-	stored, err := m.opts.Store.ReadIncrements(ctx, read)
-	if err != nil {
-		return nil, err
+	sums := derive.Sums{}
+	until := min(q.Until, m.now()+int64(eventtime.MaxSkew))
+
+	if len(matchers) == 0 || q.After >= until {
+		return sums, nil
 	}
-	return derive.Compute(stored, earlier), nil
+
+	err := m.opts.Store.ViewDerived(ctx, matchers, func(stored []metricstore.DerivedSeries) error {
+		for _, s := range stored {
+			if err := cmp.Or(ctx.Err(), add(s, sums, q.After/millisecond, until/millisecond)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return sums, err
 }
 
 // marksOf returns the watermarks of a series. All windows of a service that has expired are closed.
