@@ -210,7 +210,10 @@ func (r *Resource) effectiveNamespace() string {
 
 // workloadName returns the name of the workload of r, or else derives it from that of its pod.
 func (r *Resource) workloadName() string {
-	return cmp.Or(r.Workload.Name, WorkloadName(r.Pod))
+	if r.Workload.Name != "" || r.Pod == "" {
+		return r.Workload.Name
+	}
+	return WorkloadName(r.Pod)
 }
 
 func (x *Index) insert(r Resource) {

@@ -25,19 +25,14 @@ type Activity struct {
 func (rd *Reader) Activity(ctx context.Context, filter string, r Range) (Activity, error) {
 	in, _ := r.resolve(rd.Now().UnixMilli())
 
-	found, err := rd.read(ctx, interval{in.start - idleListing, in.end}, total, entity.ItemsSeries)
+	found, err := rd.readTimes(ctx, interval{in.start - idleListing, in.end}, entity.ItemsSeries)
 	if err != nil {
 		return Activity{}, err
 	}
 
-	g, err := rd.Graph(ctx, r)
+	requests, err := rd.requests(ctx, filter, r)
 	if err != nil {
 		return Activity{}, err
-	}
-
-	requests := map[string]int{}
-	for _, s := range g.GetServices() {
-		requests[s.GetId()] = int(s.GetRed().GetRequests())
 	}
 
 	var services []instrumentation.Service
@@ -74,4 +69,34 @@ func (rd *Reader) Activity(ctx context.Context, filter string, r Range) (Activit
 
 	slices.SortFunc(services, func(a, b instrumentation.Service) int { return cmp.Compare(a.ID, b.ID) })
 	return Activity{Services: services, Start: time.UnixMilli(traced.start), End: time.UnixMilli(traced.end)}, nil
+}
+
+// requests returns the number of requests of each service that matches a filter, by ID.
+func (rd *Reader) requests(ctx context.Context, filter string, r Range) (map[string]int, error) {
+	q, err := rd.discover(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+
+	q.scope = scopeRequests
+
+	if filter != "" {
+		q.senders = map[string]bool{}
+
+		for id := range q.graph.nodes {
+			if entity.MatchService(filter, id) {
+				q.senders[id] = true
+			}
+		}
+	}
+
+	if err := q.addStatistics(ctx); err != nil {
+		return nil, err
+	}
+
+	requests := map[string]int{}
+	for id, n := range q.graph.nodes {
+		requests[id] = int(round(n.totals.Count))
+	}
+	return requests, nil
 }

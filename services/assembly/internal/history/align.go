@@ -32,18 +32,15 @@ func senderOf(s *series) string {
 type progress struct {
 	latest  int64 // event time
 	updated int64 // wall-clock time of the last write
-	// period is the export interval, or 0. It is that of the series with the highest count, because
+	// period is the export interval, or 0. It is the shortest interval of any series, because
 	// sparse series are not part of every export.
 	period int64
-	count  float64
 }
 
 func (p progress) with(s *series) progress {
 	p.latest, p.updated = max(p.latest, lastTime(s)), max(p.updated, s.GetUpdateTime())
-	for _, inc := range s.GetIncrements() {
-		if inc.GetCount() > p.count && s.GetUpdateInterval() > 0 {
-			p.period, p.count = s.GetUpdateInterval(), inc.GetCount()
-		}
+	if period := s.GetUpdateInterval(); period > 0 && (p.period == 0 || period < p.period) {
+		p.period = period
 	}
 	return p
 }

@@ -48,7 +48,7 @@ func (rd *Reader) Charges(ctx context.Context, filter ChargeQuery) (*assemblyv1.
 		q.senders = map[string]bool{serviceID: true}
 	}
 
-	q.readsCharges = true
+	q.scope = scopeCharges
 	all, err := q.readAll(ctx)
 	if err != nil {
 		return nil, err

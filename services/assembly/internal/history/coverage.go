@@ -1,27 +1,114 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/spanseries"
 )
 
 // maxSilence is the longest time without any telemetry of a tenant that counts as a time without
 // requests. During a longer silence, Triflow or the export is assumed to have been off. It is a guess.
 const maxSilence = int64(15 * time.Minute / time.Millisecond)
 
+const (
+	// silenceResolution is the length of the shortest rollups. Every silence longer than maxSilence contains one.
+	silenceResolution = int64(5 * time.Minute / time.Millisecond)
+	// probedResources is the number of resources whose services probeOf selects.
+	probedResources = 16
+	// maxGaps limits the reads of all resources.
+	maxGaps = 4
+)
+
 // coveredLength returns the part of a range for which the tenant has data. It omits the time before the
 // first telemetry, and silences longer than maxSilence. The range starts at in.start and has the given
 // length, but senders whose clocks are ahead have data until in.end. The result is length if there is
 // no data.
-func (rd *Reader) coveredLength(ctx context.Context, in interval, length int64) (int64, error) {
-	periods, err := rd.activePeriods(ctx, interval{in.start - maxSilence, in.end}, peakResolution(length))
+//
+// probe is the result of probeOf. Its few series usually cover the whole range. The series of all resources are
+// read only where they do not.
+func (rd *Reader) coveredLength(ctx context.Context, in interval, length int64, probe string) (int64, error) {
+	searched := interval{in.start - maxSilence, in.end}
+	resolution := max(peakResolution(length), silenceResolution)
+
+	active, err := rd.activeIntervals(ctx, searched, resolution, probe)
 	if err != nil {
 		return 0, err
 	}
 
+	periods, err := rd.activePeriods(ctx, active, probe)
+	if err != nil || coveredBy(periods, in, length) == length {
+		return length, err
+	}
+
+	for _, gap := range gapsBetween(active, searched) {
+		found, err := rd.activeIntervalsOfGap(ctx, gap, resolution)
+		if err != nil {
+			return 0, err
+		}
+
+		active = append(active, found...)
+	}
+
+	slices.SortFunc(active, func(a, b interval) int { return cmp.Compare(a.start, b.start) })
+
+	periods, err = rd.activePeriods(ctx, slices.Compact(active), entity.ItemsSeries)
+	return cmp.Or(coveredBy(periods, in, length), length), err
+}
+
+// probeOf returns a selector for the resources of the services whose spans are the latest among some series.
+func probeOf(all []*series) string {
+	var resources []*series
+
+	for _, s := range all {
+		if s.GetName() == entity.ItemsSeries {
+			resources = append(resources, s)
+		}
+	}
+
+	slices.SortStableFunc(resources, func(a, b *series) int { return cmp.Compare(lastTime(b), lastTime(a)) })
+
+	services := map[string]bool{}
+	for _, s := range resources[:min(len(resources), probedResources)] {
+		services[s.GetLabels()[spanseries.Service]] = true
+	}
+	return entity.ItemsSeries + "{" + spanseries.Service + oneOf(services) + "}"
+}
+
+// gapsBetween returns the parts of in that sorted intervals leave. Too many are returned as one that encloses them.
+func gapsBetween(sorted []interval, in interval) (gaps []interval) {
+	start := in.start
+
+	for _, next := range append(slices.Clip(sorted), interval{in.end, in.end}) {
+		if start < next.start {
+			gaps = append(gaps, interval{start, next.start})
+		}
+
+		start = next.end
+	}
+
+	if len(gaps) > maxGaps {
+		return []interval{{gaps[0].start, gaps[len(gaps)-1].end}}
+	}
+	return gaps
+}
+
+// activeIntervalsOfGap is like activeIntervals for all resources, and is cheaper if most of them are silent.
+func (rd *Reader) activeIntervalsOfGap(ctx context.Context, gap interval, resolution int64) ([]interval, error) {
+	active, ok, err := rd.activePart(ctx, gap, entity.ItemsSeries)
+	if !ok {
+		return nil, err
+	}
+
+	aligned := interval{max(roundDown(active.start, resolution), gap.start), min(roundUp(active.end, resolution), gap.end)}
+	return rd.activeIntervals(ctx, aligned, resolution, entity.ItemsSeries)
+}
+
+// coveredBy returns the part of a range that periods cover.
+func coveredBy(periods []interval, in interval, length int64) int64 {
 	end := in.start + length
 
 	var covered int64
@@ -34,33 +121,30 @@ func (rd *Reader) coveredLength(ctx context.Context, in interval, length int64) 
 
 		covered += max(p.end-max(p.start, in.start), 0)
 	}
-
-	if covered == 0 {
-		return length, nil
-	}
-	return min(covered, length), nil
+	return min(covered, length)
 }
 
 // activePeriods returns the periods with telemetry that are separated by more than maxSilence, in order.
-// It finds the silences that contain a whole interval of the given resolution.
-func (rd *Reader) activePeriods(ctx context.Context, in interval, resolution int64) ([]interval, error) {
-	active, err := rd.activeIntervals(ctx, in, resolution)
-	if err != nil {
-		return nil, err
-	}
-
+// active is the result of activeIntervals, so it finds the silences that contain a whole interval.
+func (rd *Reader) activePeriods(ctx context.Context, active []interval, selector string) ([]interval, error) {
 	var periods []interval
 
 	for i, a := range active {
 		// Only the intervals next to an empty one are read in detail.
-		if i == 0 || active[i-1].end < a.start {
-			if a.start, err = rd.firstActivity(ctx, a); err != nil {
+		followsGap := i == 0 || active[i-1].end < a.start
+		precedesGap := i == len(active)-1 || a.end < active[i+1].start
+
+		if followsGap || precedesGap {
+			part, ok, err := rd.activePart(ctx, a, selector)
+			if err != nil {
 				return nil, err
 			}
-		}
-		if i == len(active)-1 || a.end < active[i+1].start {
-			if a.end, err = rd.lastActivity(ctx, a); err != nil {
-				return nil, err
+
+			if ok && followsGap {
+				a.start = part.start
+			}
+			if ok && precedesGap {
+				a.end = part.end
 			}
 		}
 
@@ -74,8 +158,8 @@ func (rd *Reader) activePeriods(ctx context.Context, in interval, resolution int
 }
 
 // activeIntervals divides in at the multiples of resolution, and returns the parts with telemetry in order.
-func (rd *Reader) activeIntervals(ctx context.Context, in interval, resolution int64) ([]interval, error) {
-	found, err := rd.read(ctx, in, resolution, entity.ItemsSeries)
+func (rd *Reader) activeIntervals(ctx context.Context, in interval, resolution int64, selector string) ([]interval, error) {
+	found, err := rd.read(ctx, in, resolution, selector)
 	if err != nil {
 		return nil, err
 	}
@@ -97,30 +181,13 @@ func (rd *Reader) activeIntervals(ctx context.Context, in interval, resolution i
 	return active, nil
 }
 
-// firstActivity returns the start of the first window with telemetry in an interval that has some.
-func (rd *Reader) firstActivity(ctx context.Context, in interval) (int64, error) {
-	for in.end-in.start > step {
-		active, err := rd.activeIntervals(ctx, in, peakResolution(in.end-in.start))
-		if err != nil || len(active) == 0 {
-			return in.start, err
-		}
+// activePart returns the part of an interval from its first to its last window with telemetry, if it has any.
+func (rd *Reader) activePart(ctx context.Context, in interval, selector string) (part interval, ok bool, err error) {
+	found, err := rd.readTimes(ctx, in, selector)
 
-		in = active[0]
-	}
-	return in.start, nil
-}
-
-// lastActivity returns the end of the last window with telemetry in an interval that has some.
-func (rd *Reader) lastActivity(ctx context.Context, in interval) (int64, error) {
-	if in.end-in.start <= step {
-		return in.end, nil
-	}
-
-	found, err := rd.read(ctx, in, total, entity.ItemsSeries)
-
-	last := in.start
+	part = interval{start: in.end, end: in.start}
 	for _, s := range found {
-		last = max(last, lastTime(s))
+		part = interval{min(part.start, s.GetFirstTime()-step), max(part.end, lastTime(s))}
 	}
-	return last, err
+	return part, len(found) > 0, err
 }

@@ -42,3 +42,28 @@ func TestRatesOmitTheTimeWithoutData(t *testing.T) {
 		assert.InEpsilon(t, c.wantRate/2, red.GetMeanConcurrency(), 0.05, name)
 	}
 }
+
+// The probe selects the services with the latest spans, so here it knows nothing of the earlier periods.
+func TestOtherResourcesCoverWhatTheProbeDoesNot(t *testing.T) {
+	h := newHarness(t)
+	h.serveSteadily(120, request{service: "api"})
+
+	for at := time.Duration(0); at > -2*time.Minute; at -= time.Second {
+		h.count(entity.ItemsSeries, at, 1, "signal", "traces", "service_id", "api")
+		h.count(entity.ItemsSeries, at-8*time.Minute, 1, "signal", "logs", "service_id", "cron")
+		h.count(entity.ItemsSeries, at-40*time.Minute, 1, "signal", "metrics", "service_id", "node")
+	}
+
+	const coveredSeconds = 10*60 + 2*60
+
+	red := h.service("api", Range{Window: time.Hour}).GetService().GetRed()
+	assert.InEpsilon(t, 120.0/coveredSeconds, red.GetRate(), 0.02)
+}
+
+func TestManyGapsAreReadAsOne(t *testing.T) {
+	in := interval{0, 100}
+
+	assert.Equal(t, []interval{{0, 10}, {30, 100}}, gapsBetween([]interval{{10, 20}, {20, 30}}, in))
+	assert.Empty(t, gapsBetween([]interval{in}, in))
+	assert.Equal(t, []interval{{5, 100}}, gapsBetween([]interval{{0, 5}, {10, 15}, {20, 25}, {30, 35}, {40, 45}}, in))
+}

@@ -8,16 +8,27 @@ import (
 // newIndex returns the index of the resources and nodes in the series.
 func newIndex(all []*series) *entity.Index {
 	var traced, others []entity.Resource
+
+	// Most series repeat a node or a resource, and each costs the index several lookups.
+	isTraced := map[entity.Resource]bool{}
+	addTraced := func(r entity.Resource) {
+		if !isTraced[r] {
+			isTraced[r] = true
+			traced = append(traced, r)
+		}
+	}
+
 	for _, s := range all {
 		l := s.GetLabels()
-		switch r, signal := entity.FromLabels(l); {
-		case l[spanseries.Server] != "":
-			traced = append(traced,
-				entity.Resource{Service: entity.ParseService(l[spanseries.Client]), Dependency: l[spanseries.ClientKind]},
-				entity.Resource{Service: entity.ParseService(l[spanseries.Server]), Dependency: l[spanseries.ServerKind]})
-		case signal == "" || signal == entity.Traces:
-			traced = append(traced, r)
-		default:
+		if l[spanseries.Server] != "" {
+			addTraced(entity.Resource{Service: entity.ParseService(l[spanseries.Client]), Dependency: l[spanseries.ClientKind]})
+			addTraced(entity.Resource{Service: entity.ParseService(l[spanseries.Server]), Dependency: l[spanseries.ServerKind]})
+			continue
+		}
+
+		if r, signal := entity.FromLabels(l); signal == "" || signal == entity.Traces {
+			addTraced(r)
+		} else {
 			others = append(others, r)
 		}
 	}

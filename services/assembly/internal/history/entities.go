@@ -26,7 +26,7 @@ type EntityQuery struct {
 func (rd *Reader) Entities(ctx context.Context, q EntityQuery) (page []*assemblyv1.Entity, next string, err error) {
 	now := rd.Now().UnixMilli()
 	in, _ := q.resolve(now)
-	found, err := rd.read(ctx, in, total, entity.ItemsSeries, spanseries.EdgeClient, spanseries.EdgeConnect)
+	found, err := rd.readTimes(ctx, in, entity.ItemsSeries, spanseries.EdgeClient, spanseries.EdgeConnect)
 	if err != nil {
 		return nil, "", err
 	}

@@ -20,12 +20,16 @@ func (rd *Reader) Graph(ctx context.Context, r Range) (*assemblyv1.GetGraphRespo
 		return nil, err
 	}
 
-	resp := &assemblyv1.GetGraphResponse{Edges: q.graph.sortedEdges()}
-	for id := range q.graph.nodes {
-		resp.Services = append(resp.Services, q.graph.service(id))
+	return &assemblyv1.GetGraphResponse{Services: q.graph.services(), Edges: q.graph.sortedEdges()}, nil
+}
+
+// services returns all nodes in order.
+func (g *graph) services() (all []*assemblyv1.Service) {
+	for id := range g.nodes {
+		all = append(all, g.service(id))
 	}
-	slices.SortFunc(resp.Services, compareServices)
-	return resp, nil
+	slices.SortFunc(all, compareServices)
+	return all
 }
 
 // compareServices orders services by name and then by ID.
@@ -44,6 +48,7 @@ type graph struct {
 	index   *entity.Index
 	nodes   map[string]*node
 	edges   map[edgeKey]*edge
+	keys    map[edgeLabels]edgeKey
 }
 
 type node struct {
@@ -58,17 +63,23 @@ type node struct {
 
 type edgeKey struct{ client, server string }
 
+// edgeLabels holds the labels from which an edgeKey is resolved.
+type edgeLabels struct{ client, clientKind, server, serverKind string }
+
 type edge struct {
 	stats
 	transit, connect stats
-	// asynchronous is the number of asynchronous calls minus the number of synchronous ones.
-	asynchronous float64
+	// asynchronous and synchronous are the series that declared the edge, by their kind of connection.
+	asynchronous, synchronous []*series
 	// senders has the services whose series count the calls. See senderOf.
 	senders []string
 }
 
 func newGraph(now, length int64) *graph {
-	return &graph{now: now, length: length, covered: length, nodes: make(map[string]*node), edges: make(map[edgeKey]*edge)}
+	return &graph{
+		now: now, length: length, covered: length,
+		nodes: make(map[string]*node), edges: make(map[edgeKey]*edge), keys: make(map[edgeLabels]edgeKey),
+	}
 }
 
 // entry returns the value for key, which it creates if necessary.
@@ -111,13 +122,31 @@ func (g *graph) declare(s *series) {
 		e.senders = append(e.senders, sender)
 	}
 
-	for _, inc := range s.GetIncrements() {
-		if l[spanseries.Connection] == "messaging_system" {
-			e.asynchronous += inc.GetCount()
-		} else {
-			e.asynchronous -= inc.GetCount()
+	if l[spanseries.Connection] == "messaging_system" {
+		e.asynchronous = append(e.asynchronous, s)
+	} else {
+		e.synchronous = append(e.synchronous, s)
+	}
+}
+
+// isMixed reports whether e has both asynchronous and synchronous calls.
+func (e *edge) isMixed() bool { return len(e.asynchronous) > 0 && len(e.synchronous) > 0 }
+
+// isAsynchronous reports whether most calls are asynchronous. The series of a mixed edge must have their values.
+func (e *edge) isAsynchronous() bool {
+	if !e.isMixed() {
+		return len(e.asynchronous) > 0
+	}
+	return sumCounts(e.asynchronous) > sumCounts(e.synchronous)
+}
+
+func sumCounts(all []*series) (sum float64) {
+	for _, s := range all {
+		for _, inc := range s.GetIncrements() {
+			sum += inc.GetCount()
 		}
 	}
+	return sum
 }
 
 func (g *graph) declareNode(id, kind string, seen int64) *node {
@@ -146,13 +175,26 @@ func nodeKind(label string) assemblyv1.NodeKind {
 
 // add adds a series to the statistics. It ignores nodes and edges that were not declared.
 func (g *graph) add(s *series) {
-	client, server, _ := ends(g.index, s)
-	key := edgeKey{client.Service.ID(), server.Service.ID()}
+	key := g.keyOf(s)
 	if e := g.edges[key]; e != nil {
 		e.addSeries(s, g.nodes[key.server])
 	} else if n := g.nodes[s.GetLabels()[spanseries.Service]]; n != nil {
 		n.addSeries(s)
 	}
+}
+
+// keyOf returns the key of the edge of a series. Each edge has many series, so the key is resolved only once.
+func (g *graph) keyOf(s *series) edgeKey {
+	l := s.GetLabels()
+	labels := edgeLabels{l[spanseries.Client], l[spanseries.ClientKind], l[spanseries.Server], l[spanseries.ServerKind]}
+
+	key, ok := g.keys[labels]
+	if !ok {
+		client, server, _ := ends(g.index, s)
+		key = edgeKey{client.Service.ID(), server.Service.ID()}
+		g.keys[labels] = key
+	}
+	return key
 }
 
 func (e *edge) addSeries(s *series, server *node) {
@@ -220,7 +262,7 @@ func (g *graph) sortedEdges() (all []*assemblyv1.Edge) {
 		all = append(all, &assemblyv1.Edge{
 			ClientId: key.client, Client: entity.ServiceName(key.client),
 			ServerId: key.server, Server: entity.ServiceName(key.server),
-			Asynchronous: e.asynchronous > 0, Red: e.red(g.length, g.covered),
+			Asynchronous: e.isAsynchronous(), Red: e.red(g.length, g.covered),
 			Transit:        durationStats(&e.transit.totals.Durations),
 			ConnectionWait: durationStats(&e.connect.totals.Durations), ConnectionErrors: round(e.connect.totals.Errors),
 		})

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/spanseries"
 )
@@ -30,10 +32,21 @@ type query struct {
 	operationsOf string
 	// senders, if not nil, has the only services whose series are read.
 	senders map[string]bool
-	// readsCharges selects the request ledger instead of the statistics.
-	readsCharges bool
-	graph        *graph
+	scope   scope
+	graph   *graph
+	// probe selects the resources of some services that are sending; see coveredLength.
+	probe string
 }
+
+// scope determines the series that a query reads.
+type scope int
+
+const (
+	scopeGraph    scope = iota // all statistics of nodes and edges
+	scopeNodes                 // all statistics of nodes
+	scopeRequests              // the requests of services
+	scopeCharges               // the request ledger
+)
 
 // listed returns the interval whose services are listed. A range without an end also lists idle ones.
 func (r Range) listed(now int64) interval {
@@ -58,12 +71,14 @@ func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
 		names = append(names, spanseries.InstanceRequests)
 	}
 
-	found, err := rd.read(ctx, r.listed(now), total, names...)
+	found, err := rd.readLastTimes(ctx, r.listed(now), names...)
 	if err != nil {
 		return nil, err
 	}
 
 	q.graph.index = newIndex(found)
+	q.probe = probeOf(found)
+
 	for _, s := range found {
 		if s.GetName() == entity.ItemsSeries {
 			continue
@@ -76,11 +91,65 @@ func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
 			q.progress[key] = q.progress[key].with(s)
 		}
 	}
-	return q, nil
+	return q, q.countMixedEdges(ctx, r.listed(now))
 }
 
-// measure adds the statistics to the graph.
+// countMixedEdges declares the edges that have asynchronous and synchronous calls again, with the values of their series.
+func (q *query) countMixedEdges(ctx context.Context, listed interval) error {
+	clients := map[string]bool{}
+	mixed := map[edgeKey]bool{}
+
+	for key, e := range q.graph.edges {
+		if !e.isMixed() {
+			continue
+		}
+
+		for _, s := range slices.Concat(e.asynchronous, e.synchronous) {
+			clients[s.GetLabels()[spanseries.Client]] = true
+		}
+
+		mixed[key] = true
+		e.asynchronous = nil
+		e.synchronous = nil
+	}
+
+	if len(mixed) == 0 {
+		return nil
+	}
+
+	matcher := "{" + spanseries.Client + oneOf(clients) + "}"
+	found, err := q.read(ctx, listed, total, spanseries.EdgeClient+matcher, spanseries.EdgeConnect+matcher)
+
+	for _, s := range found {
+		if mixed[q.graph.keyOf(s)] {
+			q.graph.declare(s)
+		}
+	}
+	return err
+}
+
+// oneOf returns the operator and the value of a matcher for a set of values.
+func oneOf(values map[string]bool) string {
+	var patterns []string
+	for _, value := range slices.Sorted(maps.Keys(values)) {
+		patterns = append(patterns, regexp.QuoteMeta(value))
+	}
+	return fmt.Sprintf("=~%q", strings.Join(patterns, "|"))
+}
+
+// measure adds the statistics to the graph, and sets the length over which it computes rates.
 func (q *query) measure(ctx context.Context) error {
+	reads, ctx := errgroup.WithContext(ctx)
+
+	reads.Go(func() error { return q.addStatistics(ctx) })
+	reads.Go(func() (err error) {
+		q.graph.covered, err = q.coveredLength(ctx, q.in, q.length, q.probe)
+		return err
+	})
+	return reads.Wait()
+}
+
+func (q *query) addStatistics(ctx context.Context) error {
 	all, err := q.readAll(ctx)
 	if err != nil {
 		return err
@@ -89,9 +158,7 @@ func (q *query) measure(ctx context.Context) error {
 	for _, s := range all {
 		q.graph.add(s)
 	}
-
-	q.graph.covered, err = q.coveredLength(ctx, q.in, q.length)
-	return err
+	return nil
 }
 
 func (q *query) readAll(ctx context.Context) (all []*series, err error) {
@@ -173,12 +240,20 @@ func (q *query) readAround(ctx context.Context, ends interval, sel selection) ([
 }
 
 func (q *query) readTotals(ctx context.Context, in interval, sel selection) ([]*series, error) {
-	totals, err := q.read(ctx, in, total, sel.totals...)
-	if err != nil {
-		return nil, err
-	}
+	var totals, load []*series
 
-	load, err := q.read(ctx, in, peakResolution(q.length), sel.load...)
+	reads, ctx := errgroup.WithContext(ctx)
+
+	reads.Go(func() (err error) {
+		totals, err = q.read(ctx, in, total, sel.totals...)
+		return err
+	})
+	reads.Go(func() (err error) {
+		load, err = q.read(ctx, in, peakResolution(q.length), sel.load...)
+		return err
+	})
+
+	err := reads.Wait()
 	return append(totals, load...), err
 }
 
@@ -202,12 +277,7 @@ type selection struct{ totals, load []string }
 func (q *query) selectors(senders string) (sel selection) {
 	allowed := `!=""`
 	if q.senders != nil {
-		var patterns []string
-		for _, service := range slices.Sorted(maps.Keys(q.senders)) {
-			patterns = append(patterns, regexp.QuoteMeta(service))
-		}
-
-		allowed = fmt.Sprintf("=~%q", strings.Join(patterns, "|"))
+		allowed = oneOf(q.senders)
 	}
 
 	add := func(to *[]string, name, senderLabel string, matchers ...string) {
@@ -227,15 +297,17 @@ func (q *query) selectors(senders string) (sel selection) {
 	add(&sel.totals, spanseries.InstanceRequests, spanseries.Service)
 	addEdges(&sel.totals, spanseries.EdgeClient)
 
-	if q.readsCharges {
+	switch q.scope {
+	case scopeRequests:
+		return sel
+	case scopeCharges:
 		for _, name := range []string{spanseries.Entries, spanseries.ChargedSeconds, spanseries.ChargedCalls, spanseries.ChargedEntries} {
 			add(&sel.totals, name, spanseries.Service)
 		}
 		return sel
-	}
-
-	for _, name := range []string{spanseries.EdgeTransit, spanseries.EdgeConnect} {
-		addEdges(&sel.totals, name)
+	case scopeGraph:
+		addEdges(&sel.totals, spanseries.EdgeTransit)
+		addEdges(&sel.totals, spanseries.EdgeConnect)
 	}
 
 	for _, name := range []string{spanseries.InFlight, spanseries.Busy} {

@@ -81,17 +81,31 @@ const total = 0
 
 // read returns the increments in an interval at a resolution. Their times are within the interval.
 func (rd *Reader) read(ctx context.Context, in interval, resolution int64, selectors ...string) ([]*series, error) {
-	if in.start = max(in.start, 0); in.start >= in.end {
-		return nil, nil
-	}
-	if len(selectors) == 0 {
-		return nil, nil
-	}
-
-	req := &anomalyv1.ReadIncrementsRequest{Selectors: selectors, StartTime: timestamp(in.start), EndTime: timestamp(in.end)}
+	req := &anomalyv1.ReadIncrementsRequest{Selectors: selectors, OmitFirstTime: true}
 	if resolution != total {
 		req.Step = durationpb.New(time.Duration(resolution) * time.Millisecond)
 	}
+	return rd.send(ctx, in, req)
+}
+
+// readLastTimes returns the series that increased in an interval. The one increment of each has only a time.
+func (rd *Reader) readLastTimes(ctx context.Context, in interval, selectors ...string) ([]*series, error) {
+	return rd.send(ctx, in, &anomalyv1.ReadIncrementsRequest{Selectors: selectors, OmitValues: true, OmitFirstTime: true})
+}
+
+// readTimes is like readLastTimes, and also sets the first time of each series.
+func (rd *Reader) readTimes(ctx context.Context, in interval, selectors ...string) ([]*series, error) {
+	return rd.send(ctx, in, &anomalyv1.ReadIncrementsRequest{Selectors: selectors, OmitValues: true})
+}
+
+// send completes a request with its interval, and sends it.
+func (rd *Reader) send(ctx context.Context, in interval, req *anomalyv1.ReadIncrementsRequest) ([]*series, error) {
+	if in.start = max(in.start, 0); in.start >= in.end || len(req.GetSelectors()) == 0 {
+		return nil, nil
+	}
+
+	req.StartTime = timestamp(in.start)
+	req.EndTime = timestamp(in.end)
 
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()

@@ -11,8 +11,13 @@ import (
 // Services returns the services of Graph and, without statistics, those that send only metrics or
 // logs. They are ordered by name and then by ID.
 func (rd *Reader) Services(ctx context.Context, r Range) ([]*assemblyv1.Service, error) {
-	g, err := rd.Graph(ctx, r)
+	q, err := rd.discover(ctx, r)
 	if err != nil {
+		return nil, err
+	}
+
+	q.scope = scopeNodes
+	if err := q.measure(ctx); err != nil {
 		return nil, err
 	}
 
@@ -21,7 +26,7 @@ func (rd *Reader) Services(ctx context.Context, r Range) ([]*assemblyv1.Service,
 		return nil, err
 	}
 
-	all := g.GetServices()
+	all := q.graph.services()
 	for _, s := range all {
 		delete(untraced, s.GetId())
 	}
@@ -36,7 +41,7 @@ func (rd *Reader) Services(ctx context.Context, r Range) ([]*assemblyv1.Service,
 // untraced returns the services that sent metrics or logs but no spans, by ID. Each has its instances.
 func (rd *Reader) untraced(ctx context.Context, r Range) (map[string]*assemblyv1.GetServiceResponse, error) {
 	now := rd.Now().UnixMilli()
-	found, err := rd.read(ctx, r.listed(now), total, entity.ItemsSeries)
+	found, err := rd.readTimes(ctx, r.listed(now), entity.ItemsSeries)
 	if err != nil {
 		return nil, err
 	}
