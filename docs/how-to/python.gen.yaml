@@ -9,6 +9,7 @@ inputs:
       - triflow.anomaly.v1.AnomalyService.ReportBacklog
       - triflow.anomaly.v1.AnomalyService.ReportProgress
       - triflow.anomaly.v1.SeriesService
+      - triflow.assembly.v1.AssemblyService.ListNames
       - triflow.assembly.v1.AssemblyService.ListQuality
       - triflow.assembly.v1.PeerService
       - triflow.diagnosis.v1.AlertService.ReceiveAlerts

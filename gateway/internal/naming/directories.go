@@ -4,13 +4,10 @@ package naming
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/entity/names"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -24,9 +21,6 @@ const (
 	readTimeout = 3 * time.Second
 	// maxTenants limits the directories. The oldest is read again when it is needed.
 	maxTenants = 100
-	// A directory has up to maxPages pages of each kind of entity. Further names are passed on unchanged.
-	pageSize = 1000
-	maxPages = 20
 )
 
 // Directories reads and caches the names of each tenant. It is safe for concurrent use.
@@ -142,14 +136,19 @@ func (d *Directories) read(ctx context.Context) (*names.Directory, error) {
 	// There is no table without telemetry, and the other names are useful without it.
 	requests.Go(func() { table, _ = d.diagnosis.ListIdentities(ctx, new(diagnosisv1.ListIdentitiesRequest)) })
 
-	entities, err := d.listEntities(ctx)
+	listed, err := d.assembly.ListNames(ctx, new(assemblyv1.ListNamesRequest))
 	requests.Wait()
 
 	if err != nil {
 		return nil, fmt.Errorf("list entities: %w", err)
 	}
 
-	ids, namespaces := splitEntities(entities)
+	namespaces := map[string][]string{}
+	for _, namespace := range listed.GetNamespaces() {
+		namespaces[namespace.GetName()] = namespace.GetServiceIds()
+	}
+
+	ids := listed.GetServiceIds()
 	aliases := map[string]string{}
 
 	// The table has an alias only while telemetry uses it.
@@ -168,79 +167,4 @@ func (d *Directories) read(ctx context.Context) (*names.Directory, error) {
 	}
 
 	return names.New(ids, aliases).WithKubernetes(namespaces), nil
-}
-
-// splitEntities returns the IDs of the services and dependencies, and these IDs for each Kubernetes namespace.
-func splitEntities(entities []*assemblyv1.Entity) (ids []string, namespaces map[string][]string) {
-	namespaces = map[string][]string{}
-
-	for _, e := range entities {
-		var namespace string
-
-		switch e.GetKind() {
-		case assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD:
-			namespace = entity.IDPath(e.GetId(), 4)[1] // cluster, namespace, kind, name
-		case assemblyv1.EntityKind_ENTITY_KIND_POD:
-			namespace = entity.IDPath(e.GetId(), 3)[1] // cluster, namespace, name
-		default:
-			ids = append(ids, e.GetServiceIds()...)
-		}
-
-		if namespace != "" {
-			namespaces[namespace] = append(namespaces[namespace], e.GetServiceIds()...)
-		}
-	}
-
-	for namespace, running := range namespaces {
-		slices.Sort(running)
-		namespaces[namespace] = slices.Compact(running)
-	}
-
-	return ids, namespaces
-}
-
-// listEntities returns the services, dependencies, workloads and pods.
-func (d *Directories) listEntities(ctx context.Context) ([]*assemblyv1.Entity, error) {
-	kinds := []assemblyv1.EntityKind{
-		assemblyv1.EntityKind_ENTITY_KIND_SERVICE, assemblyv1.EntityKind_ENTITY_KIND_DATABASE,
-		assemblyv1.EntityKind_ENTITY_KIND_QUEUE, assemblyv1.EntityKind_ENTITY_KIND_EXTERNAL,
-		assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD, assemblyv1.EntityKind_ENTITY_KIND_POD,
-	}
-
-	var requests sync.WaitGroup
-
-	found := make([][]*assemblyv1.Entity, len(kinds))
-	errs := make([]error, len(kinds))
-
-	for i, kind := range kinds {
-		requests.Go(func() { found[i], errs[i] = d.listKind(ctx, kind) })
-	}
-	requests.Wait()
-
-	return slices.Concat(found...), errors.Join(errs...)
-}
-
-func (d *Directories) listKind(ctx context.Context, kind assemblyv1.EntityKind) (entities []*assemblyv1.Entity, err error) {
-	var token string
-
-	// Pods are many, and only add the namespaces of telemetry that names no workload.
-	pages := maxPages
-	if kind == assemblyv1.EntityKind_ENTITY_KIND_POD {
-		pages = 1
-	}
-
-	for range pages {
-		page, err := d.assembly.ListEntities(ctx, &assemblyv1.ListEntitiesRequest{Kind: kind, PageSize: pageSize, PageToken: token})
-		if err != nil {
-			return nil, err
-		}
-
-		entities = append(entities, page.GetEntities()...)
-
-		if token = page.GetNextPageToken(); token == "" {
-			break
-		}
-	}
-
-	return entities, nil
 }

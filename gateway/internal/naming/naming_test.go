@@ -3,6 +3,7 @@ package naming
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -30,19 +31,16 @@ type backend struct {
 	now      time.Time
 }
 
-func (b *backend) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.CallOption) error {
+func (b *backend) Invoke(ctx context.Context, _ string, _, out any, _ ...grpc.CallOption) error {
 	if tenant.FromContext(ctx) != tenant.Default {
 		return nil
 	}
 
 	switch out := out.(type) {
-	case *assemblyv1.ListEntitiesResponse:
-		if in.(*assemblyv1.ListEntitiesRequest).GetKind() == assemblyv1.EntityKind_ENTITY_KIND_SERVICE {
-			out.Entities = []*assemblyv1.Entity{{ServiceIds: b.services}}
-		}
-		if kind := in.(*assemblyv1.ListEntitiesRequest).GetKind(); kind == assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD {
-			out.Entities = []*assemblyv1.Entity{{Kind: kind, Id: "workload:billing/Deployment/payment", ServiceIds: []string{payment}}}
-		}
+	case *assemblyv1.ListNamesResponse:
+		out.ServiceIds = slices.Clone(b.services)
+		out.Namespaces = []*assemblyv1.KubernetesNamespace{{Name: "billing", ServiceIds: []string{payment}}}
+
 		return b.err
 	case *diagnosisv1.ListIdentitiesResponse:
 		out.Identities = []*diagnosisv1.Identity{{Id: "redis@cache", Aliases: []*diagnosisv1.Relation{{Name: "redis-exporter"}}}}

@@ -77,6 +77,7 @@ func queryMethods() []string {
 		assemblyv1.AssemblyService_GetService_FullMethodName,
 		assemblyv1.AssemblyService_ListCharges_FullMethodName,
 		assemblyv1.AssemblyService_ListEntities_FullMethodName,
+		assemblyv1.AssemblyService_ListNames_FullMethodName,
 		assemblyv1.AssemblyService_ListServices_FullMethodName,
 
 		diagnosisv1.DiagnosisService_CheckRecovery_FullMethodName,

@@ -29,3 +29,8 @@ func (srv *Server) ListEntities(ctx context.Context, req *assemblyv1.ListEntitie
 	}
 	return &assemblyv1.ListEntitiesResponse{Entities: page, NextPageToken: pagination.Encode(req, next)}, nil
 }
+
+func (srv *Server) ListNames(ctx context.Context, _ *assemblyv1.ListNamesRequest) (*assemblyv1.ListNamesResponse, error) {
+	resp, err := srv.history.Names(ctx)
+	return resp, historyStatus(err)
+}

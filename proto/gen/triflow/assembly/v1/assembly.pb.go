@@ -6596,7 +6596,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x17FLOW_KIND_MESSAGE_QUEUE\x10\x02\x12\x1d\n" +
 	"\x19FLOW_KIND_BACKGROUND_TASK\x10\x03\x12\x13\n" +
 	"\x0fFLOW_KIND_BATCH\x10\x04\x12\x19\n" +
-	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\x97\x17\n" +
+	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xf9\x17\n" +
 	"\x0fAssemblyService\x12\x81\x01\n" +
 	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x1cب\x19\x01\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x85\x01\n" +
 	"\n" +
@@ -6617,7 +6617,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x0eListStatements\x12*.triflow.assembly.v1.ListStatementsRequest\x1a+.triflow.assembly.v1.ListStatementsResponse\"\x1eب\x19\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/statements\x12\x98\x01\n" +
 	"\x0eGetControlFlow\x12*.triflow.assembly.v1.GetControlFlowRequest\x1a+.triflow.assembly.v1.GetControlFlowResponse\"-ب\x19\x03\x82\xd3\xe4\x93\x02#\x12!/api/v1/traces/{trace_id}/control\x12\x96\x01\n" +
 	"\x11ListControlFaults\x12-.triflow.assembly.v1.ListControlFaultsRequest\x1a..triflow.assembly.v1.ListControlFaultsResponse\"\"ب\x19\x01\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/control/faults\x12\x8b\x01\n" +
-	"\x10ListClockOffsets\x12,.triflow.assembly.v1.ListClockOffsetsRequest\x1a-.triflow.assembly.v1.ListClockOffsetsResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/clocks\x12f\n" +
+	"\x10ListClockOffsets\x12,.triflow.assembly.v1.ListClockOffsetsRequest\x1a-.triflow.assembly.v1.ListClockOffsetsResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/clocks\x12`\n" +
+	"\tListNames\x12%.triflow.assembly.v1.ListNamesRequest\x1a&.triflow.assembly.v1.ListNamesResponse\"\x04ب\x19\x02\x12f\n" +
 	"\vListQuality\x12'.triflow.assembly.v1.ListQualityRequest\x1a(.triflow.assembly.v1.ListQualityResponse\"\x04ب\x19\x02\x12v\n" +
 	"\tGetLedger\x12%.triflow.assembly.v1.GetLedgerRequest\x1a&.triflow.assembly.v1.GetLedgerResponse\"\x1aب\x19\x01\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/ledgerB\xdb\x01\n" +
 	"\x17com.triflow.assembly.v1B\rAssemblyProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/assembly/v1;assemblyv1\xa2\x02\x03TAX\xaa\x02\x13Triflow.Assembly.V1\xca\x02\x13Triflow\\Assembly\\V1\xe2\x02\x1fTriflow\\Assembly\\V1\\GPBMetadata\xea\x02\x15Triflow::Assembly::V1b\x06proto3"
@@ -6724,12 +6725,14 @@ var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(*CheckInstrumentationRequest)(nil),  // 84: triflow.assembly.v1.CheckInstrumentationRequest
 	(*CompareTwoTracesRequest)(nil),      // 85: triflow.assembly.v1.CompareTwoTracesRequest
 	(*ListClockOffsetsRequest)(nil),      // 86: triflow.assembly.v1.ListClockOffsetsRequest
-	(*ListEntitiesResponse)(nil),         // 87: triflow.assembly.v1.ListEntitiesResponse
-	(*CheckInstrumentationResponse)(nil), // 88: triflow.assembly.v1.CheckInstrumentationResponse
-	(*CompareTracesResponse)(nil),        // 89: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),     // 90: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),       // 91: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),     // 92: triflow.assembly.v1.ListClockOffsetsResponse
+	(*ListNamesRequest)(nil),             // 87: triflow.assembly.v1.ListNamesRequest
+	(*ListEntitiesResponse)(nil),         // 88: triflow.assembly.v1.ListEntitiesResponse
+	(*CheckInstrumentationResponse)(nil), // 89: triflow.assembly.v1.CheckInstrumentationResponse
+	(*CompareTracesResponse)(nil),        // 90: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),     // 91: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),       // 92: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),     // 93: triflow.assembly.v1.ListClockOffsetsResponse
+	(*ListNamesResponse)(nil),            // 94: triflow.assembly.v1.ListNamesResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	76,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
@@ -6880,31 +6883,33 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	61,  // 145: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
 	65,  // 146: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
 	86,  // 147: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	68,  // 148: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	71,  // 149: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	23,  // 150: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	25,  // 151: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	27,  // 152: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	29,  // 153: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
-	87,  // 154: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	88,  // 155: triflow.assembly.v1.AssemblyService.CheckInstrumentation:output_type -> triflow.assembly.v1.CheckInstrumentationResponse
-	34,  // 156: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	36,  // 157: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
-	43,  // 158: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	47,  // 159: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	52,  // 160: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	55,  // 161: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	89,  // 162: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	90,  // 163: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	91,  // 164: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	59,  // 165: triflow.assembly.v1.AssemblyService.ListStatements:output_type -> triflow.assembly.v1.ListStatementsResponse
-	62,  // 166: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	66,  // 167: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	92,  // 168: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	69,  // 169: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	72,  // 170: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	150, // [150:171] is the sub-list for method output_type
-	129, // [129:150] is the sub-list for method input_type
+	87,  // 148: triflow.assembly.v1.AssemblyService.ListNames:input_type -> triflow.assembly.v1.ListNamesRequest
+	68,  // 149: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	71,  // 150: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	23,  // 151: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	25,  // 152: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	27,  // 153: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	29,  // 154: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
+	88,  // 155: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	89,  // 156: triflow.assembly.v1.AssemblyService.CheckInstrumentation:output_type -> triflow.assembly.v1.CheckInstrumentationResponse
+	34,  // 157: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	36,  // 158: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
+	43,  // 159: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	47,  // 160: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	52,  // 161: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	55,  // 162: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	90,  // 163: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	91,  // 164: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	92,  // 165: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	59,  // 166: triflow.assembly.v1.AssemblyService.ListStatements:output_type -> triflow.assembly.v1.ListStatementsResponse
+	62,  // 167: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	66,  // 168: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	93,  // 169: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	94,  // 170: triflow.assembly.v1.AssemblyService.ListNames:output_type -> triflow.assembly.v1.ListNamesResponse
+	69,  // 171: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	72,  // 172: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	151, // [151:173] is the sub-list for method output_type
+	129, // [129:151] is the sub-list for method input_type
 	129, // [129:129] is the sub-list for extension type_name
 	129, // [129:129] is the sub-list for extension extendee
 	0,   // [0:129] is the sub-list for field type_name

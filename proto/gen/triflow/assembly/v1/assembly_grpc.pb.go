@@ -40,6 +40,7 @@ const (
 	AssemblyService_GetControlFlow_FullMethodName       = "/triflow.assembly.v1.AssemblyService/GetControlFlow"
 	AssemblyService_ListControlFaults_FullMethodName    = "/triflow.assembly.v1.AssemblyService/ListControlFaults"
 	AssemblyService_ListClockOffsets_FullMethodName     = "/triflow.assembly.v1.AssemblyService/ListClockOffsets"
+	AssemblyService_ListNames_FullMethodName            = "/triflow.assembly.v1.AssemblyService/ListNames"
 	AssemblyService_ListQuality_FullMethodName          = "/triflow.assembly.v1.AssemblyService/ListQuality"
 	AssemblyService_GetLedger_FullMethodName            = "/triflow.assembly.v1.AssemblyService/GetLedger"
 )
@@ -125,6 +126,8 @@ type AssemblyServiceClient interface {
 	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
 	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(ctx context.Context, in *ListClockOffsetsRequest, opts ...grpc.CallOption) (*ListClockOffsetsResponse, error)
+	// ListNames returns the names in all retained telemetry, against which the gateway resolves names.
+	ListNames(ctx context.Context, in *ListNamesRequest, opts ...grpc.CallOption) (*ListNamesResponse, error)
 	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
 	// The ingestion service includes them in its quality report.
 	ListQuality(ctx context.Context, in *ListQualityRequest, opts ...grpc.CallOption) (*ListQualityResponse, error)
@@ -339,6 +342,16 @@ func (c *assemblyServiceClient) ListClockOffsets(ctx context.Context, in *ListCl
 	return out, nil
 }
 
+func (c *assemblyServiceClient) ListNames(ctx context.Context, in *ListNamesRequest, opts ...grpc.CallOption) (*ListNamesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListNamesResponse)
+	err := c.cc.Invoke(ctx, AssemblyService_ListNames_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *assemblyServiceClient) ListQuality(ctx context.Context, in *ListQualityRequest, opts ...grpc.CallOption) (*ListQualityResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListQualityResponse)
@@ -440,6 +453,8 @@ type AssemblyServiceServer interface {
 	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
 	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(context.Context, *ListClockOffsetsRequest) (*ListClockOffsetsResponse, error)
+	// ListNames returns the names in all retained telemetry, against which the gateway resolves names.
+	ListNames(context.Context, *ListNamesRequest) (*ListNamesResponse, error)
 	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
 	// The ingestion service includes them in its quality report.
 	ListQuality(context.Context, *ListQualityRequest) (*ListQualityResponse, error)
@@ -511,6 +526,9 @@ func (UnimplementedAssemblyServiceServer) ListControlFaults(context.Context, *Li
 }
 func (UnimplementedAssemblyServiceServer) ListClockOffsets(context.Context, *ListClockOffsetsRequest) (*ListClockOffsetsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListClockOffsets not implemented")
+}
+func (UnimplementedAssemblyServiceServer) ListNames(context.Context, *ListNamesRequest) (*ListNamesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListNames not implemented")
 }
 func (UnimplementedAssemblyServiceServer) ListQuality(context.Context, *ListQualityRequest) (*ListQualityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListQuality not implemented")
@@ -874,6 +892,24 @@ func _AssemblyService_ListClockOffsets_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AssemblyService_ListNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListNamesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AssemblyServiceServer).ListNames(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AssemblyService_ListNames_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AssemblyServiceServer).ListNames(ctx, req.(*ListNamesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AssemblyService_ListQuality_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListQualityRequest)
 	if err := dec(in); err != nil {
@@ -988,6 +1024,10 @@ var AssemblyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListClockOffsets",
 			Handler:    _AssemblyService_ListClockOffsets_Handler,
+		},
+		{
+			MethodName: "ListNames",
+			Handler:    _AssemblyService_ListNames_Handler,
 		},
 		{
 			MethodName: "ListQuality",

@@ -476,6 +476,152 @@ func (x *ListEntitiesResponse) GetNextPageToken() string {
 	return ""
 }
 
+// ListNamesRequest has no fields.
+type ListNamesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNamesRequest) Reset() {
+	*x = ListNamesRequest{}
+	mi := &file_triflow_assembly_v1_entity_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNamesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNamesRequest) ProtoMessage() {}
+
+func (x *ListNamesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_entity_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNamesRequest.ProtoReflect.Descriptor instead.
+func (*ListNamesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_entity_proto_rawDescGZIP(), []int{4}
+}
+
+// ListNamesResponse has at most 20,000 IDs in service_ids, and at most as many in all namespaces.
+type ListNamesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Service.id of the services and dependencies, sorted.
+	ServiceIds []string `protobuf:"bytes,1,rep,name=service_ids,json=serviceIds,proto3" json:"service_ids,omitempty"`
+	// Ordered by name.
+	Namespaces    []*KubernetesNamespace `protobuf:"bytes,2,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNamesResponse) Reset() {
+	*x = ListNamesResponse{}
+	mi := &file_triflow_assembly_v1_entity_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNamesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNamesResponse) ProtoMessage() {}
+
+func (x *ListNamesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_entity_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNamesResponse.ProtoReflect.Descriptor instead.
+func (*ListNamesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_entity_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListNamesResponse) GetServiceIds() []string {
+	if x != nil {
+		return x.ServiceIds
+	}
+	return nil
+}
+
+func (x *ListNamesResponse) GetNamespaces() []*KubernetesNamespace {
+	if x != nil {
+		return x.Namespaces
+	}
+	return nil
+}
+
+// KubernetesNamespace is a namespace of workloads or pods.
+type KubernetesNamespace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Service.id of the services and dependencies that run in it, sorted.
+	ServiceIds    []string `protobuf:"bytes,2,rep,name=service_ids,json=serviceIds,proto3" json:"service_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KubernetesNamespace) Reset() {
+	*x = KubernetesNamespace{}
+	mi := &file_triflow_assembly_v1_entity_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KubernetesNamespace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KubernetesNamespace) ProtoMessage() {}
+
+func (x *KubernetesNamespace) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_entity_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KubernetesNamespace.ProtoReflect.Descriptor instead.
+func (*KubernetesNamespace) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_entity_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *KubernetesNamespace) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KubernetesNamespace) GetServiceIds() []string {
+	if x != nil {
+		return x.ServiceIds
+	}
+	return nil
+}
+
 var File_triflow_assembly_v1_entity_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_entity_proto_rawDesc = "" +
@@ -506,7 +652,18 @@ const file_triflow_assembly_v1_entity_proto_rawDesc = "" +
 	"page_token\x18\a \x01(\tR\tpageToken\"w\n" +
 	"\x14ListEntitiesResponse\x127\n" +
 	"\bentities\x18\x01 \x03(\v2\x1b.triflow.assembly.v1.EntityR\bentities\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*\xa0\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x12\n" +
+	"\x10ListNamesRequest\"~\n" +
+	"\x11ListNamesResponse\x12\x1f\n" +
+	"\vservice_ids\x18\x01 \x03(\tR\n" +
+	"serviceIds\x12H\n" +
+	"\n" +
+	"namespaces\x18\x02 \x03(\v2(.triflow.assembly.v1.KubernetesNamespaceR\n" +
+	"namespaces\"J\n" +
+	"\x13KubernetesNamespace\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
+	"\vservice_ids\x18\x02 \x03(\tR\n" +
+	"serviceIds*\xa0\x02\n" +
 	"\n" +
 	"EntityKind\x12\x1b\n" +
 	"\x17ENTITY_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -542,7 +699,7 @@ func file_triflow_assembly_v1_entity_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_assembly_v1_entity_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_assembly_v1_entity_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_triflow_assembly_v1_entity_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_triflow_assembly_v1_entity_proto_goTypes = []any{
 	(EntityKind)(0),               // 0: triflow.assembly.v1.EntityKind
 	(RelationKind)(0),             // 1: triflow.assembly.v1.RelationKind
@@ -550,25 +707,29 @@ var file_triflow_assembly_v1_entity_proto_goTypes = []any{
 	(*Entity)(nil),                // 3: triflow.assembly.v1.Entity
 	(*ListEntitiesRequest)(nil),   // 4: triflow.assembly.v1.ListEntitiesRequest
 	(*ListEntitiesResponse)(nil),  // 5: triflow.assembly.v1.ListEntitiesResponse
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 7: google.protobuf.Duration
+	(*ListNamesRequest)(nil),      // 6: triflow.assembly.v1.ListNamesRequest
+	(*ListNamesResponse)(nil),     // 7: triflow.assembly.v1.ListNamesResponse
+	(*KubernetesNamespace)(nil),   // 8: triflow.assembly.v1.KubernetesNamespace
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 10: google.protobuf.Duration
 }
 var file_triflow_assembly_v1_entity_proto_depIdxs = []int32{
 	1,  // 0: triflow.assembly.v1.Relation.kind:type_name -> triflow.assembly.v1.RelationKind
 	0,  // 1: triflow.assembly.v1.Entity.kind:type_name -> triflow.assembly.v1.EntityKind
-	6,  // 2: triflow.assembly.v1.Entity.first_seen_time:type_name -> google.protobuf.Timestamp
-	6,  // 3: triflow.assembly.v1.Entity.last_seen_time:type_name -> google.protobuf.Timestamp
+	9,  // 2: triflow.assembly.v1.Entity.first_seen_time:type_name -> google.protobuf.Timestamp
+	9,  // 3: triflow.assembly.v1.Entity.last_seen_time:type_name -> google.protobuf.Timestamp
 	2,  // 4: triflow.assembly.v1.Entity.relations:type_name -> triflow.assembly.v1.Relation
 	0,  // 5: triflow.assembly.v1.ListEntitiesRequest.kind:type_name -> triflow.assembly.v1.EntityKind
-	7,  // 6: triflow.assembly.v1.ListEntitiesRequest.window:type_name -> google.protobuf.Duration
-	6,  // 7: triflow.assembly.v1.ListEntitiesRequest.start_time:type_name -> google.protobuf.Timestamp
-	6,  // 8: triflow.assembly.v1.ListEntitiesRequest.end_time:type_name -> google.protobuf.Timestamp
+	10, // 6: triflow.assembly.v1.ListEntitiesRequest.window:type_name -> google.protobuf.Duration
+	9,  // 7: triflow.assembly.v1.ListEntitiesRequest.start_time:type_name -> google.protobuf.Timestamp
+	9,  // 8: triflow.assembly.v1.ListEntitiesRequest.end_time:type_name -> google.protobuf.Timestamp
 	3,  // 9: triflow.assembly.v1.ListEntitiesResponse.entities:type_name -> triflow.assembly.v1.Entity
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	8,  // 10: triflow.assembly.v1.ListNamesResponse.namespaces:type_name -> triflow.assembly.v1.KubernetesNamespace
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_entity_proto_init() }
@@ -582,7 +743,7 @@ func file_triflow_assembly_v1_entity_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_entity_proto_rawDesc), len(file_triflow_assembly_v1_entity_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   4,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -91,6 +91,9 @@ const (
 	// AssemblyServiceListClockOffsetsProcedure is the fully-qualified name of the AssemblyService's
 	// ListClockOffsets RPC.
 	AssemblyServiceListClockOffsetsProcedure = "/triflow.assembly.v1.AssemblyService/ListClockOffsets"
+	// AssemblyServiceListNamesProcedure is the fully-qualified name of the AssemblyService's ListNames
+	// RPC.
+	AssemblyServiceListNamesProcedure = "/triflow.assembly.v1.AssemblyService/ListNames"
 	// AssemblyServiceListQualityProcedure is the fully-qualified name of the AssemblyService's
 	// ListQuality RPC.
 	AssemblyServiceListQualityProcedure = "/triflow.assembly.v1.AssemblyService/ListQuality"
@@ -170,6 +173,8 @@ type AssemblyServiceClient interface {
 	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
 	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(context.Context, *connect.Request[v1.ListClockOffsetsRequest]) (*connect.Response[v1.ListClockOffsetsResponse], error)
+	// ListNames returns the names in all retained telemetry, against which the gateway resolves names.
+	ListNames(context.Context, *connect.Request[v1.ListNamesRequest]) (*connect.Response[v1.ListNamesResponse], error)
 	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
 	// The ingestion service includes them in its quality report.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
@@ -302,6 +307,12 @@ func NewAssemblyServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(assemblyServiceMethods.ByName("ListClockOffsets")),
 			connect.WithClientOptions(opts...),
 		),
+		listNames: connect.NewClient[v1.ListNamesRequest, v1.ListNamesResponse](
+			httpClient,
+			baseURL+AssemblyServiceListNamesProcedure,
+			connect.WithSchema(assemblyServiceMethods.ByName("ListNames")),
+			connect.WithClientOptions(opts...),
+		),
 		listQuality: connect.NewClient[v1.ListQualityRequest, v1.ListQualityResponse](
 			httpClient,
 			baseURL+AssemblyServiceListQualityProcedure,
@@ -338,6 +349,7 @@ type assemblyServiceClient struct {
 	getControlFlow       *connect.Client[v1.GetControlFlowRequest, v1.GetControlFlowResponse]
 	listControlFaults    *connect.Client[v1.ListControlFaultsRequest, v1.ListControlFaultsResponse]
 	listClockOffsets     *connect.Client[v1.ListClockOffsetsRequest, v1.ListClockOffsetsResponse]
+	listNames            *connect.Client[v1.ListNamesRequest, v1.ListNamesResponse]
 	listQuality          *connect.Client[v1.ListQualityRequest, v1.ListQualityResponse]
 	getLedger            *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
 }
@@ -437,6 +449,11 @@ func (c *assemblyServiceClient) ListClockOffsets(ctx context.Context, req *conne
 	return c.listClockOffsets.CallUnary(ctx, req)
 }
 
+// ListNames calls triflow.assembly.v1.AssemblyService.ListNames.
+func (c *assemblyServiceClient) ListNames(ctx context.Context, req *connect.Request[v1.ListNamesRequest]) (*connect.Response[v1.ListNamesResponse], error) {
+	return c.listNames.CallUnary(ctx, req)
+}
+
 // ListQuality calls triflow.assembly.v1.AssemblyService.ListQuality.
 func (c *assemblyServiceClient) ListQuality(ctx context.Context, req *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error) {
 	return c.listQuality.CallUnary(ctx, req)
@@ -518,6 +535,8 @@ type AssemblyServiceHandler interface {
 	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
 	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(context.Context, *connect.Request[v1.ListClockOffsetsRequest]) (*connect.Response[v1.ListClockOffsetsResponse], error)
+	// ListNames returns the names in all retained telemetry, against which the gateway resolves names.
+	ListNames(context.Context, *connect.Request[v1.ListNamesRequest]) (*connect.Response[v1.ListNamesResponse], error)
 	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
 	// The ingestion service includes them in its quality report.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
@@ -646,6 +665,12 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 		connect.WithSchema(assemblyServiceMethods.ByName("ListClockOffsets")),
 		connect.WithHandlerOptions(opts...),
 	)
+	assemblyServiceListNamesHandler := connect.NewUnaryHandler(
+		AssemblyServiceListNamesProcedure,
+		svc.ListNames,
+		connect.WithSchema(assemblyServiceMethods.ByName("ListNames")),
+		connect.WithHandlerOptions(opts...),
+	)
 	assemblyServiceListQualityHandler := connect.NewUnaryHandler(
 		AssemblyServiceListQualityProcedure,
 		svc.ListQuality,
@@ -698,6 +723,8 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 			assemblyServiceListControlFaultsHandler.ServeHTTP(w, r)
 		case AssemblyServiceListClockOffsetsProcedure:
 			assemblyServiceListClockOffsetsHandler.ServeHTTP(w, r)
+		case AssemblyServiceListNamesProcedure:
+			assemblyServiceListNamesHandler.ServeHTTP(w, r)
 		case AssemblyServiceListQualityProcedure:
 			assemblyServiceListQualityHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetLedgerProcedure:
@@ -785,6 +812,10 @@ func (UnimplementedAssemblyServiceHandler) ListControlFaults(context.Context, *c
 
 func (UnimplementedAssemblyServiceHandler) ListClockOffsets(context.Context, *connect.Request[v1.ListClockOffsetsRequest]) (*connect.Response[v1.ListClockOffsetsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.ListClockOffsets is not implemented"))
+}
+
+func (UnimplementedAssemblyServiceHandler) ListNames(context.Context, *connect.Request[v1.ListNamesRequest]) (*connect.Response[v1.ListNamesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.ListNames is not implemented"))
 }
 
 func (UnimplementedAssemblyServiceHandler) ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error) {

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/assembly/v1/entity.proto.
  */
 export const file_triflow_assembly_v1_entity: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fzc2VtYmx5L3YxL2VudGl0eS5wcm90bxITdHJpZmxvdy5hc3NlbWJseS52MSJOCghSZWxhdGlvbhIvCgRraW5kGAEgASgOMiEudHJpZmxvdy5hc3NlbWJseS52MS5SZWxhdGlvbktpbmQSEQoJZW50aXR5X2lkGAIgASgJIpICCgZFbnRpdHkSCgoCaWQYASABKAkSLQoEa2luZBgCIAEoDjIfLnRyaWZsb3cuYXNzZW1ibHkudjEuRW50aXR5S2luZBIMCgRuYW1lGAMgASgJEhMKC3NlcnZpY2VfaWRzGAQgAygJEg8KB3NpZ25hbHMYBSADKAkSMwoPZmlyc3Rfc2Vlbl90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg5sYXN0X3NlZW5fdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoJcmVsYXRpb25zGAggAygLMh0udHJpZmxvdy5hc3NlbWJseS52MS5SZWxhdGlvbiKFAgoTTGlzdEVudGl0aWVzUmVxdWVzdBItCgRraW5kGAEgASgOMh8udHJpZmxvdy5hc3NlbWJseS52MS5FbnRpdHlLaW5kEg8KB3NlcnZpY2UYAiABKAkSKQoGd2luZG93GAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi4KCnN0YXJ0X3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglwYWdlX3NpemUYBiABKAUSEgoKcGFnZV90b2tlbhgHIAEoCSJeChRMaXN0RW50aXRpZXNSZXNwb25zZRItCghlbnRpdGllcxgBIAMoCzIbLnRyaWZsb3cuYXNzZW1ibHkudjEuRW50aXR5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSqgAgoKRW50aXR5S2luZBIbChdFTlRJVFlfS0lORF9VTlNQRUNJRklFRBAAEhcKE0VOVElUWV9LSU5EX1NFUlZJQ0UQARIYChRFTlRJVFlfS0lORF9JTlNUQU5DRRACEhcKE0VOVElUWV9LSU5EX1ZFUlNJT04QAxIUChBFTlRJVFlfS0lORF9IT1NUEAQSGAoURU5USVRZX0tJTkRfV09SS0xPQUQQBRITCg9FTlRJVFlfS0lORF9QT0QQBhIZChVFTlRJVFlfS0lORF9DT05UQUlORVIQBxIYChRFTlRJVFlfS0lORF9EQVRBQkFTRRAIEhUKEUVOVElUWV9LSU5EX1FVRVVFEAkSGAoURU5USVRZX0tJTkRfRVhURVJOQUwQCiqbAQoMUmVsYXRpb25LaW5kEh0KGVJFTEFUSU9OX0tJTkRfVU5TUEVDSUZJRUQQABIZChVSRUxBVElPTl9LSU5EX1BBUlRfT0YQARIZChVSRUxBVElPTl9LSU5EX1JVTlNfT04QAhIdChlSRUxBVElPTl9LSU5EX0hBU19WRVJTSU9OEAMSFwoTUkVMQVRJT05fS0lORF9DQUxMUxAEQtkBChdjb20udHJpZmxvdy5hc3NlbWJseS52MUILRW50aXR5UHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYXNzZW1ibHkvdjE7YXNzZW1ibHl2MaICA1RBWKoCE1RyaWZsb3cuQXNzZW1ibHkuVjHKAhNUcmlmbG93XEFzc2VtYmx5XFYx4gIfVHJpZmxvd1xBc3NlbWJseVxWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OkFzc2VtYmx5OjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("CiB0cmlmbG93L2Fzc2VtYmx5L3YxL2VudGl0eS5wcm90bxITdHJpZmxvdy5hc3NlbWJseS52MSJOCghSZWxhdGlvbhIvCgRraW5kGAEgASgOMiEudHJpZmxvdy5hc3NlbWJseS52MS5SZWxhdGlvbktpbmQSEQoJZW50aXR5X2lkGAIgASgJIpICCgZFbnRpdHkSCgoCaWQYASABKAkSLQoEa2luZBgCIAEoDjIfLnRyaWZsb3cuYXNzZW1ibHkudjEuRW50aXR5S2luZBIMCgRuYW1lGAMgASgJEhMKC3NlcnZpY2VfaWRzGAQgAygJEg8KB3NpZ25hbHMYBSADKAkSMwoPZmlyc3Rfc2Vlbl90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg5sYXN0X3NlZW5fdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoJcmVsYXRpb25zGAggAygLMh0udHJpZmxvdy5hc3NlbWJseS52MS5SZWxhdGlvbiKFAgoTTGlzdEVudGl0aWVzUmVxdWVzdBItCgRraW5kGAEgASgOMh8udHJpZmxvdy5hc3NlbWJseS52MS5FbnRpdHlLaW5kEg8KB3NlcnZpY2UYAiABKAkSKQoGd2luZG93GAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi4KCnN0YXJ0X3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglwYWdlX3NpemUYBiABKAUSEgoKcGFnZV90b2tlbhgHIAEoCSJeChRMaXN0RW50aXRpZXNSZXNwb25zZRItCghlbnRpdGllcxgBIAMoCzIbLnRyaWZsb3cuYXNzZW1ibHkudjEuRW50aXR5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSISChBMaXN0TmFtZXNSZXF1ZXN0ImYKEUxpc3ROYW1lc1Jlc3BvbnNlEhMKC3NlcnZpY2VfaWRzGAEgAygJEjwKCm5hbWVzcGFjZXMYAiADKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLkt1YmVybmV0ZXNOYW1lc3BhY2UiOAoTS3ViZXJuZXRlc05hbWVzcGFjZRIMCgRuYW1lGAEgASgJEhMKC3NlcnZpY2VfaWRzGAIgAygJKqACCgpFbnRpdHlLaW5kEhsKF0VOVElUWV9LSU5EX1VOU1BFQ0lGSUVEEAASFwoTRU5USVRZX0tJTkRfU0VSVklDRRABEhgKFEVOVElUWV9LSU5EX0lOU1RBTkNFEAISFwoTRU5USVRZX0tJTkRfVkVSU0lPThADEhQKEEVOVElUWV9LSU5EX0hPU1QQBBIYChRFTlRJVFlfS0lORF9XT1JLTE9BRBAFEhMKD0VOVElUWV9LSU5EX1BPRBAGEhkKFUVOVElUWV9LSU5EX0NPTlRBSU5FUhAHEhgKFEVOVElUWV9LSU5EX0RBVEFCQVNFEAgSFQoRRU5USVRZX0tJTkRfUVVFVUUQCRIYChRFTlRJVFlfS0lORF9FWFRFUk5BTBAKKpsBCgxSZWxhdGlvbktpbmQSHQoZUkVMQVRJT05fS0lORF9VTlNQRUNJRklFRBAAEhkKFVJFTEFUSU9OX0tJTkRfUEFSVF9PRhABEhkKFVJFTEFUSU9OX0tJTkRfUlVOU19PThACEh0KGVJFTEFUSU9OX0tJTkRfSEFTX1ZFUlNJT04QAxIXChNSRUxBVElPTl9LSU5EX0NBTExTEARC2QEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQgtFbnRpdHlQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * Relation points to another entity.
@@ -186,6 +186,75 @@ export type ListEntitiesResponse = Message<"triflow.assembly.v1.ListEntitiesResp
  */
 export const ListEntitiesResponseSchema: GenMessage<ListEntitiesResponse> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_entity, 3);
+
+/**
+ * ListNamesRequest has no fields.
+ *
+ * @generated from message triflow.assembly.v1.ListNamesRequest
+ */
+export type ListNamesRequest = Message<"triflow.assembly.v1.ListNamesRequest"> & {
+};
+
+/**
+ * Describes the message triflow.assembly.v1.ListNamesRequest.
+ * Use `create(ListNamesRequestSchema)` to create a new message.
+ */
+export const ListNamesRequestSchema: GenMessage<ListNamesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_entity, 4);
+
+/**
+ * ListNamesResponse has at most 20,000 IDs in service_ids, and at most as many in all namespaces.
+ *
+ * @generated from message triflow.assembly.v1.ListNamesResponse
+ */
+export type ListNamesResponse = Message<"triflow.assembly.v1.ListNamesResponse"> & {
+  /**
+   * Service.id of the services and dependencies, sorted.
+   *
+   * @generated from field: repeated string service_ids = 1;
+   */
+  serviceIds: string[];
+
+  /**
+   * Ordered by name.
+   *
+   * @generated from field: repeated triflow.assembly.v1.KubernetesNamespace namespaces = 2;
+   */
+  namespaces: KubernetesNamespace[];
+};
+
+/**
+ * Describes the message triflow.assembly.v1.ListNamesResponse.
+ * Use `create(ListNamesResponseSchema)` to create a new message.
+ */
+export const ListNamesResponseSchema: GenMessage<ListNamesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_entity, 5);
+
+/**
+ * KubernetesNamespace is a namespace of workloads or pods.
+ *
+ * @generated from message triflow.assembly.v1.KubernetesNamespace
+ */
+export type KubernetesNamespace = Message<"triflow.assembly.v1.KubernetesNamespace"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Service.id of the services and dependencies that run in it, sorted.
+   *
+   * @generated from field: repeated string service_ids = 2;
+   */
+  serviceIds: string[];
+};
+
+/**
+ * Describes the message triflow.assembly.v1.KubernetesNamespace.
+ * Use `create(KubernetesNamespaceSchema)` to create a new message.
+ */
+export const KubernetesNamespaceSchema: GenMessage<KubernetesNamespace> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_entity, 6);
 
 /**
  * EntityKind is the type of an entity.
