@@ -1,12 +1,17 @@
 package system
 
 import (
+	"bytes"
 	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/testing/kubetest"
@@ -52,11 +57,85 @@ func TestIntegrationTutorialOwnApplication(t *testing.T) {
 // The nodes are simulated, so the steps that need containers are marked as skipped.
 func TestIntegrationTutorialKubernetes(t *testing.T) {
 	t.Parallel()
-	testenv.Program(t, "kubectl")
+	runOnCluster(t, "kubernetes.md")
+}
+
+// TestIntegrationRepliesToAlerts covers the steps that need Alertmanager.
+func TestIntegrationTutorialAlertFacts(t *testing.T) {
+	t.Parallel()
+	runOnCluster(t, "alert-facts.md", "create namespace monitoring", "delete namespace triflow")
+}
+
+// runOnCluster runs a tutorial against a new API server, after some commands of kubectl.
+func runOnCluster(t *testing.T, name string, setup ...string) {
+	t.Helper()
 	testenv.Program(t, "helm")
-	cluster, dir := kubetest.New(t, root), t.TempDir()
+
+	cluster := kubetest.New(t, root)
+
+	for _, command := range setup {
+		args := append(strings.Fields(command), "--kubeconfig", cluster.AdminConfig)
+
+		output, err := exec.CommandContext(t.Context(), testenv.Program(t, "kubectl"), args...).CombinedOutput()
+		require.NoError(t, err, "%s", output)
+	}
+
+	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "deploy/helm"), os.DirFS(filepath.Join(root, "deploy/helm"))))
-	runTutorial(t, "kubernetes.md", dir, "KUBECONFIG="+cluster.AdminConfig, "HOME="+dir)
+
+	runTutorial(t, name, dir, "KUBECONFIG="+cluster.AdminConfig, "HOME="+dir)
+}
+
+// The backend is the Jaeger API of a Triflow server. The tests of cmd/triflow read real backends.
+func TestIntegrationTutorialPastIncident(t *testing.T) {
+	t.Parallel()
+
+	blocks := regexp.MustCompile("(?s)```sh\ntriflow (.*?)\n```").FindAllStringSubmatch(readTutorial(t, "past-incident.md"), -1)
+	require.Len(t, blocks, 2)
+
+	backend := startAll(t, tempPath(t, "data"))
+	backend.sendFaultRecording(time.Now().Add(-2*time.Hour), 0, slowStoreOffset+2*recordedFaultLength)
+	backend.gateway.await(3*time.Minute, "the incident", func() bool { return len(backend.incidents()) > 0 })
+
+	fromBackend := launch(t, binaryPath, strings.Fields(strings.Replace(blocks[0][1], "http://jaeger:16686", backend.rest+"/jaeger", 1))...)
+	<-fromBackend.exited
+	require.NoError(t, fromBackend.err, "%s", fromBackend.output)
+	require.Contains(t, fromBackend.output.String(), "Likely cause  store is slow")
+
+	dir := t.TempDir()
+	writeSignals(t, filepath.Join(root, "examples/incidents/01/otlp.jsonl.zst"), dir)
+
+	files := strings.NewReplacer("traces.json", filepath.Join(dir, "traces.json"), "metrics.json", filepath.Join(dir, "metrics.json"))
+
+	// Without a PATH, the command finds no browser.
+	fromFiles := launchWithEnv(t, []string{"PATH=" + dir}, binaryPath, strings.Fields(files.Replace(blocks[1][1]))...)
+	defer fromFiles.stop()
+
+	fromFiles.match(`Web UI: (http://\S+)`)
+	fromFiles.match(`(payments)`)
+}
+
+// writeSignals writes the spans of a compressed recording to traces.json in dir, and its metrics to metrics.json.
+func writeSignals(t *testing.T, recording, dir string) {
+	t.Helper()
+
+	compressed, err := os.ReadFile(recording)
+	require.NoError(t, err)
+
+	lines, err := zstd.DecodeTo(nil, compressed)
+	require.NoError(t, err)
+
+	for name, prefix := range map[string]string{"traces.json": `{"resourceSpans"`, "metrics.json": `{"resourceMetrics"`} {
+		var signal []byte
+
+		for line := range bytes.Lines(lines) {
+			if bytes.HasPrefix(line, []byte(prefix)) {
+				signal = append(signal, line...)
+			}
+		}
+
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), signal, 0o600))
+	}
 }
 
 func TestTutorialOutputPattern(t *testing.T) {
