@@ -32,10 +32,7 @@ func OpenOrdered(fs vfs.FS, dir string, o *pebble.Options, beforeWrite func() er
 		time.Sleep(retryInterval)                                     // Pebble repeats a failed compaction without a delay
 	}}
 	o.MemTableSize = uint64(diskspace.Stat(fs.PathDir(dir)).LimitFileBytes(int64(o.MemTableSize)))
-
-	// The default scheduler wakes ten times a second to see whether more compactions may run at once. One runs at a time
-	// here, and its end starts the next. The timers of all databases were most of the CPU time of an idle process.
-	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	o.Experimental.CompactionScheduler = new(serialScheduler)
 
 	return pebble.Open(dir, o)
 }
