@@ -168,7 +168,7 @@ func (op *operation) isReplaced() bool {
 
 	return slices.ContainsFunc(op.service.operations, func(other *operation) bool {
 		isSibling := other != op && other.Key.Class == op.Key.Class && other.Key.Detail == "" && (other.wider == nil) == (op.wider == nil)
-		works := other.current != nil && other.current.background > 0 && other.current.failed == 0
+		works := other.worksInBackground()
 
 		return isSibling && works && other.First >= since && other.Last > op.Last
 	})

@@ -32,12 +32,12 @@ func (w *window) countCall(s *summary.Sample, charged map[Operation]bool) {
 	widest := op.widest()
 
 	if request := w.requestOf(s); request != nil {
-		request.calls = addCount(request.calls, Operation{}, s.Count)
-		request.calls = addCount(request.calls, widest.Key, s.Count)
+		request.calls = addCount(request.calls, nil, s.Count)
+		request.calls = addCount(request.calls, widest, s.Count)
 
 		// A request may skip its write and still read from the same database.
 		if named := op.named(); named != widest && s.Peer.Kind != entity.Queue {
-			request.calls = addCount(request.calls, named.Key, s.Count)
+			request.calls = addCount(request.calls, named, s.Count)
 		}
 	}
 

@@ -9,26 +9,36 @@ import (
 
 // counts holds what one window has of an operation.
 type counts struct {
-	op     *operation
-	window *window
-	// sinceLast is the number of windows since the previous one with the operation.
-	sinceLast float64
+	totals
 
-	requests, background float64
+	background float64
 	// failed counts the requests that fail or are rejected, whoever is charged.
 	failed float64
 	// isInStreak is true if all runs of a job fail, which has succeeded before.
 	isInStreak bool
-	harms      []harmCounts
 
-	// durations and owners have the successful entries, and timed compares them with the profile.
+	// durations and owners have the successful entries.
 	durations exphist.Histogram[float64]
 	owners    []ownerDurations
-	timed     Tally
 
 	callees []keyedCount[string]
-	calls   []keyedCount[Operation]
+	// calls has all calls of the requests under the key nil.
+	calls []keyedCount[*operation]
 }
+
+// totals is the part of counts that gives a Tally. It is kept after its window has been learned.
+type totals struct {
+	op *operation
+	// sinceLast is the number of windows since the previous one with the operation.
+	sinceLast float64
+	requests  float64
+	harms     []harmCounts
+	// timed compares the successful entries with the profile. It is nil without any.
+	timed *Tally
+}
+
+// worksInBackground reports whether the operation has run without a caller that waits, and has not failed.
+func (c *counts) worksInBackground() bool { return c.background > 0 && c.failed == 0 }
 
 type harmCounts struct {
 	Harm
@@ -75,8 +85,10 @@ func countOf[K comparable](all []keyedCount[K], key K) float64 {
 
 // countsOf returns the counts of an operation, which it adds if necessary.
 func (w *window) countsOf(op *operation) *counts {
-	if w.find(op) == nil {
-		op.current = &counts{op: op, window: w, sinceLast: float64((w.End - max(op.Last, op.First-stepMillis)) / stepMillis)}
+	if op.current == nil {
+		sinceLast := (w.End - max(op.Last, op.First-stepMillis)) / stepMillis
+
+		op.current = &counts{totals: totals{op: op, sinceLast: float64(sinceLast)}}
 		op.Last = w.End
 		op.service.Last = w.End
 		w.operations = append(w.operations, op.current)
@@ -87,7 +99,7 @@ func (w *window) countsOf(op *operation) *counts {
 
 // find returns the counts of an operation, or nil. op may be nil.
 func (w *window) find(op *operation) *counts {
-	if op == nil || op.current == nil || op.current.window != w {
+	if op == nil {
 		return nil
 	}
 
@@ -188,7 +200,7 @@ func (w *window) addHarm(op *operation, h Harm, s *summary.Sample, count, addedS
 }
 
 // harm returns nil if the window lacks a harm.
-func (c *counts) harm(h Harm) *harmCounts {
+func (c *totals) harm(h Harm) *harmCounts {
 	for i := range c.harms {
 		if c.harms[i].Harm == h {
 			return &c.harms[i]
@@ -261,4 +273,7 @@ func (w *window) learn(isHealthy func(service string) bool) {
 			op.Rhythm.learn(op.service.Clock, c.requests > 0)
 		}
 	}
+
+	w.operations = nil
+	w.services = nil
 }

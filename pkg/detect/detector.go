@@ -70,14 +70,17 @@ type window struct {
 	// outage covers the last signals before the latest long gap in all telemetry, and that gap.
 	outage summary.Range
 
-	// operations is in the order of their first rows.
+	// operations is in the order of their first rows. It and services are nil once the window has been learned.
 	operations []*counts
 	services   map[*service]*serviceCounts
 	names      *series.Namer
+	// history has the operations with requests, once the window has been judged.
+	history []totals
 
-	// The tests read these fields. lostServices is computed when it is first needed.
+	// The tests read these fields. lostServices and hosts are computed when they are first needed.
 	demands      map[string]*demand
 	lostServices map[string]bool
+	hosts        map[string][]string // by replica
 	lags         map[string]lag
 	states       *state.Tracker
 
@@ -170,10 +173,19 @@ func (w *window) release() []Observation {
 	w.names = nil
 	w.demands = nil
 	w.lostServices = nil
+	w.hosts = nil
+	w.history = make([]totals, 0, len(w.operations))
 
 	for _, c := range w.operations {
+		c.op.current = nil
+		c.op.workedInBackground = c.worksInBackground()
+
 		for i := range c.harms {
 			c.harms[i].examples = nil
+		}
+
+		if c.requests > 0 {
+			w.history = append(w.history, c.totals)
 		}
 	}
 
@@ -230,8 +242,8 @@ func (d *Detector) History(s Subject) (times []int64, tallies []Tally) {
 	op := d.Profile.byKey[s.Operation]
 
 	for _, w := range d.recent {
-		for _, c := range w.operations {
-			if c.op == op && c.requests > 0 {
+		for i := range w.history {
+			if c := &w.history[i]; c.op == op {
 				times = append(times, w.End)
 				tallies = append(tallies, c.tally(s.Harm))
 			}

@@ -131,6 +131,10 @@ func (w *window) countDurations(op *operation, s *summary.Sample, owner string) 
 
 	for level := op; level != nil; level = level.wider {
 		c := w.countsOf(level)
+		if c.timed == nil {
+			c.timed = new(Tally)
+		}
+
 		c.timed.Add(timed, 1)
 		c.addDurations(s, owner, durations)
 	}

@@ -62,8 +62,28 @@ type operation struct {
 	// wider is nil at the widest level.
 	wider   *operation
 	service *service
-	// current is valid if its window is the one that is being judged.
+	// current is nil unless the window that is being judged has the operation.
 	current *counts
+	// workedInBackground is the result of counts.worksInBackground for its last window before that one.
+	workedInBackground bool
+}
+
+// callKey returns the key in operation.Calls for a key in counts.calls.
+func callKey(call *operation) Operation {
+	if call == nil {
+		return Operation{}
+	}
+
+	return call.Key
+}
+
+// worksInBackground is like counts.worksInBackground for the latest window with the operation.
+func (op *operation) worksInBackground() bool {
+	if op.current != nil {
+		return op.current.worksInBackground()
+	}
+
+	return op.workedInBackground
 }
 
 // logMean has the sums for a mean and a geometric mean of seconds.
@@ -307,7 +327,7 @@ func (op *operation) learn(c *counts) {
 	}
 
 	for _, call := range c.calls {
-		addTo(&op.Calls, call.key, call.count)
+		addTo(&op.Calls, callKey(call.key), call.count)
 	}
 
 	if len(c.owners) > 0 {

@@ -125,8 +125,12 @@ func floorOf(h Harm) float64 {
 }
 
 // tally returns the counts of the window for one harm.
-func (c *counts) tally(h Harm) Tally {
-	t := c.timed
+func (c *totals) tally(h Harm) Tally {
+	var t Tally
+	if c.timed != nil {
+		t = *c.timed
+	}
+
 	t.Requests = max(0, c.requests)
 	t.UsualRequests = c.op.recentRate() * c.sinceLast
 
@@ -282,14 +286,14 @@ func (w *window) testCallCounts(watched []Subject) {
 		}
 
 		for _, call := range op.usualCalls() {
-			if call.isWidest() {
+			if call.Key.isWidest() {
 				report(c.testCallCount(call, MoreCalls))
 			}
 
 			report(c.testCallCount(call, SkippedCall))
 		}
 
-		report(c.testCallCount(Operation{}, MoreCalls))
+		report(c.testCallCount(nil, MoreCalls))
 	}
 }
 
@@ -297,20 +301,20 @@ func (w *window) testCallCounts(watched []Subject) {
 const minCallRequests = 30
 
 // usualCalls returns the calls that the requests of an operation make at least every second time.
-func (op *operation) usualCalls() (calls []Operation) {
+func (op *operation) usualCalls() (calls []*operation) {
 	for _, call := range op.service.operations {
 		if call.Key.Class == Call && call.Key.Detail == "" && op.Calls[call.Key] >= usualShare*op.Requests {
-			calls = append(calls, call.Key)
+			calls = append(calls, call)
 		}
 	}
 
 	return calls
 }
 
-// testCallCount tests the calls to one target or, if call is zero, all calls.
-func (c *counts) testCallCount(call Operation, kind Kind) Observation {
-	op := c.op
-	count, usual := countOf(c.calls, call), op.Calls[call]
+// testCallCount tests the calls to one target or, if target is nil, all calls.
+func (c *counts) testCallCount(target *operation, kind Kind) Observation {
+	op, call := c.op, callKey(target)
+	count, usual := countOf(c.calls, target), op.Calls[call]
 
 	perRequest := max(usualShare, usual/op.Requests)
 	expected := perRequest * c.requests
@@ -347,12 +351,14 @@ func (c *counts) testCallCount(call Operation, kind Kind) Observation {
 // hasOtherCall reports whether the requests make a call that they seldom made, which may replace a skipped one.
 func (c *counts) hasOtherCall(skipped Operation) bool {
 	for _, call := range c.calls {
+		key := callKey(call.key)
+
 		// A new statement does not replace all calls to another peer.
-		if skipped.isWidest() && !call.key.isWidest() {
+		if skipped.isWidest() && !key.isWidest() {
 			continue
 		}
 
-		if call.count >= usualShare*c.requests && c.op.Calls[call.key] < usualShare*c.op.Requests/tolerance {
+		if call.count >= usualShare*c.requests && c.op.Calls[key] < usualShare*c.op.Requests/tolerance {
 			return true
 		}
 	}

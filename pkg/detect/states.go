@@ -116,11 +116,30 @@ func (w *window) lastSeen(s Subject) int64 {
 
 // wasDrained reports whether the node of a silent replica was drained.
 func (d *Detector) wasDrained(w *window, s Subject, at int64) bool {
-	for sender := range w.profile.Senders {
-		if sender.Host != "" && sender.Replica() == s.Name && d.States.WasStopped(w.names.Host(sender.Host), at) {
+	if len(d.States.Stops) == 0 {
+		return false
+	}
+
+	for _, host := range w.hostsOf(s.Name) {
+		if d.States.WasStopped(w.names.Host(host), at) {
 			return true
 		}
 	}
 
 	return false
+}
+
+// hostsOf returns the hosts from which a replica has sent any signal.
+func (w *window) hostsOf(replica string) []string {
+	if w.hosts == nil {
+		w.hosts = map[string][]string{}
+
+		for sender := range w.profile.Senders {
+			if name := sender.Replica(); sender.Host != "" && !slices.Contains(w.hosts[name], sender.Host) {
+				w.hosts[name] = append(w.hosts[name], sender.Host)
+			}
+		}
+	}
+
+	return w.hosts[replica]
 }
