@@ -33,9 +33,9 @@ type labelField struct {
 	value *string
 }
 
-// labelFields returns the fields that are stored as labels, sorted by name.
-func (r *Resource) labelFields() []labelField {
-	return []labelField{
+// labelFields returns the fields that are stored as labels, sorted by name. An array needs no allocation.
+func (r *Resource) labelFields() [22]labelField {
+	return [...]labelField{
 		{"address", &r.Address},
 		{"cluster", &r.Cluster},
 		{"commit", &r.Commit},

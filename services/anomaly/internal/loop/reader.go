@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/triflow/triflow/pkg/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
@@ -136,18 +138,31 @@ func (r *reader) readSenders(ctx context.Context, period summary.Range) (map[int
 		return nil, fmt.Errorf("read senders: %w", err)
 	}
 
-	windows := map[int64]*detect.Window{}
+	// A sender is large, so each list is allocated once.
+	sizes := map[int64]int{}
 
 	for _, stored := range all {
+		for _, end := range stored.Windows {
+			sizes[end]++
+		}
+	}
+
+	windows := map[int64]*detect.Window{}
+	for end, size := range sizes {
+		windows[end] = &detect.Window{End: end, Senders: make([]identity.Sender, 0, size)}
+	}
+
+	values := map[string]string{}
+
+	for _, stored := range all {
+		clear(values)
+		stored.Labels.Range(func(l labels.Label) { values[l.Name] = l.Value })
+
 		var s identity.Sender
 
-		s.Resource, s.Signal = entity.FromLabels(stored.Labels.Map())
+		s.Resource, s.Signal = entity.FromLabels(values)
 
 		for _, end := range stored.Windows {
-			if windows[end] == nil {
-				windows[end] = &detect.Window{End: end}
-			}
-
 			windows[end].Senders = append(windows[end].Senders, s)
 		}
 	}
