@@ -165,12 +165,12 @@ func (x *transaction) admitDerived(c class, in *anomalyv1.SeriesUpdate, series p
 	switch {
 	case name == "":
 		return Invalid
-	case len(in.GetIncrements()) == 0 || x.activeStream(series.ID()) != nil:
+	case len(in.GetIncrements()) == 0 || x.renewDerived(series.ID()):
 		return Stored
 	}
 
 	service := cmp.Or(ls.Get(spanseries.Service), ls.Get(spanseries.Client))
-	if x.admit(series.ID(), c, service, name, 1, 1) == nil {
+	if !x.activateDerived(series.ID(), c, service, name) {
 		return SeriesLimit
 	}
 

@@ -160,9 +160,16 @@ func (s *Store) trim(t *tenantStore, now time.Time, limit sizeLimits) error {
 		if st.lastWrite >= idle {
 			return false
 		}
-		s.limits.release(st.owner.Value(), st.cost)
+		s.limits.release(st.owner.Value(), int(st.cost))
 		return true
 	})
+
+	for id, a := range t.activeDerived {
+		if a.lastWrite < idle {
+			s.limits.release(a.owner.Value(), 1)
+			delete(t.activeDerived, id)
+		}
+	}
 
 	if t.lastWrite < now.Add(-s.opts.Retention).UnixMilli() {
 		return s.removeTenant(t)

@@ -204,7 +204,7 @@ func (w *sampleWriter) commitSamples() {
 func (t *tenantStore) resetStreams() {
 	for st := range t.streams.Values {
 		st.progress = progress{}
-		st.conversion = nil
+		st.hasConversion = false
 		for i := range st.series {
 			st.series[i].ref = 0
 		}

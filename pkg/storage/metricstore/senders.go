@@ -62,7 +62,7 @@ func (x *transaction) countResources(counts resourceCounts) {
 		}
 
 		ls := labels.FromStrings(append(r.Labels(entity.Metrics), model.MetricNameLabel, entity.ItemsSeries)...)
-		if x.activeStream(ls.Hash()) != nil || x.admit(ls.Hash(), classResources, w.resource.Service(), entity.ItemsSeries, 1, 1) != nil {
+		if id := ls.Hash(); x.renewDerived(id) || x.activateDerived(id, classResources, w.resource.Service(), entity.ItemsSeries) {
 			rows.AddIncrement(ls, w.end, pointdb.Value{F: *points})
 		}
 	}

@@ -60,9 +60,10 @@ type tenantStore struct {
 	derived *pointdb.Table // increments
 
 	// Guarded by Store.writeMu.
-	streams   seqmap.Map[stream]
-	lastWrite int64  // wall time in Unix ms
-	exemplars uint64 // number written
+	streams       seqmap.Map[stream]
+	activeDerived map[uint64]activity
+	lastWrite     int64  // wall time in Unix ms
+	exemplars     uint64 // number written
 
 	// lastLimited is the latest time, in Unix ms, of an OTLP point that the series limit discarded.
 	lastLimited atomic.Int64
@@ -103,6 +104,7 @@ func (s *Store) openTenant(name string) (t *tenantStore, err error) {
 	t = &tenantStore{
 		name: name, samples: newSampleDB(dir, s.opts, stripeSize(len(s.allTenants()), s.opts.Memory)),
 		families: map[string]metadata.Metadata{}, descriptors: map[string]*translate.Descriptor{}, updates: UpdateLogs{},
+		activeDerived: map[uint64]activity{},
 	}
 	if t.points, err = pointdb.Open(s.kv, tenantKey(keyPoints, name)); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package metricstore
 import (
 	"context"
 	"errors"
+	"slices"
 	"unique"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -16,15 +17,24 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
-// stream is an active OTLP stream or derived series.
+// activity is the state of a derived series or an OTLP stream that counts toward the limits.
+type activity struct {
+	owner     unique.Handle[owner]
+	lastWrite int64 // wall time in Unix ms
+}
+
+// stream is an active OTLP stream. Most have one series, and then need no other allocation.
 type stream struct {
-	owner      unique.Handle[owner]
-	series     []streamSeries
-	cost       int               // capacity that the stream uses; see seriesCost
-	lastWrite  int64             // wall time in Unix ms
-	target     *translate.Target // nil for most streams
-	conversion *conversion       // nil until a point is reported in Written
+	activity
 	progress
+	series []streamSeries
+	single [1]streamSeries   // backs series if it has one element
+	target *translate.Target // nil for most streams
+	cost   int32             // capacity that the stream uses; see seriesCost
+
+	// conversion is set when a point is first reported in Written.
+	hasConversion bool
+	conversion    conversion
 }
 
 type streamSeries struct {
@@ -144,17 +154,35 @@ func (x *transaction) activeStream(id uint64) *stream {
 	return st
 }
 
-// admit activates a stream of n series, whose labels the caller sets. It returns nil if the series
-// limit has no room for its cost.
-func (x *transaction) admit(id uint64, c class, service, metric string, n, cost int) *stream {
+// admit reserves capacity. It returns false if the series limit has no room for the cost.
+func (x *transaction) admit(c class, service, metric string, cost int) (activity, bool) {
 	o := owner{fairshare.Key{Tenant: x.tenant.name, Service: service, Metric: metric}, c}
 	if !x.store.limits.acquire(o, cost) {
-		return nil
+		return activity{}, false
 	}
 
-	st := &stream{owner: unique.Make(o), series: make([]streamSeries, n), cost: cost, lastWrite: x.now}
-	x.tenant.streams.Add(id, st)
-	return st
+	return activity{owner: unique.Make(o), lastWrite: x.now}, true
+}
+
+// renewDerived renews a derived series, and reports whether it is active.
+func (x *transaction) renewDerived(id uint64) bool {
+	a, isActive := x.tenant.activeDerived[id]
+	if isActive {
+		a.lastWrite = x.now
+		x.tenant.activeDerived[id] = a
+	}
+
+	return isActive
+}
+
+// activateDerived activates a derived series, and reports whether the series limit had room for it.
+func (x *transaction) activateDerived(id uint64, c class, service, metric string) bool {
+	a, isAdmitted := x.admit(c, service, metric, 1)
+	if isAdmitted {
+		x.tenant.activeDerived[id] = a
+	}
+
+	return isAdmitted
 }
 
 // hasRoomFor reports whether admitMetric would admit n series with short labels.
@@ -166,20 +194,27 @@ func (x *transaction) hasRoomFor(service, metric string, n int) bool {
 	return isEssential(metric) && x.store.limits.hasRoom(owner{key, classReserve}, n)
 }
 
-// admitMetric is like admit for an OTLP stream with the given series. An essential one can also use the reserve.
+// admitMetric activates an OTLP stream with the given series. It returns nil if the series limit has no room for
+// it. An essential stream can also use the reserve.
 func (x *transaction) admitMetric(id uint64, service, metric string, series []labels.Labels) *stream {
 	cost := x.store.seriesCost(series)
 
-	st := x.admit(id, classMetrics, service, metric, len(series), cost)
-	if st == nil && isEssential(metric) {
-		st = x.admit(id, classReserve, service, metric, len(series), cost)
+	a, isAdmitted := x.admit(classMetrics, service, metric, cost)
+	if !isAdmitted && isEssential(metric) {
+		a, isAdmitted = x.admit(classReserve, service, metric, cost)
 	}
-	if st == nil {
+	if !isAdmitted {
 		return nil
 	}
 
-	for i, ls := range series {
-		st.series[i].labels = ls
+	st := &stream{activity: a, cost: int32(cost)}
+	st.series = slices.Grow(st.single[:0], len(series))
+
+	for _, ls := range series {
+		st.series = append(st.series, streamSeries{labels: ls})
 	}
+
+	x.tenant.streams.Add(id, st)
+
 	return st
 }

@@ -44,11 +44,12 @@ func (w *pointWriter) report(st *stream, p *translate.Point, at int64, values []
 	if w.written == nil {
 		return
 	}
-	if st.conversion == nil {
+	if !st.hasConversion {
 		st.conversion = w.newConversion(st, p)
+		st.hasConversion = true
 	}
 
-	c := st.conversion
+	c := &st.conversion
 	if c.ref == nil {
 		w.written.Undescribed++
 		return
@@ -64,10 +65,10 @@ func (w *pointWriter) report(st *stream, p *translate.Point, at int64, values []
 	w.written.Points = append(w.written.Points, out)
 }
 
-func (w *pointWriter) newConversion(st *stream, p *translate.Point) *conversion {
+func (w *pointWriter) newConversion(st *stream, p *translate.Point) conversion {
 	ref := w.tenant.newStreamRef(st.series[0].labels, p.Temporality == translate.Delta)
 	if ref == nil || ref.Type != p.Metadata().Type {
-		return &conversion{}
+		return conversion{}
 	}
-	return &conversion{ref, ref.Converter()}
+	return conversion{ref, ref.Converter()}
 }
