@@ -56,8 +56,7 @@ func (e *entity) assign(id columnID) int {
 	case e.assigned < len(e.ids):
 		i = slices.Index(e.ids, columnID{})
 	case len(e.ids) < maxColumns:
-		e.ids = append(e.ids, columnID{})
-		e.columns = append(e.columns, column{})
+		e.addColumn()
 	case e.countName(id.Name)+1 < e.mostPerName:
 		i, _ = e.mostFrequentName()
 		e.release(i)
@@ -70,6 +69,19 @@ func (e *entity) assign(id columnID) int {
 		_, e.mostPerName = e.mostFrequentName()
 	}
 	return i
+}
+
+// addColumn adds a free column. It allocates a few at a time, because doubling would leave a third of them unused.
+func (e *entity) addColumn() {
+	const growth = 8
+
+	if n := len(e.ids); n%growth == 0 {
+		e.ids = append(make([]columnID, 0, n+growth), e.ids...)
+		e.columns = append(make([]column, 0, n+growth), e.columns...)
+	}
+
+	e.ids = append(e.ids, columnID{})
+	e.columns = append(e.columns, column{})
 }
 
 func (e *entity) countName(name uint64) (n int) {
