@@ -46,13 +46,27 @@ func (c *codec) bounded(v, limit int) int {
 
 // varying is like bounded for any value. It stores a length and omits the high bytes that are zero.
 func (c *codec) varying(v uint64) uint64 {
+	// Most fields take this path, so it updates the position only once.
+	at := c.position % bufferBytes
+	field := (*[9]byte)(c.buffer[at:])
+
 	if c.decoding {
-		return c.get(uint(c.bounded(0, 8)))
+		size := uint(field[0])
+		if size > 8 {
+			c.invalid = true
+			size = 0
+		}
+
+		c.position += 1 + size
+
+		return binary.LittleEndian.Uint64(field[1:]) & (1<<(8*size) - 1)
 	}
 
 	size := uint(bits.Len64(v)+7) / 8
-	c.put(uint64(size), 1)
-	c.put(v, size)
+	field[0] = byte(size)
+	binary.LittleEndian.PutUint64(field[1:], v)
+	c.position += 1 + size
+
 	return v
 }
 
