@@ -78,22 +78,24 @@ func hasPrefixFold(text []byte, prefix string) bool {
 
 // containsAny ignores a phrase that begins inside a word.
 func containsAny(text []byte, phrases ...string) bool {
-	const typicalBytes = 256 // of a user agent or an error message
-	lower := appendLower(make([]byte, 0, typicalBytes), text)
-
+	// One pass finds the few positions at which any phrase may begin.
+	var initials [256]bool
 	for _, phrase := range phrases {
-		for start := 0; ; start++ {
-			i := bytes.Index(lower[start:], []byte(phrase))
-			if i < 0 {
-				break
-			}
+		initials[phrase[0]] = true
+	}
 
-			start += i
-			if !wordmatch.IsInsideWord(text, start) {
+	for start, c := range text {
+		if !initials[toLower(c)] || wordmatch.IsInsideWord(text, start) {
+			continue
+		}
+
+		for _, phrase := range phrases {
+			if hasPrefixFold(text[start:], phrase) {
 				return true
 			}
 		}
 	}
+
 	return false
 }
 
