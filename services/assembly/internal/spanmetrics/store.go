@@ -92,10 +92,18 @@ func (s *store) load() (cp checkpoint, facts map[uint64]*spancount.Fact, err err
 
 // commit writes a round durably. It can be retried.
 func (s *store) commit(cp *checkpoint, changes *spancount.Changes) error {
-	b := s.db.NewBatch()
+	sizeBytes := 0
+	for _, e := range changes.Entries {
+		sizeBytes += len(e.Data)
+	}
+
+	// Pebble doubles a batch that is too small.
+	const checkpointBytes, factBytes = 4 << 10, 256
+
+	b := s.db.NewBatchWithSize(sizeBytes + checkpointBytes + factBytes*len(changes.Facts))
 	defer b.Close()
 
-	err, sizeBytes := setJSON(b, storeKey(prefixCheckpoint, 0), cp), 0
+	err := setJSON(b, storeKey(prefixCheckpoint, 0), cp)
 	for key, f := range changes.Facts {
 		if f == nil {
 			err = errors.Join(err, b.Delete(storeKey(prefixFact, key), nil))
@@ -106,7 +114,6 @@ func (s *store) commit(cp *checkpoint, changes *spancount.Changes) error {
 
 	for _, e := range changes.Entries {
 		err = errors.Join(err, b.Set(storeKey(prefixOutbox, e.Sequence), e.Value(), nil))
-		sizeBytes += len(e.Data)
 	}
 	if err == nil {
 		err = b.Commit(pebble.Sync)
