@@ -2,6 +2,7 @@ package memory
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -18,8 +19,24 @@ func TestGCTargetFollowsScannedBytes(t *testing.T) {
 		"minimum growth":              {120, 1, 40},
 		"minimum percentage":          {4000, 30, 10},
 	} {
-		require.Equal(t, c.want, gcPercent(c.liveMiB<<20, c.scannedMiB<<20), name)
+		require.Equal(t, c.want, gcPercent(c.liveMiB<<20, c.scannedMiB<<20, busyGrowthBytes), name)
 	}
+}
+
+func TestQuietProcessHasLessGarbage(t *testing.T) {
+	const mib, live, scanned = 1 << 20, 80 << 20, 20 << 20
+
+	percentAt := func(mibPerSecond int64) int {
+		start := time.Unix(0, 0)
+		earlier := heapStats{allocated: 500 * mib, at: start}
+		heap := heapStats{allocated: earlier.allocated + 20*mibPerSecond*mib, at: start.Add(20 * time.Second)}
+
+		return gcPercent(live, scanned, heap.allocatedIn(minGCInterval, earlier))
+	}
+
+	require.Equal(t, 17, percentAt(1), "the scanned bytes decide")
+	require.Equal(t, 25, percentAt(4), "the allocations of five seconds")
+	require.Equal(t, 60, percentAt(1000), "busyGrowthBytes")
 }
 
 func TestSoftLimitExceedsRuntimeLimitOnlyIfThatIsUnreachable(t *testing.T) {

@@ -62,12 +62,15 @@ func (m *Manager) Run(ctx context.Context) error {
 		defer debug.SetMemoryLimit(m.limit.runtime)
 	}
 
+	previous := readHeapStats()
+
 	// A paused process allocates too little to start the collection that would end the pause.
 	for heap := range collections(ctx, m.isCritical) {
 		if mayTune {
-			tuneGC(heap, cmp.Or(m.MaxGCPercent, defaultGCPercent), m.limit.runtime)
+			tuneGC(heap, previous, cmp.Or(m.MaxGCPercent, defaultGCPercent), m.limit.runtime)
 		}
 
+		previous = heap
 		wasTooSmall := m.Budget.IsTooSmall()
 		pressure := m.Budget.ObserveHeap(heap.live, m.limit.runtime-inFlightBytes)
 
