@@ -76,16 +76,22 @@ func hasPrefixFold(text []byte, prefix string) bool {
 	return len(text) >= len(prefix) && toLower(text[0]) == prefix[0] && bytes.EqualFold(text[:len(prefix)], []byte(prefix))
 }
 
-// containsAny ignores a phrase that begins inside a word.
+// containsAny ignores a phrase that begins inside a word. Each phrase has at least two bytes.
 func containsAny(text []byte, phrases ...string) bool {
-	// One pass finds the few positions at which any phrase may begin.
-	var initials [256]bool
-	for _, phrase := range phrases {
-		initials[phrase[0]] = true
+	// Each phrase sets a bit for its first two bytes, so that one pass finds the few positions at which any may begin.
+	// Both cases of a letter have the same remainder.
+	const size = 32
+
+	var first, second [size]uint32
+
+	for i, phrase := range phrases {
+		first[phrase[0]%size] |= 1 << (i % size)
+		second[phrase[1]%size] |= 1 << (i % size)
 	}
 
-	for start, c := range text {
-		if !initials[toLower(c)] || wordmatch.IsInsideWord(text, start) {
+	for start := range len(text) - 1 {
+		mayBegin := first[text[start]%size]&second[text[start+1]%size] != 0
+		if !mayBegin || wordmatch.IsInsideWord(text, start) {
 			continue
 		}
 
