@@ -46,8 +46,8 @@ type options struct {
 	live, stored uint64
 	// chserver is the binary for the search benchmark.
 	chserver string
-	// rounds applies to the sdk benchmark.
-	rounds int
+	// rounds and requestSpans apply to the sdk benchmark.
+	rounds, requestSpans int
 
 	fleet      system.FleetSuite
 	recording  system.RecordingSuite
@@ -71,6 +71,8 @@ func parse(args []string) (o options, err error) {
 	flags.Uint64Var(&o.stored, "stored", 10_000_000, "number of stored spans for the query and search benchmarks")
 	flags.StringVar(&o.chserver, "chserver", "../.bin/chserver", "ClickHouse server for -only search")
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds of the sdk suite")
+	flags.IntVar(&o.requestSpans, "request-spans", 512, "spans per request in the sdk suite")
+	history := flags.Duration("history", 20*time.Minute, "telemetry that the fleet suite first sends at full speed")
 	flags.IntVar(&o.fleet.Services, "services", 200, "number of services in the fleet suite")
 	flags.StringVar(&o.recording.Dir, "recording", "lab/recordings/fhir", "recording of the lab for -only recording")
 	quick := flags.Bool("quick", false, "smoke test with 1s benchmarks and small data sets")
@@ -86,7 +88,7 @@ func parse(args []string) (o options, err error) {
 	o.fleet.Baseline = o.baseline
 	o.recording.Baseline = o.baseline
 	o.interfaces = system.InterfaceSuite{Baseline: o.baseline, TracesPerSecond: 100, Budget: time.Second}
-	o.fleet.Phases = system.FleetPhases{History: 20 * time.Minute, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
+	o.fleet.Phases = system.FleetPhases{History: *history, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
 	if *quick {
 		o.fleet.Phases = system.FleetPhases{History: 10 * time.Second, Steady: 5 * time.Second}
 		o.interfaces.TracesPerSecond = 10
@@ -116,6 +118,8 @@ func (o options) validate() error {
 	want(o.stored >= 1, "-stored must be at least 1")
 	want(o.fleet.Services >= 16, "-services must be at least 16")
 	want(o.rounds >= 1, "-rounds must be at least 1")
+	want(o.requestSpans >= 2, "-request-spans must be at least 2, got %d", o.requestSpans)
+	want(o.fleet.Phases.History >= 0, "-history must not be negative, got %v", o.fleet.Phases.History)
 	want(o.row > 0, "-row must be positive, got %v", o.row)
 	want(o.load.Duration > 0, "-duration must be positive, got %v", o.load.Duration)
 	want(o.load.Connections >= 1, "-connections must be at least 1, got %d", o.load.Connections)
@@ -169,7 +173,11 @@ func run(ctx context.Context, args []string) error {
 		sections = append(sections, s.Section(env))
 	}
 	if o.selected("sdk") || o.only == "sdk" {
-		s := system.SDKSuite{Collector: o.collector, Baseline: o.baseline, Duration: o.load.Duration, Rounds: o.rounds, Rate: o.load.Rate}
+		s := system.SDKSuite{
+			Collector: o.collector, Baseline: o.baseline,
+			Duration: o.load.Duration, Rounds: o.rounds, Rate: o.load.Rate, RequestSpans: o.requestSpans,
+		}
+
 		section, err := s.Measure(ctx, env, o.binary, o.data, os.Stderr)
 		if err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 	logspb "go.opentelemetry.io/proto/otlp/logs/v1"
 	metricspb "go.opentelemetry.io/proto/otlp/metrics/v1"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -28,7 +29,7 @@ import (
 // FleetSuite measures the cost of watching many healthy services with default settings, and the time
 // until their faults are diagnosed.
 type FleetSuite struct {
-	// Baseline is an optional binary that runs after Triflow.
+	// Baseline is an optional binary that runs at the same time as Triflow.
 	Baseline string
 	Services int
 	Phases   FleetPhases
@@ -46,45 +47,57 @@ type FleetPhases struct {
 type fleetResult struct {
 	exported       fleet.Counts // during the steady phase
 	cores          float64
-	writtenBytes   int64 // during the steady phase
+	faultCores     float64 // during the faults and the pauses after them
+	writtenBytes   int64   // during the steady phase
 	rss, peakRSS   int64
 	delays         []string // one per fault
 	otherIncidents int
 }
 
-// Measure runs each binary once and prints its result to progress.
+// Measure runs each binary once and prints the results to progress.
 func (s FleetSuite) Measure(ctx context.Context, env report.Environment, binary, dir string, progress io.Writer) (report.Section, error) {
 	subjects := []struct{ name, binary string }{{"`triflow all`", binary}, {"baseline", s.Baseline}}
+	if s.Baseline == "" {
+		subjects = subjects[:1]
+	}
+
+	results := make([]fleetResult, len(subjects))
+
+	group, ctx := errgroup.WithContext(ctx)
+	for i, subject := range subjects {
+		group.Go(func() (err error) {
+			if results[i], err = s.measure(ctx, subject.binary, dir); err != nil {
+				return fmt.Errorf("%s: %w", subject.name, err)
+			}
+			return nil
+		})
+	}
+
+	if err := group.Wait(); err != nil {
+		return report.Section{}, err
+	}
+
 	var rows strings.Builder
-	var exported fleet.Counts
-	for _, subject := range subjects {
-		if subject.binary == "" {
-			continue
-		}
 
-		r, err := s.measure(ctx, subject.binary, dir)
-		if err != nil {
-			return report.Section{}, fmt.Errorf("%s: %w", subject.name, err)
-		}
-
-		exported = r.exported
+	for i, r := range results {
 		megabytesPerSecond := float64(r.writtenBytes) / 1e6 / s.Phases.Steady.Seconds()
 
-		if _, err := fmt.Fprintf(io.MultiWriter(&rows, progress), "| %s | %.3f | %.2f | %s | %s | %s | %d |\n", subject.name, r.cores, megabytesPerSecond,
-			report.Mebibytes(r.rss), report.Mebibytes(r.peakRSS), strings.Join(r.delays, ", "), r.otherIncidents); err != nil {
+		if _, err := fmt.Fprintf(io.MultiWriter(&rows, progress), "| %s | %.3f | %.3f | %.2f | %s | %s | %s | %d |\n", subjects[i].name, r.cores, r.faultCores,
+			megabytesPerSecond, report.Mebibytes(r.rss), report.Mebibytes(r.peakRSS), strings.Join(r.delays, ", "), r.otherIncidents); err != nil {
 			return report.Section{}, err
 		}
 	}
 
+	exported := results[0].exported
 	rate := func(n int) string { return report.Thousands(float64(n) / s.Phases.Steady.Seconds()) }
 	return report.Section{Title: fmt.Sprintf("Watching %d services", s.Services), Text: fmt.Sprintf(`%s
 %d services with %d pods each send %s spans/s, %s log records/s and %s metric series to a process
 with default settings. After %v of history at full speed and %v in real time, CPU, writes and RSS are measured
 for %v. Four services then become slow or fail in turn, for %v each. A delay is the time until an
-incident has that service as its first cause. Peak RSS covers the whole run.
+incident has that service as its first cause. Peak RSS covers the whole run. A baseline runs at the same time.
 
-| Process | cores | MB/s written | RSS | peak RSS | delays | other incidents |
-|---|--:|--:|--:|--:|---|--:|
+| Process | cores | cores with faults | MB/s written | RSS | peak RSS | delays | other incidents |
+|---|--:|--:|--:|--:|--:|---|--:|
 %s`, env, s.Services, fleet.PodsPerService, rate(exported.Spans), rate(exported.Records),
 		report.Thousands(float64(s.Services*fleet.PodsPerService*fleet.SeriesPerPod)),
 		s.Phases.History, s.Phases.Settle, s.Phases.Steady, s.Phases.Fault, &rows)}, nil
@@ -124,6 +137,11 @@ func (s FleetSuite) measure(ctx context.Context, binary, dir string) (result fle
 		faults = r.system.Faults()
 	}
 
+	beforeFaults, err := t.CPU()
+	if err != nil {
+		return result, err
+	}
+
 	found := 0
 	for _, fault := range faults {
 		delay, err := r.inject(ctx, fault, s.Phases.Fault)
@@ -138,6 +156,15 @@ func (s FleetSuite) measure(ctx context.Context, binary, dir string) (result fle
 		}
 
 		result.delays = append(result.delays, text)
+	}
+
+	afterFaults, err := t.CPU()
+	if err != nil {
+		return result, err
+	}
+
+	if len(faults) > 0 {
+		result.faultCores = (afterFaults - beforeFaults).Seconds() / (2 * s.Phases.Fault.Seconds() * float64(len(faults)))
 	}
 
 	result.otherIncidents = len(r.incidents) - found

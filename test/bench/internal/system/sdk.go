@@ -20,11 +20,14 @@ type SDKSuite struct {
 	Rounds              int
 	// Rate is in spans per second. It defaults to 50,000.
 	Rate float64
+	// RequestSpans is the number of spans per request. It defaults to 512, as in the SDKs.
+	RequestSpans int
 }
 
 // Measure runs all rounds and prints each result to progress.
 func (s SDKSuite) Measure(ctx context.Context, env report.Environment, binary, dir string, progress io.Writer) (report.Section, error) {
-	c := Comparison{load: loadgen.Load{Duration: s.Duration, Connections: 4, Rate: cmp.Or(s.Rate, 50_000), Shape: loadgen.SDKShape(512)}}
+	shape := loadgen.SDKShape(cmp.Or(s.RequestSpans, 512))
+	c := Comparison{load: loadgen.Load{Duration: s.Duration, Connections: 4, Rate: cmp.Or(s.Rate, 50_000), Shape: shape}}
 	type subject struct {
 		name  string
 		start func() (target, error)
