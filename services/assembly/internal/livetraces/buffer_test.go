@@ -96,3 +96,28 @@ func TestMemoryPressureFreesOldestBatchFirst(t *testing.T) {
 	b.Release(round, ledger.Apply(new(tracestore.Commit), outcomes))
 	require.Equal(t, []uint64{1}, acknowledged)
 }
+
+func TestTraceIsChargedOnceForAllItsBatches(t *testing.T) {
+	const traces = 100
+
+	b := New(
+		Limits{TraceIdleTimeout: 2 * time.Second, TraceMaxWait: 30 * time.Second, MaxTraceSpans: 10, MaxTraceBytes: 1 << 20, MaxPendingBytes: 1 << 30},
+		Deps{Ledger: checkpoint.NewLedger(tracestore.Recovered{}), Spans: discardSpans{}, Tails: discardSpans{}, Now: BaseTime, Log: slog.Default()},
+	)
+
+	// push adds one span to each trace, and returns the memory that it reserves beyond the payload.
+	push := func(position uint64) int64 {
+		var spans []*tracev1.Span
+		for i := range uint64(traces) {
+			spans = append(spans, NewSpan(1+i, position, 0, "work", KindServer, 0, 1))
+		}
+
+		before, payload := b.SizeBytes(), EncodeRequest(t, ServiceSpans("api", spans...))
+		require.NoError(t, b.Push(t.Context(), handoff.Batch{Position: position, Items: traces, Payload: payload, Done: func() {}}))
+
+		return b.SizeBytes() - before - int64(len(payload))
+	}
+
+	require.EqualValues(t, traces*minTraceSize, push(1))
+	require.EqualValues(t, traces*entrySize, push(2))
+}

@@ -50,13 +50,6 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		parser.groups, parser.spans = append(parser.groups, spanGroup{first: -1, spans: uint32(hb.Items)}), hb.Items
 	}
 
-	spanBytes := b.Bytes
-
-	if uncounted := int64(len(parser.groups)*minTraceSize - hb.Items*entrySize); uncounted > 0 {
-		buf.memory.grow(uncounted)
-		b.Bytes += uncounted
-	}
-
 	replay, accepted, ackNow := buf.deps.Ledger.Begin(&hb, b, parser)
 	switch {
 	case !accepted:
@@ -77,8 +70,16 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		if isRedelivery := replay != nil || hb.Progress.Counted; !isRedelivery {
 			buf.deps.Tails.Publish(ctx, &b.Source, parser.view.Spans)
 		}
-		buf.insert(&hb, b, parser, replay)
-		delay := buf.pacer.delay(buf.deps.Now().UnixNano(), parser.lastEnd(), spanBytes, &buf.limits)
+
+		opened := buf.insert(&hb, b, parser, replay)
+		delay := buf.pacer.delay(buf.deps.Now().UnixNano(), parser.lastEnd(), b.Bytes, &buf.limits)
+
+		// Only the batch that opens a trace is charged for it. That batch is held until the trace is committed.
+		if uncounted := int64(opened*minTraceSize - hb.Items*entrySize); uncounted > 0 {
+			buf.memory.grow(uncounted)
+			b.Bytes += uncounted
+		}
+
 		buf.deps.Ledger.End(b)
 
 		if delay > 0 {
@@ -97,8 +98,8 @@ func (buf *Buffer) releaseParser(parser *batchParser) {
 }
 
 // insert records the span metrics of b and adds its groups to their traces, skipping committed ones.
-// Span metrics have their own checkpoint, so they receive all groups or none.
-func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
+// Span metrics have their own checkpoint, so they receive all groups or none. It returns the number of new traces.
+func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) (opened int) {
 	now := buf.deps.Now().UnixNano()
 	if !hb.Progress.Counted {
 		received := b.Received
@@ -113,10 +114,16 @@ func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchP
 	}
 
 	for _, g := range parser.groups {
-		if !replay.Has(parser.traceID(g)) {
-			buf.shardOf(&parser.view.Spans[g.first].Trace).insert(b, parser, g, now, &buf.limits)
+		if replay.Has(parser.traceID(g)) {
+			continue
+		}
+
+		if isNew := buf.shardOf(&parser.view.Spans[g.first].Trace).insert(b, parser, g, now, &buf.limits); isNew {
+			opened++
 		}
 	}
+
+	return opened
 }
 
 // batchParser groups the spans of a request by trace. Parsers are pooled.

@@ -21,8 +21,8 @@ type shard struct {
 	failed []model.TraceKey
 }
 
-// insert adds a group to its trace.
-func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, now int64, limits *Limits) {
+// insert adds a group to its trace, and reports whether it has opened the trace.
+func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, now int64, limits *Limits) (isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -51,6 +51,8 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 	if !known || due < now || gainedRoot {
 		s.schedule(at, due)
 	}
+
+	return !known
 }
 
 // schedule sets the timer of a slot and invalidates its previous one.
