@@ -22,6 +22,8 @@ const (
 	newTemplateKind   = anomalyv1.AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE
 	// maxNewTemplates limits the new-template anomalies of a service to the latest ones.
 	maxNewTemplates = 100
+	// maxReportEntries is the limit of ReportAnomaliesRequest.anomalies, and also limits its selectors.
+	maxReportEntries = 1000
 )
 
 // newTemplate is an anomalous first occurrence.
@@ -38,24 +40,48 @@ func (t *Tenant) reportNewTemplates(ctx context.Context) error {
 	t.reportMu.Lock()
 	defer t.reportMu.Unlock()
 	maps.Copy(t.unreported, t.findNewTemplates())
+	maps.DeleteFunc(t.unreported, func(service string, found []newTemplate) bool { return slices.Equal(found, t.reported[service]) })
 
-	for service, found := range t.unreported {
-		if !slices.Equal(found, t.reported[service]) {
-			in := &anomalyv1.ReportAnomaliesRequest{Replaced: []*anomalyv1.AnomalySelector{{Kind: newTemplateKind, ServiceId: service}}}
-			for _, n := range found {
-				in.Anomalies = append(in.Anomalies, n.anomaly(service))
-			}
-			if _, err := t.anomalies.ReportAnomalies(ctx, in); err != nil {
+	for len(t.unreported) > 0 {
+		in := t.nextReport()
+		_, err := t.anomalies.ReportAnomalies(ctx, in)
+
+		for _, replaced := range in.GetReplaced() {
+			service := replaced.GetServiceId()
+
+			if err != nil {
 				// The call may have taken effect, so the next result must differ from this entry.
 				t.reported[service] = []newTemplate{{}}
-				return fmt.Errorf("report new templates of %q: %w", service, err)
+				continue
 			}
 
-			t.reported[service] = found
+			t.reported[service] = t.unreported[service]
+			delete(t.unreported, service)
 		}
-		delete(t.unreported, service)
+
+		if err != nil {
+			return fmt.Errorf("report new templates of %d services: %w", len(in.GetReplaced()), err)
+		}
 	}
 	return nil
+}
+
+// nextReport returns a request for as many unreported services as fit, because each request makes the anomaly
+// service read all anomalies of the tenant. The caller must hold reportMu.
+func (t *Tenant) nextReport() *anomalyv1.ReportAnomaliesRequest {
+	in := new(anomalyv1.ReportAnomaliesRequest)
+
+	for service, found := range t.unreported {
+		if len(in.GetReplaced()) == maxReportEntries || len(in.GetAnomalies())+len(found) > maxReportEntries {
+			break
+		}
+
+		in.Replaced = append(in.Replaced, &anomalyv1.AnomalySelector{Kind: newTemplateKind, ServiceId: service})
+		for _, n := range found {
+			in.Anomalies = append(in.Anomalies, n.anomaly(service))
+		}
+	}
+	return in
 }
 
 // findNewTemplates evaluates the services that have logged since the last call.

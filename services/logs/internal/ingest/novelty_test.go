@@ -1,11 +1,28 @@
 package ingest
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
+
+func TestServicesShareReports(t *testing.T) {
+	out := newSink()
+	logs := defaultTenant(t, inMemory(t, testConfig(), out))
+
+	const services = 15
+
+	for i := range services {
+		logs.unreported[strconv.Itoa(i)] = make([]newTemplate, maxNewTemplates)
+	}
+
+	require.NoError(t, logs.reportNewTemplates(t.Context()))
+	require.Len(t, out.reports, 2)
+	require.Len(t, out.reports[0].GetAnomalies(), maxReportEntries)
+	require.Len(t, logs.reported, services)
+}
 
 func TestNewTemplateIsReportedUntilMergedIntoOlderOne(t *testing.T) {
 	out := newSink()
