@@ -16,6 +16,8 @@ type sketch struct {
 	// The range of the strings, each truncated to boundBytes.
 	minString, maxString []byte
 	trigrams             trigramFilter
+	// digits is empty in the statistics of earlier versions, which ignore it.
+	digits digitFilter
 }
 
 // valueKinds is a set of the kinds of values that a sketch has seen.
@@ -39,6 +41,7 @@ func (s *sketch) reset() {
 	s.minNumber = math.Inf(1)
 	s.maxNumber = math.Inf(-1)
 	s.trigrams = append(s.trigrams[:0], make([]byte, maxTrigramFilterBytes)...)
+	s.digits = append(s.digits[:0], make([]byte, maxDigitFilterBytes)...)
 }
 
 // add adds v and its elements.
@@ -70,6 +73,7 @@ func (s *sketch) addString(text []byte) {
 
 	s.kinds |= hasString
 	s.trigrams.add(text)
+	s.digits.add(text)
 
 	if !mayBeNumber(text) {
 		return
@@ -113,6 +117,7 @@ func (s *sketch) appendTo(dst []byte) []byte {
 		dst = codec.AppendBytes(dst, s.minString)
 		dst = codec.AppendBytes(dst, s.maxString)
 		dst = codec.AppendBytes(dst, []byte(s.trigrams))
+		dst = append(dst, s.digits...)
 	}
 	return dst
 }
@@ -128,6 +133,7 @@ func readSketch(r *codec.Reader) sketch {
 		s.minString = r.Bytes()
 		s.maxString = r.Bytes()
 		s.trigrams = r.Bytes()
+		s.digits = r.Buf
 	}
 	return s
 }
@@ -192,7 +198,7 @@ func (s *sketch) mayCompareString(op Op, want string) bool {
 
 	switch op {
 	case Equal:
-		return mayBeLess && mayBeGreater && s.trigrams.mayContain(want)
+		return mayBeLess && mayBeGreater && s.mayContain(want)
 	case Less, LessOrEqual:
 		return mayBeLess
 	case Greater, GreaterOrEqual:
@@ -224,9 +230,14 @@ func (s *sketch) mayMatchRegexp(r *Regexp) bool {
 	return true
 }
 
+// mayContain reports whether one of the strings may contain text, in any case.
+func (s *sketch) mayContain(text string) bool {
+	return s.trigrams.mayContain(text) && s.digits.mayContain(text)
+}
+
 func (s *sketch) mayContainAny(set alternatives) bool {
 	for _, l := range set {
-		if s.trigrams.mayContain(l.text) {
+		if s.mayContain(l.text) {
 			return true
 		}
 	}

@@ -14,12 +14,12 @@ import (
 // Statistics describe the values in a set of spans, so that a search can skip the set without
 // decoding it (Moerkotte, "Small Materialized Aggregates", 1998). They have a column for each
 // attribute key, regardless of scope, and for the intrinsics that hasColumn lists. A column is either
-// a dictionary of all distinct values, or a sketch with their ranges and trigrams. The encoding is:
+// a dictionary of all distinct values, or a sketch with their ranges, trigrams and digits. The encoding is:
 //
 //	version | whether columns were omitted | per column: ID (4 bytes), length, form, content
 //
 // The last column may have the form formCommon. It holds the locations of each other column, followed by the
-// common values; see commonValue.
+// common values; see commonValue. Up to two columns of the form formRoots precede it; see rootColumn.
 type Statistics []byte
 
 // statisticsVersion must change with the encoding, and when hasColumn gains an intrinsic.
@@ -30,6 +30,7 @@ const (
 	formDictionary = iota
 	formSketch
 	formCommon
+	formRoots
 )
 
 const (
@@ -85,7 +86,7 @@ func (s Statistics) column(name string) (position int, content []byte) {
 	wanted := columnID([]byte(name))
 
 	for id, content := range s.columns() {
-		if id == wanted && content[0] != formCommon {
+		if id == wanted && (content[0] == formDictionary || content[0] == formSketch) {
 			return position, content
 		}
 

@@ -52,8 +52,8 @@ func (c *column) convertToSketch() {
 }
 
 // appendTo appends the form and content of c. It reduces the dictionary or trigram filter to maxBytes,
-// after which no values may be added.
-func (c *column) appendTo(dst []byte, maxBytes int) []byte {
+// after which no values may be added. It subtracts the size of the digit filter from digitBytes, and omits a larger one.
+func (c *column) appendTo(dst []byte, maxBytes int, digitBytes *int) []byte {
 	if !c.isSketch {
 		if len(c.dictionary) <= maxBytes {
 			return append(append(dst, formDictionary), c.dictionary...)
@@ -63,16 +63,24 @@ func (c *column) appendTo(dst []byte, maxBytes int) []byte {
 	}
 
 	c.sketch.trigrams = c.sketch.trigrams.shrink(maxBytes)
+
+	if c.sketch.kinds&hasString != 0 {
+		c.sketch.digits = c.sketch.digits.shrink(*digitBytes)
+		*digitBytes -= len(c.sketch.digits)
+	}
+
 	return c.sketch.appendTo(append(dst, formSketch))
 }
 
-// StatisticsBuilder computes Statistics. It retains at most about 500 KiB, and no reference to its
+// StatisticsBuilder computes Statistics. It retains at most about 1 MiB, and no reference to its
 // input. It is not safe for concurrent use.
 type StatisticsBuilder struct {
 	columns      []column
 	indexes      map[uint32]int // of columns, by ID
 	omitsColumns bool
 	common       commonValues
+
+	rootServices, rootNames rootColumn
 
 	// recent is a direct-mapped cache of the hashes of attributes and resources, most of which repeat.
 	// The seed is secret, so that no input can be crafted to collide.
@@ -95,6 +103,8 @@ func (b *StatisticsBuilder) Reset() {
 	b.columns = b.columns[:0]
 	b.omitsColumns = false
 	b.common.reset()
+	b.rootServices.reset()
+	b.rootNames.reset()
 	clear(b.indexes)
 	clear(b.recent[:])
 }
@@ -105,9 +115,10 @@ func (b *StatisticsBuilder) AddSpans(t *otlp.Traces, service func(resource int32
 	b.addGroup(&spanGroup{Traces: t, service: service})
 }
 
-// AddTrace is like AddSpans for all spans of one trace; see Statistics.EveryTraceMatches.
+// AddTrace is like AddSpans for all spans of one trace; see Statistics.EveryTraceMatches and MayMatchRoot.
 func (b *StatisticsBuilder) AddTrace(t *otlp.Traces, service func(resource int32) string) {
 	b.addGroup(&spanGroup{Traces: t, service: service, isTrace: true})
+	b.addRoot(t, service)
 }
 
 func (b *StatisticsBuilder) addGroup(g *spanGroup) {
@@ -273,13 +284,19 @@ func (b *StatisticsBuilder) AppendTo(dst []byte) []byte {
 		dst = append(dst[:start], statisticsVersion)
 		dst = codec.AppendBool(dst, b.omitsColumns)
 
+		digitBytes := maxTotalDigitBytes
+
 		for i := range b.columns {
-			b.buf = b.columns[i].appendTo(b.buf[:0], maxBytes)
+			b.buf = b.columns[i].appendTo(b.buf[:0], maxBytes, &digitBytes)
 			dst = binary.LittleEndian.AppendUint32(dst, b.columns[i].id)
 			dst = codec.AppendBytes(dst, b.buf)
 		}
 
-		if len(dst)-start <= targetStatisticsBytes || maxBytes == minColumnBytes {
+		withoutDigits := len(dst) - start - (maxTotalDigitBytes - digitBytes)
+		if withoutDigits <= targetStatisticsBytes || maxBytes == minColumnBytes {
+			dst = b.rootServices.appendTo(dst, RootService)
+			dst = b.rootNames.appendTo(dst, RootName)
+
 			return b.appendCommonColumn(dst)
 		}
 	}

@@ -68,11 +68,7 @@ func smallestFold(r rune) rune {
 // of its bits are set. The false positive rate of a trigram is then below 6%, unless maxBytes applies.
 func (f trigramFilter) shrink(maxBytes int) trigramFilter {
 	for len(f) > minTrigramFilterBytes {
-		setBits := 0
-		for _, b := range f {
-			setBits += bits.OnesCount8(b)
-		}
-		if setBits > len(f) && len(f) <= maxBytes {
+		if setBits(f) > len(f) && len(f) <= maxBytes {
 			break
 		}
 
@@ -84,4 +80,11 @@ func (f trigramFilter) shrink(maxBytes int) trigramFilter {
 		f = f[:half]
 	}
 	return f
+}
+
+func setBits(filter []byte) (n int) {
+	for _, b := range filter {
+		n += bits.OnesCount8(b)
+	}
+	return n
 }
