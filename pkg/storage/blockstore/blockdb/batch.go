@@ -1,6 +1,10 @@
 package blockdb
 
-import "github.com/cockroachdb/pebble/v2"
+import (
+	"iter"
+
+	"github.com/cockroachdb/pebble/v2"
+)
 
 // Batch is a Pebble batch that defers its first error until Commit. It copies keys and values.
 type Batch struct {
@@ -26,6 +30,20 @@ func (b *Batch) DeleteRange(from, to []byte) { b.Check(b.batch.DeleteRange(from,
 // DeleteUnflushed deletes the chunks of the partial block. It must precede dropping their segment.
 func (b *Batch) DeleteUnflushed() {
 	b.DeleteRange([]byte{prefixUnflushed}, []byte{prefixUnflushed + 1})
+}
+
+// Keys yields the key of each operation, or the start of its range. It must precede Commit.
+func (b *Batch) Keys() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for r := b.batch.Reader(); ; {
+			_, key, _, ok, err := r.Next()
+			b.Check(err)
+
+			if !ok || !yield(key) {
+				return
+			}
+		}
+	}
 }
 
 // Check makes Commit fail if err is not nil.

@@ -73,7 +73,7 @@ func (m *Matcher) Matches() bool {
 	}
 
 	filtersMatch := len(m.unsatisfied) == 0 && !m.violated
-	return len(m.missing) == 0 && filtersMatch && statusMatches(m.query.Status, m.hasError)
+	return len(m.missing) == 0 && filtersMatch && StatusMatches(m.query.Status, m.hasError)
 }
 
 // IsDecided reports whether no further span can change the result of Matches.
@@ -89,11 +89,27 @@ func (m *Matcher) AddEntry(v *otlp.Traces, e *model.Entry, service string) {
 	}, service)
 }
 
+// MatchesTrace evaluates the filters and exclusions of q, which must satisfy FiltersOnlyTraces.
+func (q *Query) MatchesTrace(trace *filter.Trace) bool {
+	if !q.HasFilters() {
+		return true
+	}
+
+	anySpan := filter.Span{Trace: trace}
+
+	for _, e := range q.Filters {
+		if !anySpan.Match(e) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(q.Excluded, anySpan.Match)
+}
+
 // MatchesSpan reports whether one span satisfies all conditions of q except the time range.
 // Conditions on the duration of the trace apply to the span. q must not refer to the root span.
 func (q *Query) MatchesSpan(v *otlp.Traces, s *otlp.Span, service string) bool {
 	duration := time.Duration(min(model.SpanDuration(s.Start, s.End), math.MaxInt64))
-	if !q.matchesDuration(duration) || !statusMatches(q.Status, s.Status == otlp.StatusError) {
+	if !q.matchesDuration(duration) || !StatusMatches(q.Status, s.Status == otlp.StatusError) {
 		return false
 	}
 	if q.Operation != "" && string(v.BytesOf(s.Name)) != q.Operation {
@@ -139,8 +155,8 @@ func (q *Query) MatchesTimes(start int64, duration time.Duration) bool {
 	return q.Until.IsZero() || at.Before(q.Until)
 }
 
-// statusMatches applies a status filter.
-func statusMatches(f assemblyv1.StatusFilter, failed bool) bool {
+// StatusMatches applies a status filter.
+func StatusMatches(f assemblyv1.StatusFilter, failed bool) bool {
 	switch f {
 	case assemblyv1.StatusFilter_STATUS_FILTER_ERROR:
 		return failed

@@ -43,28 +43,37 @@ func (q *Query) HasFilters() bool { return len(q.Filters) > 0 || len(q.Excluded)
 
 // ReadsOnlyOutlines reports whether the summary of a trace and its outline of the spans decide all conditions of q.
 func (q *Query) ReadsOnlyOutlines() bool {
-	return len(q.Attributes) == 0 && areInOutline(q.Filters...) && areInOutline(q.Excluded...)
+	return q.filtersOnly(isOutlineField)
 }
 
-// areInOutline reports whether the conditions use only the fields of a model.SpanOutline, of its group and of the trace.
-func areInOutline(conditions ...filter.Expr) bool {
+// FiltersOnlyTraces reports whether q has no Attributes, and its filters and exclusions refer only to a filter.Trace.
+func (q *Query) FiltersOnlyTraces() bool {
+	return q.filtersOnly(func(f filter.Field) bool { return f.Intrinsic.OfTrace() })
+}
+
+func (q *Query) filtersOnly(isAllowed func(filter.Field) bool) bool {
+	return len(q.Attributes) == 0 && useOnly(isAllowed, q.Filters...) && useOnly(isAllowed, q.Excluded...)
+}
+
+// useOnly reports whether the conditions use only allowed fields.
+func useOnly(isAllowed func(filter.Field) bool, conditions ...filter.Expr) bool {
 	for _, e := range conditions {
-		var isInOutline bool
+		var usesOnlyAllowed bool
 
 		switch e := e.(type) {
 		case filter.And:
-			isInOutline = areInOutline(e...)
+			usesOnlyAllowed = useOnly(isAllowed, e...)
 		case filter.Or:
-			isInOutline = areInOutline(e...)
+			usesOnlyAllowed = useOnly(isAllowed, e...)
 		case filter.Not:
-			isInOutline = areInOutline(e.Expr)
+			usesOnlyAllowed = useOnly(isAllowed, e.Expr)
 		case filter.Comparison:
-			isInOutline = isOutlineField(e.Field)
+			usesOnlyAllowed = isAllowed(e.Field)
 		case filter.Regexp:
-			isInOutline = isOutlineField(e.Field)
+			usesOnlyAllowed = isAllowed(e.Field)
 		}
 
-		if !isInOutline {
+		if !usesOnlyAllowed {
 			return false
 		}
 	}
@@ -72,6 +81,7 @@ func areInOutline(conditions ...filter.Expr) bool {
 	return true
 }
 
+// isOutlineField reports whether f is a field of a model.SpanOutline, of its group or of the trace.
 func isOutlineField(f filter.Field) bool {
 	switch f.Intrinsic {
 	case filter.Service, filter.Name, filter.Kind, filter.Status, filter.SpanDuration:

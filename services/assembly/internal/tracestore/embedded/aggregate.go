@@ -21,7 +21,8 @@ import (
 // summaryRanges is the number of key ranges that workers share, for load balancing.
 const summaryRanges = 32
 
-// Aggregate implements tracestore.Store. It reads only summaries unless the query or the keys need more than outlines.
+// Aggregate implements tracestore.Store. It reads only summaries unless the query or the keys need more than outlines,
+// and only the cached rows of the summaries if those suffice.
 // Calls use all CPUs and run one at a time.
 func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
 	q.Cursor = ""
@@ -42,6 +43,9 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	if err != nil {
 		return nil, err
 	}
+
+	defer s.rows.begin()()
+
 	s.publishMu.RLock()
 
 	snapshot := db.NewSnapshot()
@@ -49,13 +53,19 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	defer snapshot.Close()
 	var parts int
 	var count func(c *aggregator, part int) error
-	if !q.ReadsOnlyOutlines() || by.HasAttributes() {
+
+	switch {
+	case needsOnlyRows(&q, &by):
+		keys := alignToPeriods(s.ranges(&bounds))
+		parts = len(keys) - 1
+		count = func(c *aggregator, part int) error { return c.countPeriods(ctx, keys[part], keys[part+1]) }
+	case !q.ReadsOnlyOutlines() || by.HasAttributes():
 		at := s.spans.SelectBlocks(bounds)
 		parts = len(at)
 		count = func(c *aggregator, part int) error {
 			return s.spans.ScanBlock(&bounds, at[part], func(h *blockstore.Hit) error { return c.countChunk(ctx, h) })
 		}
-	} else {
+	default:
 		keys := s.ranges(&bounds)
 		parts = len(keys) - 1
 		count = func(c *aggregator, part int) error { return c.countRange(ctx, keys[part], keys[part+1]) }
@@ -93,8 +103,9 @@ type aggregator struct {
 	by    *tracestore.Grouping
 	table *groupby.Table
 	// Reused buffers.
-	key    []byte
-	values [][]byte
+	key     []byte
+	values  [][]byte
+	builder traceRowsBuilder
 	// outlined and outlinedSpan present a span of an outline to a Matcher.
 	outlined     otlp.Traces
 	outlinedSpan otlp.Span
@@ -121,15 +132,20 @@ func (a *aggregator) countRange(ctx context.Context, from, to []byte) (err error
 	return errors.Join(ctx.Err(), it.Error())
 }
 
-func (a *aggregator) countRecord(key, value []byte) error {
-	if len(key) != 1+8+16 {
+// parseRecord sets the current summary.
+func (a *aggregator) parseRecord(key, value []byte) error {
+	if len(key) != summaryKeyBytes {
 		return model.ErrCorruptSummary
 	}
-	if err := a.summary.parse(int64(^binary.BigEndian.Uint64(key[1:])), value); err != nil {
+	return a.summary.parse(int64(^binary.BigEndian.Uint64(key[1:])), value)
+}
+
+func (a *aggregator) countRecord(key, value []byte) error {
+	if err := a.parseRecord(key, value); err != nil {
 		return err
 	}
 
-	match, checkSpans := a.summary.matches(a.query)
+	match, checkSpans := a.summaryMatches()
 	if match && checkSpans && len(a.summary.outline) > 0 {
 		var err error
 		if match, err = a.outlineMatches(); err != nil {

@@ -77,9 +77,14 @@ func (s *Store) deleteInBlock(db *pebble.DB, tenant string, at blockstore.Locati
 		return nil
 	})
 	if err == nil {
-		err = w.Commit(pebble.NoSync)
+		err = s.commitDeletions(w, pebble.NoSync)
 	}
 	return len(seen), err
+}
+
+// commitDeletions commits a batch that deletes summaries.
+func (s *Store) commitDeletions(w *blockdb.Batch, o *pebble.WriteOptions) error {
+	return s.rows.commit(w, func() error { return w.Commit(o) })
 }
 
 // DeleteFaults implements tracestore.Store.

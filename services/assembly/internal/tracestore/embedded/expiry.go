@@ -37,7 +37,7 @@ func putExpiry(w *blockdb.Batch, now time.Time, chunks []blockstore.Chunk, at []
 
 // expire deletes and counts the summaries last written before the given time. It returns the first
 // segment that has unexpired traces, or tracestore.ErrMoreWork if it stopped at its limit.
-func expire(db *pebble.DB, before time.Time) (n int, unexpired uint64, err error) {
+func (s *Store) expire(db *pebble.DB, before time.Time) (n int, unexpired uint64, err error) {
 	w := blockdb.NewBatch(db)
 	defer w.Close()
 
@@ -69,7 +69,7 @@ func expire(db *pebble.DB, before time.Time) (n int, unexpired uint64, err error
 
 	// Use a range deletion, because later calls would have to skip individual tombstones.
 	w.DeleteRange([]byte{prefixExpiry}, append(last, 0))
-	if err := w.Commit(pebble.Sync); err != nil {
+	if err := s.commitDeletions(w, pebble.Sync); err != nil {
 		return len(deleted), unexpired, err
 	}
 	return len(deleted), unexpired, stopped

@@ -47,8 +47,10 @@ const (
 	prefixWriteState  = 'w'
 )
 
+const summaryKeyBytes = 1 + 8 + len(id.Trace{})
+
 func summaryKey(start int64, t id.Trace) []byte {
-	key := make([]byte, 1+8+len(t))
+	key := make([]byte, summaryKeyBytes)
 	key[0] = prefixSummary
 	binary.BigEndian.PutUint64(key[1:], ^uint64(start))
 	copy(key[1+8:], t[:])

@@ -34,7 +34,7 @@ func (s *Store) Retain(_ context.Context, before time.Time, maxBytes int64) (int
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 
-	n, unexpired, err := expire(db, before)
+	n, unexpired, err := s.expire(db, before)
 	if errors.Is(err, tracestore.ErrMoreWork) {
 		return n, err
 	}
@@ -106,7 +106,7 @@ func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (scanned, summari
 	if last && len(chunks) > 0 {
 		w.DeleteUnflushed()
 	}
-	if err := w.Commit(pebble.NoSync); err != nil || !last {
+	if err := s.commitDeletions(w, pebble.NoSync); err != nil || !last {
 		return len(chunks), summaries, err
 	}
 	return len(chunks), summaries, db.LogData(nil, pebble.Sync)

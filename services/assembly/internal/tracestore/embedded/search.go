@@ -117,6 +117,8 @@ type searcher struct {
 	snapshot pebble.Reader
 	query    *tracestore.Query
 	entities *entity.Cache
+	// filtersOnlyTraces means that the summary decides the filters.
+	filtersOnlyTraces bool
 	// literals holds the possible encodings of each attribute value. A match contains one of each.
 	literals [][][]byte
 	// substrings is like literals for the regular expressions. It applies to the chunks of block.
@@ -130,7 +132,7 @@ type searcher struct {
 }
 
 func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher {
-	l := searcher{store: s, snapshot: snapshot, query: q, entities: new(entity.Cache)}
+	l := searcher{store: s, snapshot: snapshot, query: q, entities: new(entity.Cache), filtersOnlyTraces: q.FiltersOnlyTraces()}
 	for _, t := range q.Equalities() {
 		if encodings := otlp.Literals(t.Text); t.Intrinsic == "" && encodings != nil {
 			l.literals = append(l.literals, encodings)
@@ -163,6 +165,9 @@ func (sr *searcher) isOfOtherTenant(h *blockstore.Hit) bool {
 // excludes reports whether h is a complete chunk whose spans cannot match. Looking for a literal is
 // about 20 times cheaper than reading the summary, and evaluating the filters is also cheaper.
 func (sr *searcher) excludes(ctx context.Context, h *blockstore.Hit) (bool, error) {
+	if sr.filtersOnlyTraces {
+		return false, nil
+	}
 	if len(sr.literals) == 0 && !sr.query.HasFilters() {
 		return false, nil
 	}
@@ -264,7 +269,7 @@ func (sr *searcher) matchSummary(ctx context.Context, h *blockstore.Hit) (match,
 
 		sr.sawOtherTenant = sr.sawOtherTenant || string(sr.summary.tenant) != sr.query.Tenant
 		if sr.summary.locations[len(sr.summary.locations)-1] == h.Location {
-			match, checkSpans = sr.summary.matches(sr.query)
+			match, checkSpans = sr.summaryMatches()
 			sr.summary.detach()
 		}
 		return nil
@@ -276,6 +281,16 @@ func (sr *searcher) matchSummary(ctx context.Context, h *blockstore.Hit) (match,
 		match = sr.store.mayMatchChunks(sr.query.Filters, sr.summary.locations)
 	}
 	return match, checkSpans, err
+}
+
+// summaryMatches is like summaryView.matches for the current summary, and also decides the filters on the trace.
+func (sr *searcher) summaryMatches() (match, checkSpans bool) {
+	match, isInconclusive := sr.summary.matches(sr.query)
+
+	if match && sr.filtersOnlyTraces && sr.query.HasFilters() {
+		return sr.query.MatchesTrace(sr.summary.trace()), isInconclusive
+	}
+	return match, match && (isInconclusive || sr.query.ReadsSpans())
 }
 
 // spans reads the trace whose newest chunk is h.
@@ -316,6 +331,10 @@ func (sr *searcher) spansMatch(all []model.Spans, trace *filter.Trace) (bool, er
 				service = sr.serviceID(v, &v.Spans[i])
 			}
 			seen.Add(v, &v.Spans[i], service)
+
+			if seen.IsDecided() {
+				return seen.Matches(), nil
+			}
 		}
 	}
 	return seen.Matches(), nil

@@ -66,9 +66,13 @@ func pruneBy(q *tracestore.Query) func([]byte) ([]uint32, bool) {
 		partial, spans := parseStatistics(statistics)
 
 		for _, e := range q.Filters {
-			if !spans.MayMatch(e) {
+			if !spans.MayMatch(e) || !spans.MayMatchRoot(e) {
 				return partial, true
 			}
+		}
+
+		if len(q.Excluded) > 0 && !spans.MayMatchRoot(filter.Not{Expr: filter.AnyOf(q.Excluded...)}) {
+			return partial, true
 		}
 
 		return partial, slices.ContainsFunc(q.Excluded, spans.EveryTraceMatches)

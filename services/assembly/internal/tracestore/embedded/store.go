@@ -47,6 +47,8 @@ type Store struct {
 
 	// aggregating is a semaphore that serializes Aggregate.
 	aggregating chan struct{}
+	// rows must commit every batch that sets or deletes a summary.
+	rows *rowCache
 
 	writeMu sync.Mutex // serializes writes and guards the fields below
 	swept   sweep
@@ -71,16 +73,18 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	options.L0StopWritesThreshold = 24
 	options.Levels[0] = pebble.LevelOptions{FilterPolicy: bloom.FilterPolicy(10), BlockSize: pebbleBlockBytes}
 
+	rows := newRowCache(o.Memory.Share(membudget.StorageCache))
+
 	track := func(db *pebble.DB, spans *blockstore.Store) func() {
 		untrackDB := pebbledb.TrackShared(o.Memory, db)
-		untrackIndex := o.Memory.Track(membudget.TraceIndex, spans.IndexBytes)
+		untrackIndex := o.Memory.Track(membudget.TraceIndex, func() int64 { return spans.IndexBytes() + rows.sizeBytes() })
 		return func() {
 			untrackDB()
 			untrackIndex()
 		}
 	}
 
-	s := &Store{fs: fs, dir: dir, aggregating: make(chan struct{}, 1), indexer: tracestore.NewIndexer()}
+	s := &Store{fs: fs, dir: dir, aggregating: make(chan struct{}, 1), rows: rows, indexer: tracestore.NewIndexer()}
 	options.Experimental.SpanPolicyFunc = s.splitter.spanPolicy
 
 	db, err := blockdb.Open(dir, blockdb.Options{
@@ -162,7 +166,7 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 	putEnd(w, draft.End)
 	s.publishMu.Lock()
 	defer s.publishMu.Unlock()
-	if err := s.db.Commit(w, draft); err != nil {
+	if err := s.rows.commit(w, func() error { return s.db.Commit(w, draft) }); err != nil {
 		return fmt.Errorf("commit %d traces: %w", len(c.Fragments), err)
 	}
 	dropped()

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -110,7 +111,7 @@ func (v *summaryView) parseProto(m []byte) (ok bool) {
 }
 
 // matches reports whether the summary may match q, and whether the spans must be read to confirm
-// it.
+// it. It ignores the attributes, filters and exclusions.
 func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 	if string(v.tenant) != q.Tenant || !q.MatchesTimes(v.start, time.Duration(v.duration)) || !v.hasService(q) {
 		return false, false
@@ -142,7 +143,7 @@ func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 	case q.Status == assemblyv1.StatusFilter_STATUS_FILTER_OK && failed:
 		return false, false
 	}
-	return true, inconclusive || q.ReadsSpans()
+	return true, inconclusive
 }
 
 // hasService reports whether any service of the trace matches q.
@@ -161,5 +162,13 @@ func (v *summaryView) trace() *filter.Trace {
 }
 
 func matchesService(q *tracestore.Query, serviceID []byte) bool {
-	return q.Service == "" || entity.MatchService(q.Service, string(serviceID))
+	if q.Service == "" {
+		return true
+	}
+
+	// Most IDs differ in the prefix that all matches share, and need no copy.
+	prefix, _, _ := strings.Cut(q.Service, ",")
+	hasPrefix := len(serviceID) >= len(prefix) && string(serviceID[:len(prefix)]) == prefix
+
+	return hasPrefix && entity.MatchService(q.Service, string(serviceID))
 }
