@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
@@ -16,6 +17,10 @@ import (
 
 // LabelsOnly is the SelectHints.Func by which Prometheus selects series without their samples.
 const LabelsOnly = "series"
+
+// NamesOnly is like LabelsOnly for a caller that needs only the metric names. One series of each name is sufficient, and
+// it may lack its other labels.
+const NamesOnly = "names"
 
 // A SelectFunc computes series at query time. It passes those that match in the range of hints to
 // add, in any order. With LabelsOnly, it may repeat a series and omit its samples. base reads the
@@ -73,17 +78,22 @@ func (q viewQuerier) Select(ctx context.Context, _ bool, hints *storage.SelectHi
 }
 
 func (q viewQuerier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	return q.distinct(ctx, matchers, func(l labels.Label) (string, bool) { return l.Name, true })
+	return q.distinct(ctx, LabelsOnly, matchers, func(l labels.Label) (string, bool) { return l.Name, true })
 }
 
 func (q viewQuerier) LabelValues(ctx context.Context, name string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	return q.distinct(ctx, matchers, func(l labels.Label) (string, bool) { return l.Value, l.Name == name })
+	needed := LabelsOnly
+	if name == model.MetricNameLabel {
+		needed = NamesOnly
+	}
+	return q.distinct(ctx, needed, matchers, func(l labels.Label) (string, bool) { return l.Value, l.Name == name })
 }
 
-// distinct returns the sorted strings that pick selects from the labels of the matching series.
-func (q viewQuerier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(labels.Label) (string, bool)) ([]string, annotations.Annotations, error) {
+// distinct returns the sorted strings that pick selects from the labels of the matching series. needed is
+// LabelsOnly or NamesOnly.
+func (q viewQuerier) distinct(ctx context.Context, needed string, matchers []*labels.Matcher, pick func(labels.Label) (string, bool)) ([]string, annotations.Annotations, error) {
 	found := map[string]bool{}
-	err := q.compute(ctx, q.base, storage.SelectHints{Start: q.start, End: q.end, Func: LabelsOnly}, matchers, func(s storage.Series) {
+	err := q.compute(ctx, q.base, storage.SelectHints{Start: q.start, End: q.end, Func: needed}, matchers, func(s storage.Series) {
 		s.Labels().Range(func(l labels.Label) {
 			if text, ok := pick(l); ok {
 				found[text] = true

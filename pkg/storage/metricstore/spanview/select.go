@@ -3,8 +3,11 @@ package spanview
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
+	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 
@@ -17,6 +20,15 @@ const bytesPerInput = 192
 
 // selectSeries is the metricstore.SelectFunc of all views.
 func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints storage.SelectHints, matchers []*labels.Matcher, add func(storage.Series)) error {
+	if hints.Func == metricstore.NamesOnly {
+		hasOtherMatcher := slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return m.Name != model.MetricNameLabel })
+		if !hasOtherMatcher {
+			return c.selectNames(ctx, base, matchers, add)
+		}
+
+		hints.Func = metricstore.LabelsOnly
+	}
+
 	if hints.Func == metricstore.LabelsOnly {
 		return c.each(ctx, base, hints, matchers, func(_ *view, o output, _ storage.Series) { add(&series{output: o}) })
 	}
@@ -42,6 +54,44 @@ func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints 
 			s.addInput(ctx, stored)
 		}
 	})
+}
+
+// selectNames adds a series with only a name for each matching view that has an input in the range of base.
+func (c *catalog) selectNames(ctx context.Context, base storage.Querier, matchers []*labels.Matcher, add func(storage.Series)) error {
+	for _, v := range c.views {
+		if !v.named(matchers) {
+			continue
+		}
+
+		for _, selector := range v.selectors {
+			inputs, _, err := base.LabelValues(ctx, model.MetricNameLabel, nil, slices.Clone(selector)...)
+			if err != nil {
+				return err
+			}
+
+			if len(inputs) > 0 {
+				add(&series{output: output{labels: labels.FromStrings(model.MetricNameLabel, v.name)}})
+			}
+		}
+	}
+	return nil
+}
+
+// storedMatchers returns matchers for the stored series that can have the service names which matchers require of v.
+func (v *view) storedMatchers(matchers []*labels.Matcher) (all []*labels.Matcher) {
+	for _, m := range matchers {
+		idLabel := v.idLabels[m.Name]
+		if idLabel == "" || m.Type != labels.MatchEqual || m.Value == "" {
+			continue
+		}
+
+		// An ID starts with the name, up to the first comma of either.
+		prefix, _, _ := strings.Cut(m.Value, ",")
+		if stored, err := labels.NewMatcher(labels.MatchRegexp, idLabel, regexp.QuoteMeta(prefix)+".*"); err == nil { // invalid UTF-8 fails
+			all = append(all, stored)
+		}
+	}
+	return all
 }
 
 func (s *series) addInput(ctx context.Context, stored storage.Series) {
@@ -72,7 +122,7 @@ func (c *catalog) each(ctx context.Context, base storage.Querier, hints storage.
 		}
 
 		for _, selector := range v.selectors {
-			set := base.Select(ctx, true, &inputHints, slices.Clone(selector)...) // the TSDB reorders matchers
+			set := base.Select(ctx, true, &inputHints, slices.Concat(selector, v.storedMatchers(matchers))...) // the TSDB reorders matchers
 			for set.Next() && ctx.Err() == nil {
 				for _, o := range v.outputs(set.At().Labels()) {
 					if o.matches(matchers) {

@@ -34,7 +34,14 @@ const (
 // input selects stored series and maps their labels. Series with equal results are summed.
 type input struct {
 	selectors [][]*labels.Matcher
-	relabel   func(*labels.Builder)
+	mapping
+}
+
+// mapping converts the labels of a stored series to the labels of a view.
+type mapping struct {
+	relabel func(*labels.Builder)
+	// idLabels maps each label of the view that has a service name to the stored label with the ID.
+	idLabels map[string]string
 }
 
 // view is one metric name.
@@ -82,9 +89,10 @@ func (c *catalog) addSpans() {
 	timed := input{stored(spanseries.InstanceRequests, absent(spanseries.LongRunning)), collector}
 	c.addHistogram("triflow_instance_latency_seconds", timed, "Duration of requests by service instance, except long-running ones.")
 
-	longRunning := input{stored(spanseries.Spans, requests, present(spanseries.LongRunning)), func(b *labels.Builder) {
-		collector(b.Del(spanseries.SpanKind, spanseries.StatusCode, spanseries.Version))
-	}}
+	longRunning := input{stored(spanseries.Spans, requests, present(spanseries.LongRunning)), collector}
+	longRunning.relabel = func(b *labels.Builder) {
+		collector.relabel(b.Del(spanseries.SpanKind, spanseries.StatusCode, spanseries.Version))
+	}
 	c.add("triflow_operation_waits_by_design", formOne, longRunning, "1 for long polls, streams and subscriptions.")
 }
 
@@ -100,7 +108,7 @@ func (c *catalog) addCollectorHistogram() {
 
 func (c *catalog) addEdges() {
 	const prefix = "traces_service_graph_request"
-	client := input{stored(spanseries.EdgeClient), edgeLabels}
+	client := input{stored(spanseries.EdgeClient), edgeLabels()}
 	c.add(prefix+"_total", formCount, client, "Calls between two nodes.")
 	c.add(prefix+"_failed_total", formFailedCount, client, "Failed calls between two nodes.")
 	c.addHistogram(prefix+"_client_seconds", client, "Duration of calls, as the client measured them.")
@@ -109,12 +117,12 @@ func (c *catalog) addEdges() {
 		stored(spanseries.EdgeServer, absent(spanseries.ServerKind)),
 		stored(spanseries.EdgeClient, present(spanseries.ServerKind)),
 	)
-	c.addHistogram(prefix+"_server_seconds", input{server, edgeLabels}, "Duration of calls, as the server measured them.")
+	c.addHistogram(prefix+"_server_seconds", input{server, edgeLabels()}, "Duration of calls, as the server measured them.")
 }
 
 func (c *catalog) addLoad(prefix string, level *labels.Matcher) {
 	inFlight := input{stored(spanseries.InFlight, present(spanseries.Service), level), serviceLabels("service_name")}
-	busy := input{stored(spanseries.Busy, present(spanseries.Service), level), inFlight.relabel}
+	busy := input{stored(spanseries.Busy, present(spanseries.Service), level), inFlight.mapping}
 	c.add(prefix+"_concurrency_mean", formMean, inFlight, "Mean number of requests in flight during the last minute.")
 	c.add(prefix+"_concurrency_peak", formPeak, inFlight, "Mean number of requests in flight during the busiest 5 s of the last minute.")
 	c.add(prefix+"_utilisation", formUtilization, busy, "Fraction of the last minute with a request in flight.")
@@ -166,14 +174,22 @@ func present(label string) *labels.Matcher {
 	return labels.MustNewMatcher(labels.MatchNotEqual, label, "")
 }
 
-func serviceLabels(nameLabel string) func(*labels.Builder) {
-	return func(b *labels.Builder) { splitID(b, spanseries.Service, nameLabel, "") }
+func serviceLabels(nameLabel string) mapping {
+	return mapping{
+		relabel:  func(b *labels.Builder) { splitID(b, spanseries.Service, nameLabel, "") },
+		idLabels: map[string]string{nameLabel: spanseries.Service},
+	}
 }
 
-func edgeLabels(b *labels.Builder) {
-	splitID(b, spanseries.Client, "client", "client_")
-	splitID(b, spanseries.Server, "server", "server_")
-	b.Del(spanseries.ClientKind, spanseries.ServerKind)
+func edgeLabels() mapping {
+	return mapping{
+		relabel: func(b *labels.Builder) {
+			splitID(b, spanseries.Client, "client", "client_")
+			splitID(b, spanseries.Server, "server", "server_")
+			b.Del(spanseries.ClientKind, spanseries.ServerKind)
+		},
+		idLabels: map[string]string{"client": spanseries.Client, "server": spanseries.Server},
+	}
 }
 
 // splitID replaces a service ID with the labels that the Collector derives from its attributes.

@@ -87,7 +87,7 @@ type selector struct{ monitor *monitor.Monitor }
 // selectSeries is a metricstore.SelectFunc.
 func (s selector) selectSeries(ctx context.Context, _ storage.Querier, hints storage.SelectHints, matchers []*labels.Matcher, add func(storage.Series)) error {
 	read := s.monitor.Derived
-	if hints.Func == metricstore.LabelsOnly {
+	if hints.Func == metricstore.LabelsOnly || hints.Func == metricstore.NamesOnly {
 		read = s.monitor.LastPoints
 	}
 

@@ -60,6 +60,11 @@ func (r *Reader) Last(s Series, from, to int64) (at int64, ok bool) {
 	if last <= to {
 		return last, last > from
 	}
+
+	// A rollup has the time of its last point, and shares its block with more series than a row does.
+	if to%levelLength(1) == 0 {
+		return r.searchLast(s, from, to, to)
+	}
 	return r.searchLast(s, from, to-minute, to)
 }
 

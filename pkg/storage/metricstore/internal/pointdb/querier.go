@@ -83,6 +83,13 @@ func (q querier) hasSamples(s Series) bool {
 		margin = 0
 	}
 
+	if s.entry.kind == kindIncrement {
+		last, ok := q.Last(s, -1, MaxTime) // cached
+		if !ok || last <= q.maxt {
+			return ok && last >= q.mint-margin
+		}
+	}
+
 	for p := range q.Points(s, q.mint-margin-1, q.maxt+margin, 1) {
 		return leadTime(p) <= q.maxt
 	}

@@ -193,11 +193,12 @@ func (w *walker) walk(level byte, from, to int64, yield func(Point) bool) bool {
 	return more && w.walk(level-1, covered, to, yield)
 }
 
-// rows yields the rows of one level that end in (from, to], and returns the end of the last one.
+// rows yields the rows of one level that end in (from, to], and returns the time up to which they are complete.
 func (w *walker) rows(level byte, from, to int64, yield func(Point) bool) (covered int64, more bool) {
 	covered = from
 	for end, row := range w.scan(level, from) {
 		if end > to {
+			covered = max(covered, to-to%levelLength(level)) // each earlier interval with points has a rollup
 			break
 		}
 
