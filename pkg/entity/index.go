@@ -62,7 +62,7 @@ func (u Unique[K, V]) Add(k K, v V) {
 // the entities, and of the resources of metrics and logs. The result may depend on their order.
 func NewIndex(traced, others []Resource) *Index {
 	x := &Index{
-		byKey: map[key][]Resource{}, resolved: map[Resource]Resource{}, traced: map[Service]bool{}, namespaces: map[string]bool{},
+		byKey: map[key][]Resource{}, resolved: make(map[Resource]Resource, len(traced)+len(others)), traced: map[Service]bool{}, namespaces: map[string]bool{},
 		namespaceOf: Unique[string, string]{}, joined: Unique[Service, Resource]{}, exporters: Unique[target, string]{},
 		addresses: Unique[target, string]{}, brokers: Unique[string, Service]{}, hosts: Unique[key, string]{},
 		sameServer: map[Service]Service{}, targetLabels: Unique[targetLabel, string]{},

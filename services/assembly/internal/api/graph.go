@@ -21,11 +21,13 @@ const defaultStatsWindow = time.Minute
 
 func (srv *Server) ListServices(ctx context.Context, req *assemblyv1.ListServicesRequest) (*assemblyv1.ListServicesResponse, error) {
 	r, violations := parseRange(req, defaultStatsWindow)
+	violations.Check("view", checkView(req.GetView()))
+
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 
-	services, err := srv.history.Services(ctx, r)
+	services, err := srv.history.Services(ctx, r, req.GetView())
 	if err != nil {
 		return nil, historyStatus(err)
 	}
@@ -34,11 +36,13 @@ func (srv *Server) ListServices(ctx context.Context, req *assemblyv1.ListService
 
 func (srv *Server) GetGraph(ctx context.Context, req *assemblyv1.GetGraphRequest) (*assemblyv1.GetGraphResponse, error) {
 	r, violations := parseRange(req, defaultStatsWindow)
+	violations.Check("view", checkView(req.GetView()))
+
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 
-	resp, err := srv.history.Graph(ctx, r)
+	resp, err := srv.history.Graph(ctx, r, req.GetView())
 	return resp, historyStatus(err)
 }
 
@@ -63,6 +67,13 @@ func (srv *Server) ListCharges(ctx context.Context, req *assemblyv1.ListChargesR
 		AllEntries: pagination.IsRequested(req), // the gateway selects the page
 	})
 	return resp, serviceStatus(err, req.GetService())
+}
+
+func checkView(view assemblyv1.StatisticsView) error {
+	if _, ok := assemblyv1.StatisticsView_name[int32(view)]; !ok {
+		return fmt.Errorf("must be a value of StatisticsView, got %d", view)
+	}
+	return nil
 }
 
 // serviceStatus is like historyStatus for a query that names a service.

@@ -31,7 +31,7 @@ const (
 // probe is the result of probeOf. Its few series usually cover the whole range. The series of all resources are
 // read only where they do not.
 func (rd *Reader) coveredLength(ctx context.Context, in interval, length int64, probe string) (int64, error) {
-	searched := interval{in.start - maxSilence, in.end}
+	searched := interval{roundDown(in.start-maxSilence, silenceResolution), in.end}
 	resolution := max(peakResolution(length), silenceResolution)
 
 	active, err := rd.activeIntervals(ctx, searched, resolution, probe)
@@ -39,13 +39,13 @@ func (rd *Reader) coveredLength(ctx context.Context, in interval, length int64, 
 		return 0, err
 	}
 
-	periods, err := rd.activePeriods(ctx, active, probe)
+	periods, err := rd.activePeriods(ctx, active, in.start, probe)
 	if err != nil || coveredBy(periods, in, length) == length {
 		return length, err
 	}
 
 	for _, gap := range gapsBetween(active, searched) {
-		found, err := rd.activeIntervalsOfGap(ctx, gap, resolution)
+		found, err := rd.activeIntervals(ctx, gap, resolution, entity.ItemsSeries)
 		if err != nil {
 			return 0, err
 		}
@@ -55,7 +55,7 @@ func (rd *Reader) coveredLength(ctx context.Context, in interval, length int64, 
 
 	slices.SortFunc(active, func(a, b interval) int { return cmp.Compare(a.start, b.start) })
 
-	periods, err = rd.activePeriods(ctx, slices.Compact(active), entity.ItemsSeries)
+	periods, err = rd.activePeriods(ctx, slices.Compact(active), in.start, entity.ItemsSeries)
 	return cmp.Or(coveredBy(periods, in, length), length), err
 }
 
@@ -96,17 +96,6 @@ func gapsBetween(sorted []interval, in interval) (gaps []interval) {
 	return gaps
 }
 
-// activeIntervalsOfGap is like activeIntervals for all resources, and is cheaper if most of them are silent.
-func (rd *Reader) activeIntervalsOfGap(ctx context.Context, gap interval, resolution int64) ([]interval, error) {
-	active, ok, err := rd.activePart(ctx, gap, entity.ItemsSeries)
-	if !ok {
-		return nil, err
-	}
-
-	aligned := interval{max(roundDown(active.start, resolution), gap.start), min(roundUp(active.end, resolution), gap.end)}
-	return rd.activeIntervals(ctx, aligned, resolution, entity.ItemsSeries)
-}
-
 // coveredBy returns the part of a range that periods cover.
 func coveredBy(periods []interval, in interval, length int64) int64 {
 	end := in.start + length
@@ -126,25 +115,21 @@ func coveredBy(periods []interval, in interval, length int64) int64 {
 
 // activePeriods returns the periods with telemetry that are separated by more than maxSilence, in order.
 // active is the result of activeIntervals, so it finds the silences that contain a whole interval.
-func (rd *Reader) activePeriods(ctx context.Context, active []interval, selector string) ([]interval, error) {
-	var periods []interval
-
+func (rd *Reader) activePeriods(ctx context.Context, active []interval, rangeStart int64, selector string) (periods []interval, err error) {
 	for i, a := range active {
 		// Only the intervals next to an empty one are read in detail.
 		followsGap := i == 0 || active[i-1].end < a.start
 		precedesGap := i == len(active)-1 || a.end < active[i+1].start
 
-		if followsGap || precedesGap {
-			part, ok, err := rd.activePart(ctx, a, selector)
-			if err != nil {
+		// The start of the first period matters only if it is within the range.
+		if followsGap && (i > 0 || a.end > rangeStart) {
+			if a.start, err = rd.firstActivity(ctx, a, selector); err != nil {
 				return nil, err
 			}
-
-			if ok && followsGap {
-				a.start = part.start
-			}
-			if ok && precedesGap {
-				a.end = part.end
+		}
+		if precedesGap {
+			if a.end, err = rd.lastActivity(ctx, a, selector); err != nil {
+				return nil, err
 			}
 		}
 
@@ -181,13 +166,24 @@ func (rd *Reader) activeIntervals(ctx context.Context, in interval, resolution i
 	return active, nil
 }
 
-// activePart returns the part of an interval from its first to its last window with telemetry, if it has any.
-func (rd *Reader) activePart(ctx context.Context, in interval, selector string) (part interval, ok bool, err error) {
+// firstActivity returns the start of the first window with telemetry in an interval that has some.
+func (rd *Reader) firstActivity(ctx context.Context, in interval, selector string) (int64, error) {
 	found, err := rd.readTimes(ctx, in, selector)
 
-	part = interval{start: in.end, end: in.start}
+	first := in.end
 	for _, s := range found {
-		part = interval{min(part.start, s.GetFirstTime()-step), max(part.end, lastTime(s))}
+		first = min(first, s.GetFirstTime())
 	}
-	return part, len(found) > 0, err
+	return first - step, err
+}
+
+// lastActivity returns the end of the last window with telemetry in an interval that has some.
+func (rd *Reader) lastActivity(ctx context.Context, in interval, selector string) (int64, error) {
+	found, err := rd.readLastTimes(ctx, in, selector)
+
+	last := in.start
+	for _, s := range found {
+		last = max(last, lastTime(s))
+	}
+	return last, err
 }

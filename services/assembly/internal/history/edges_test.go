@@ -26,7 +26,7 @@ func TestEdgeIsAsynchronousIfMostCallsAre(t *testing.T) {
 	call(2, "mostly-server", "messaging_system")
 	call(3, "mostly-server", "")
 
-	g, err := h.Graph(t.Context(), lastMinute)
+	g, err := h.Graph(t.Context(), lastMinute, allStatistics)
 	require.NoError(t, err)
 
 	isAsynchronous := map[string]bool{}

@@ -125,7 +125,7 @@ func TestExportersAndAddressesAreNotListed(t *testing.T) {
 		"service:web [traces] CALLS database:postgresql@db CALLS service:orders",
 		"database:postgresql@db [metrics traces]",
 	}, h.entities(EntityQuery{Range: all}))
-	graph, err := h.Graph(t.Context(), all)
+	graph, err := h.Graph(t.Context(), all, allStatistics)
 	require.NoError(t, err)
 	require.Len(t, graph.GetServices(), 3)
 	assert.Equal(t, "orders", graph.GetEdges()[0].GetServerId())

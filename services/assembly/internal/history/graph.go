@@ -11,11 +11,13 @@ import (
 )
 
 // Graph returns the services, dependencies and edges of a range.
-func (rd *Reader) Graph(ctx context.Context, r Range) (*assemblyv1.GetGraphResponse, error) {
+func (rd *Reader) Graph(ctx context.Context, r Range, view assemblyv1.StatisticsView) (*assemblyv1.GetGraphResponse, error) {
 	q, err := rd.discover(ctx, r)
 	if err != nil {
 		return nil, err
 	}
+
+	q.view = view
 	if err := q.measure(ctx); err != nil {
 		return nil, err
 	}

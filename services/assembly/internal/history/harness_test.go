@@ -27,6 +27,8 @@ var (
 	lastMinute = Range{Window: time.Minute}
 )
 
+const allStatistics = assemblyv1.StatisticsView_STATISTICS_VIEW_UNSPECIFIED
+
 // harness is a Reader of a real metric store.
 type harness struct {
 	Reader

@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/spanseries"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // punctual is the largest offset from the current time for which services share one read.
@@ -33,6 +34,7 @@ type query struct {
 	// senders, if not nil, has the only services whose series are read.
 	senders map[string]bool
 	scope   scope
+	view    assemblyv1.StatisticsView
 	graph   *graph
 	// probe selects the resources of some services that are sending; see coveredLength.
 	probe string
@@ -139,6 +141,10 @@ func oneOf(values map[string]bool) string {
 
 // measure adds the statistics to the graph, and sets the length over which it computes rates.
 func (q *query) measure(ctx context.Context) error {
+	if q.view == assemblyv1.StatisticsView_STATISTICS_VIEW_NAMES {
+		return nil
+	}
+
 	reads, ctx := errgroup.WithContext(ctx)
 
 	reads.Go(func() error { return q.addStatistics(ctx) })
@@ -308,6 +314,10 @@ func (q *query) selectors(senders string) (sel selection) {
 	case scopeGraph:
 		addEdges(&sel.totals, spanseries.EdgeTransit)
 		addEdges(&sel.totals, spanseries.EdgeConnect)
+	}
+
+	if q.view == assemblyv1.StatisticsView_STATISTICS_VIEW_BASIC {
+		return sel
 	}
 
 	for _, name := range []string{spanseries.InFlight, spanseries.Busy} {

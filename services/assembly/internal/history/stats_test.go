@@ -86,7 +86,7 @@ func TestServicesAreIdentifiedByID(t *testing.T) {
 		assert.EqualValues(t, i, s.GetVersions()[i].GetRed().GetErrors())
 	}
 
-	foreign, err := h.Graph(tenant.NewContext(t.Context(), "other"), lastMinute)
+	foreign, err := h.Graph(tenant.NewContext(t.Context(), "other"), lastMinute, allStatistics)
 	require.NoError(t, err)
 	assert.Empty(t, foreign.GetServices())
 }

@@ -10,13 +10,15 @@ import (
 
 // Services returns the services of Graph and, without statistics, those that send only metrics or
 // logs. They are ordered by name and then by ID.
-func (rd *Reader) Services(ctx context.Context, r Range) ([]*assemblyv1.Service, error) {
+func (rd *Reader) Services(ctx context.Context, r Range, view assemblyv1.StatisticsView) ([]*assemblyv1.Service, error) {
 	q, err := rd.discover(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 
 	q.scope = scopeNodes
+	q.view = view
+
 	if err := q.measure(ctx); err != nil {
 		return nil, err
 	}

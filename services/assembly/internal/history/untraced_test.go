@@ -25,7 +25,7 @@ func TestServicesWithoutSpansHaveNoStatistics(t *testing.T) {
 	h.receive("hostmetrics", attributes{"host.name": "n1"}, nil)
 
 	r := Range{Window: time.Hour}
-	services, err := h.Services(t.Context(), r)
+	services, err := h.Services(t.Context(), r, allStatistics)
 	require.NoError(t, err)
 
 	var got []string

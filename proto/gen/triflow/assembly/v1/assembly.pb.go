@@ -88,6 +88,59 @@ func (NodeKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{0}
 }
 
+// StatisticsView selects the statistics of a response. Each view is faster than the previous one.
+type StatisticsView int32
+
+const (
+	// All statistics.
+	StatisticsView_STATISTICS_VIEW_UNSPECIFIED StatisticsView = 0
+	// Concurrency and utilization are zero.
+	StatisticsView_STATISTICS_VIEW_BASIC StatisticsView = 1
+	// All statistics are zero or unset.
+	StatisticsView_STATISTICS_VIEW_NAMES StatisticsView = 2
+)
+
+// Enum value maps for StatisticsView.
+var (
+	StatisticsView_name = map[int32]string{
+		0: "STATISTICS_VIEW_UNSPECIFIED",
+		1: "STATISTICS_VIEW_BASIC",
+		2: "STATISTICS_VIEW_NAMES",
+	}
+	StatisticsView_value = map[string]int32{
+		"STATISTICS_VIEW_UNSPECIFIED": 0,
+		"STATISTICS_VIEW_BASIC":       1,
+		"STATISTICS_VIEW_NAMES":       2,
+	}
+)
+
+func (x StatisticsView) Enum() *StatisticsView {
+	p := new(StatisticsView)
+	*p = x
+	return p
+}
+
+func (x StatisticsView) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StatisticsView) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[1].Descriptor()
+}
+
+func (StatisticsView) Type() protoreflect.EnumType {
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[1]
+}
+
+func (x StatisticsView) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StatisticsView.Descriptor instead.
+func (StatisticsView) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{1}
+}
+
 // ChargePart is the way in which an owner took part in an entry.
 type ChargePart int32
 
@@ -137,11 +190,11 @@ func (x ChargePart) String() string {
 }
 
 func (ChargePart) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[1].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[2].Descriptor()
 }
 
 func (ChargePart) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[1]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[2]
 }
 
 func (x ChargePart) Number() protoreflect.EnumNumber {
@@ -150,7 +203,7 @@ func (x ChargePart) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChargePart.Descriptor instead.
 func (ChargePart) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{1}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{2}
 }
 
 // TraceState indicates whether a trace is live, complete or incomplete.
@@ -193,11 +246,11 @@ func (x TraceState) String() string {
 }
 
 func (TraceState) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[2].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[3].Descriptor()
 }
 
 func (TraceState) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[2]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[3]
 }
 
 func (x TraceState) Number() protoreflect.EnumNumber {
@@ -206,7 +259,7 @@ func (x TraceState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TraceState.Descriptor instead.
 func (TraceState) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{2}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{3}
 }
 
 // TracePhase is the lifecycle stage of a trace. It never decreases.
@@ -249,11 +302,11 @@ func (x TracePhase) String() string {
 }
 
 func (TracePhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[3].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[4].Descriptor()
 }
 
 func (TracePhase) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[3]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[4]
 }
 
 func (x TracePhase) Number() protoreflect.EnumNumber {
@@ -262,7 +315,7 @@ func (x TracePhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TracePhase.Descriptor instead.
 func (TracePhase) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{3}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{4}
 }
 
 // StatusFilter selects traces by their worst span status.
@@ -299,11 +352,11 @@ func (x StatusFilter) String() string {
 }
 
 func (StatusFilter) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[4].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[5].Descriptor()
 }
 
 func (StatusFilter) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[4]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[5]
 }
 
 func (x StatusFilter) Number() protoreflect.EnumNumber {
@@ -312,7 +365,7 @@ func (x StatusFilter) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StatusFilter.Descriptor instead.
 func (StatusFilter) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{4}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{5}
 }
 
 // FindingKind is a type of structural problem in a trace.
@@ -376,11 +429,11 @@ func (x FindingKind) String() string {
 }
 
 func (FindingKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[5].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[6].Descriptor()
 }
 
 func (FindingKind) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[5]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[6]
 }
 
 func (x FindingKind) Number() protoreflect.EnumNumber {
@@ -389,7 +442,7 @@ func (x FindingKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FindingKind.Descriptor instead.
 func (FindingKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{5}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{6}
 }
 
 // SpanPlace is the position of a span in the trace's span forest.
@@ -436,11 +489,11 @@ func (x SpanPlace) String() string {
 }
 
 func (SpanPlace) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[6].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[7].Descriptor()
 }
 
 func (SpanPlace) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[6]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[7]
 }
 
 func (x SpanPlace) Number() protoreflect.EnumNumber {
@@ -449,7 +502,7 @@ func (x SpanPlace) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SpanPlace.Descriptor instead.
 func (SpanPlace) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{6}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{7}
 }
 
 // ControlPattern is a class of control flow fault.
@@ -492,11 +545,11 @@ func (x ControlPattern) String() string {
 }
 
 func (ControlPattern) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[7].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[8].Descriptor()
 }
 
 func (ControlPattern) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[7]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[8]
 }
 
 func (x ControlPattern) Number() protoreflect.EnumNumber {
@@ -505,7 +558,7 @@ func (x ControlPattern) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlPattern.Descriptor instead.
 func (ControlPattern) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{8}
 }
 
 // CriticalPathStatus indicates whether the critical path is fully known.
@@ -544,11 +597,11 @@ func (x CriticalPathStatus) String() string {
 }
 
 func (CriticalPathStatus) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[8].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[9].Descriptor()
 }
 
 func (CriticalPathStatus) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[8]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[9]
 }
 
 func (x CriticalPathStatus) Number() protoreflect.EnumNumber {
@@ -557,7 +610,7 @@ func (x CriticalPathStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CriticalPathStatus.Descriptor instead.
 func (CriticalPathStatus) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{9}
 }
 
 // SpanRelation is the happens-before relation between two span starts or events.
@@ -600,11 +653,11 @@ func (x SpanRelation) String() string {
 }
 
 func (SpanRelation) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[9].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[10].Descriptor()
 }
 
 func (SpanRelation) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[9]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[10]
 }
 
 func (x SpanRelation) Number() protoreflect.EnumNumber {
@@ -613,7 +666,7 @@ func (x SpanRelation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SpanRelation.Descriptor instead.
 func (SpanRelation) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{10}
 }
 
 // SectionShape describes how the spans of a section are ordered.
@@ -656,11 +709,11 @@ func (x SectionShape) String() string {
 }
 
 func (SectionShape) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[10].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[11].Descriptor()
 }
 
 func (SectionShape) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[10]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[11]
 }
 
 func (x SectionShape) Number() protoreflect.EnumNumber {
@@ -669,7 +722,7 @@ func (x SectionShape) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SectionShape.Descriptor instead.
 func (SectionShape) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{11}
 }
 
 // FlameFormat is a file format of flame graphs.
@@ -717,11 +770,11 @@ func (x FlameFormat) String() string {
 }
 
 func (FlameFormat) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[11].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[12].Descriptor()
 }
 
 func (FlameFormat) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[11]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[12]
 }
 
 func (x FlameFormat) Number() protoreflect.EnumNumber {
@@ -730,7 +783,7 @@ func (x FlameFormat) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FlameFormat.Descriptor instead.
 func (FlameFormat) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{12}
 }
 
 // ControlState is a state of the per-trace state machine. States are entered in the order listed.
@@ -781,11 +834,11 @@ func (x ControlState) String() string {
 }
 
 func (ControlState) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[12].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[13].Descriptor()
 }
 
 func (ControlState) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[12]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[13]
 }
 
 func (x ControlState) Number() protoreflect.EnumNumber {
@@ -794,7 +847,7 @@ func (x ControlState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlState.Descriptor instead.
 func (ControlState) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
 }
 
 // ControlEvent triggers a transition between control states.
@@ -841,11 +894,11 @@ func (x ControlEvent) String() string {
 }
 
 func (ControlEvent) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[13].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[14].Descriptor()
 }
 
 func (ControlEvent) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[13]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[14]
 }
 
 func (x ControlEvent) Number() protoreflect.EnumNumber {
@@ -854,7 +907,7 @@ func (x ControlEvent) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlEvent.Descriptor instead.
 func (ControlEvent) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{14}
 }
 
 // FlowKind is a way of invoking work. A trace may use several.
@@ -905,11 +958,11 @@ func (x FlowKind) String() string {
 }
 
 func (FlowKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_assembly_v1_assembly_proto_enumTypes[14].Descriptor()
+	return file_triflow_assembly_v1_assembly_proto_enumTypes[15].Descriptor()
 }
 
 func (FlowKind) Type() protoreflect.EnumType {
-	return &file_triflow_assembly_v1_assembly_proto_enumTypes[14]
+	return &file_triflow_assembly_v1_assembly_proto_enumTypes[15]
 }
 
 func (x FlowKind) Number() protoreflect.EnumNumber {
@@ -918,7 +971,7 @@ func (x FlowKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FlowKind.Descriptor instead.
 func (FlowKind) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{15}
 }
 
 // Red is rate, errors and duration over a window, from all spans before sampling.
@@ -1568,7 +1621,8 @@ type ListServicesRequest struct {
 	// 1 to 1000. Without it, the response has the whole list.
 	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The previous response's next_page_token. The filters must be unchanged.
-	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken     string         `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	View          StatisticsView `protobuf:"varint,6,opt,name=view,proto3,enum=triflow.assembly.v1.StatisticsView" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1636,6 +1690,13 @@ func (x *ListServicesRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListServicesRequest) GetView() StatisticsView {
+	if x != nil {
+		return x.View
+	}
+	return StatisticsView_STATISTICS_VIEW_UNSPECIFIED
 }
 
 // ListServicesResponse lists services.
@@ -1860,6 +1921,7 @@ type GetGraphRequest struct {
 	Window        *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	View          StatisticsView         `protobuf:"varint,4,opt,name=view,proto3,enum=triflow.assembly.v1.StatisticsView" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1913,6 +1975,13 @@ func (x *GetGraphRequest) GetEndTime() *timestamppb.Timestamp {
 		return x.EndTime
 	}
 	return nil
+}
+
+func (x *GetGraphRequest) GetView() StatisticsView {
+	if x != nil {
+		return x.View
+	}
+	return StatisticsView_STATISTICS_VIEW_UNSPECIFIED
 }
 
 // GetGraphResponse is the graph.
@@ -6084,7 +6153,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\tserver_id\x18\x06 \x01(\tR\bserverId\x12<\n" +
 	"\atransit\x18\a \x01(\v2\".triflow.assembly.v1.DurationStatsR\atransit\x12K\n" +
 	"\x0fconnection_wait\x18\b \x01(\v2\".triflow.assembly.v1.DurationStatsR\x0econnectionWait\x12+\n" +
-	"\x11connection_errors\x18\t \x01(\x04R\x10connectionErrors\"\xf6\x01\n" +
+	"\x11connection_errors\x18\t \x01(\x04R\x10connectionErrors\"\xaf\x02\n" +
 	"\x13ListServicesRequest\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
 	"\n" +
@@ -6092,7 +6161,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\"x\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x127\n" +
+	"\x04view\x18\x06 \x01(\x0e2#.triflow.assembly.v1.StatisticsViewR\x04view\"x\n" +
 	"\x14ListServicesResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd2\x01\n" +
@@ -6110,12 +6180,13 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\acallers\x18\x03 \x03(\v2\x19.triflow.assembly.v1.EdgeR\acallers\x123\n" +
 	"\acallees\x18\x04 \x03(\v2\x19.triflow.assembly.v1.EdgeR\acallees\x12B\n" +
 	"\tinstances\x18\x05 \x03(\v2$.triflow.assembly.v1.ServiceInstanceR\tinstances\x12?\n" +
-	"\bversions\x18\x06 \x03(\v2#.triflow.assembly.v1.ServiceVersionR\bversions\"\xb6\x01\n" +
+	"\bversions\x18\x06 \x03(\v2#.triflow.assembly.v1.ServiceVersionR\bversions\"\xef\x01\n" +
 	"\x0fGetGraphRequest\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"}\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x127\n" +
+	"\x04view\x18\x04 \x01(\x0e2#.triflow.assembly.v1.StatisticsViewR\x04view\"}\n" +
 	"\x10GetGraphResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12/\n" +
 	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xa5\x02\n" +
@@ -6510,7 +6581,11 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x11NODE_KIND_SERVICE\x10\x01\x12\x16\n" +
 	"\x12NODE_KIND_DATABASE\x10\x02\x12\x13\n" +
 	"\x0fNODE_KIND_QUEUE\x10\x03\x12\x16\n" +
-	"\x12NODE_KIND_EXTERNAL\x10\x04*\xa1\x01\n" +
+	"\x12NODE_KIND_EXTERNAL\x10\x04*g\n" +
+	"\x0eStatisticsView\x12\x1f\n" +
+	"\x1bSTATISTICS_VIEW_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15STATISTICS_VIEW_BASIC\x10\x01\x12\x19\n" +
+	"\x15STATISTICS_VIEW_NAMES\x10\x02*\xa1\x01\n" +
 	"\n" +
 	"ChargePart\x12\x1b\n" +
 	"\x17CHARGE_PART_UNSPECIFIED\x10\x00\x12\x14\n" +
@@ -6635,284 +6710,287 @@ func file_triflow_assembly_v1_assembly_proto_rawDescGZIP() []byte {
 	return file_triflow_assembly_v1_assembly_proto_rawDescData
 }
 
-var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
+var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
 var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(NodeKind)(0),                        // 0: triflow.assembly.v1.NodeKind
-	(ChargePart)(0),                      // 1: triflow.assembly.v1.ChargePart
-	(TraceState)(0),                      // 2: triflow.assembly.v1.TraceState
-	(TracePhase)(0),                      // 3: triflow.assembly.v1.TracePhase
-	(StatusFilter)(0),                    // 4: triflow.assembly.v1.StatusFilter
-	(FindingKind)(0),                     // 5: triflow.assembly.v1.FindingKind
-	(SpanPlace)(0),                       // 6: triflow.assembly.v1.SpanPlace
-	(ControlPattern)(0),                  // 7: triflow.assembly.v1.ControlPattern
-	(CriticalPathStatus)(0),              // 8: triflow.assembly.v1.CriticalPathStatus
-	(SpanRelation)(0),                    // 9: triflow.assembly.v1.SpanRelation
-	(SectionShape)(0),                    // 10: triflow.assembly.v1.SectionShape
-	(FlameFormat)(0),                     // 11: triflow.assembly.v1.FlameFormat
-	(ControlState)(0),                    // 12: triflow.assembly.v1.ControlState
-	(ControlEvent)(0),                    // 13: triflow.assembly.v1.ControlEvent
-	(FlowKind)(0),                        // 14: triflow.assembly.v1.FlowKind
-	(*Red)(nil),                          // 15: triflow.assembly.v1.Red
-	(*DurationStats)(nil),                // 16: triflow.assembly.v1.DurationStats
-	(*Service)(nil),                      // 17: triflow.assembly.v1.Service
-	(*ServiceInstance)(nil),              // 18: triflow.assembly.v1.ServiceInstance
-	(*ServiceVersion)(nil),               // 19: triflow.assembly.v1.ServiceVersion
-	(*Operation)(nil),                    // 20: triflow.assembly.v1.Operation
-	(*Edge)(nil),                         // 21: triflow.assembly.v1.Edge
-	(*ListServicesRequest)(nil),          // 22: triflow.assembly.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),         // 23: triflow.assembly.v1.ListServicesResponse
-	(*GetServiceRequest)(nil),            // 24: triflow.assembly.v1.GetServiceRequest
-	(*GetServiceResponse)(nil),           // 25: triflow.assembly.v1.GetServiceResponse
-	(*GetGraphRequest)(nil),              // 26: triflow.assembly.v1.GetGraphRequest
-	(*GetGraphResponse)(nil),             // 27: triflow.assembly.v1.GetGraphResponse
-	(*ListChargesRequest)(nil),           // 28: triflow.assembly.v1.ListChargesRequest
-	(*ListChargesResponse)(nil),          // 29: triflow.assembly.v1.ListChargesResponse
-	(*EntryOperation)(nil),               // 30: triflow.assembly.v1.EntryOperation
-	(*Charge)(nil),                       // 31: triflow.assembly.v1.Charge
-	(*TraceSummary)(nil),                 // 32: triflow.assembly.v1.TraceSummary
-	(*SearchTracesRequest)(nil),          // 33: triflow.assembly.v1.SearchTracesRequest
-	(*SearchTracesResponse)(nil),         // 34: triflow.assembly.v1.SearchTracesResponse
-	(*TailSpansRequest)(nil),             // 35: triflow.assembly.v1.TailSpansRequest
-	(*TailSpansResponse)(nil),            // 36: triflow.assembly.v1.TailSpansResponse
-	(*SpanSummary)(nil),                  // 37: triflow.assembly.v1.SpanSummary
-	(*GetTraceRequest)(nil),              // 38: triflow.assembly.v1.GetTraceRequest
-	(*Finding)(nil),                      // 39: triflow.assembly.v1.Finding
-	(*SpanNote)(nil),                     // 40: triflow.assembly.v1.SpanNote
-	(*Cycle)(nil),                        // 41: triflow.assembly.v1.Cycle
-	(*ControlAnomaly)(nil),               // 42: triflow.assembly.v1.ControlAnomaly
-	(*GetTraceResponse)(nil),             // 43: triflow.assembly.v1.GetTraceResponse
-	(*GetCriticalPathRequest)(nil),       // 44: triflow.assembly.v1.GetCriticalPathRequest
-	(*Segment)(nil),                      // 45: triflow.assembly.v1.Segment
-	(*PathShare)(nil),                    // 46: triflow.assembly.v1.PathShare
-	(*GetCriticalPathResponse)(nil),      // 47: triflow.assembly.v1.GetCriticalPathResponse
-	(*GetExecutionOrderRequest)(nil),     // 48: triflow.assembly.v1.GetExecutionOrderRequest
-	(*Section)(nil),                      // 49: triflow.assembly.v1.Section
-	(*ServiceLoad)(nil),                  // 50: triflow.assembly.v1.ServiceLoad
-	(*OperationLoad)(nil),                // 51: triflow.assembly.v1.OperationLoad
-	(*GetExecutionOrderResponse)(nil),    // 52: triflow.assembly.v1.GetExecutionOrderResponse
-	(*GetFlameGraphRequest)(nil),         // 53: triflow.assembly.v1.GetFlameGraphRequest
-	(*FlameFrame)(nil),                   // 54: triflow.assembly.v1.FlameFrame
-	(*GetFlameGraphResponse)(nil),        // 55: triflow.assembly.v1.GetFlameGraphResponse
-	(*CompareTracesRequest)(nil),         // 56: triflow.assembly.v1.CompareTracesRequest
-	(*GetBottlenecksRequest)(nil),        // 57: triflow.assembly.v1.GetBottlenecksRequest
-	(*ListStatementsRequest)(nil),        // 58: triflow.assembly.v1.ListStatementsRequest
-	(*ListStatementsResponse)(nil),       // 59: triflow.assembly.v1.ListStatementsResponse
-	(*Statement)(nil),                    // 60: triflow.assembly.v1.Statement
-	(*GetControlFlowRequest)(nil),        // 61: triflow.assembly.v1.GetControlFlowRequest
-	(*GetControlFlowResponse)(nil),       // 62: triflow.assembly.v1.GetControlFlowResponse
-	(*ControlFlow)(nil),                  // 63: triflow.assembly.v1.ControlFlow
-	(*ControlTransition)(nil),            // 64: triflow.assembly.v1.ControlTransition
-	(*ListControlFaultsRequest)(nil),     // 65: triflow.assembly.v1.ListControlFaultsRequest
-	(*ListControlFaultsResponse)(nil),    // 66: triflow.assembly.v1.ListControlFaultsResponse
-	(*ControlFault)(nil),                 // 67: triflow.assembly.v1.ControlFault
-	(*ListQualityRequest)(nil),           // 68: triflow.assembly.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),          // 69: triflow.assembly.v1.ListQualityResponse
-	(*TraceQuality)(nil),                 // 70: triflow.assembly.v1.TraceQuality
-	(*GetLedgerRequest)(nil),             // 71: triflow.assembly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),            // 72: triflow.assembly.v1.GetLedgerResponse
-	(*DroppedCount)(nil),                 // 73: triflow.assembly.v1.DroppedCount
-	nil,                                  // 74: triflow.assembly.v1.SpanSummary.AttributesEntry
-	nil,                                  // 75: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	(*durationpb.Duration)(nil),          // 76: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),        // 77: google.protobuf.Timestamp
-	(v1.Span_SpanKind)(0),                // 78: opentelemetry.proto.trace.v1.Span.SpanKind
-	(*ClockOffset)(nil),                  // 79: triflow.assembly.v1.ClockOffset
-	(*v1.Status)(nil),                    // 80: opentelemetry.proto.trace.v1.Status
-	(*v1.ResourceSpans)(nil),             // 81: opentelemetry.proto.trace.v1.ResourceSpans
-	(*TraceSet)(nil),                     // 82: triflow.assembly.v1.TraceSet
-	(*ListEntitiesRequest)(nil),          // 83: triflow.assembly.v1.ListEntitiesRequest
-	(*CheckInstrumentationRequest)(nil),  // 84: triflow.assembly.v1.CheckInstrumentationRequest
-	(*CompareTwoTracesRequest)(nil),      // 85: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),      // 86: triflow.assembly.v1.ListClockOffsetsRequest
-	(*ListNamesRequest)(nil),             // 87: triflow.assembly.v1.ListNamesRequest
-	(*ListEntitiesResponse)(nil),         // 88: triflow.assembly.v1.ListEntitiesResponse
-	(*CheckInstrumentationResponse)(nil), // 89: triflow.assembly.v1.CheckInstrumentationResponse
-	(*CompareTracesResponse)(nil),        // 90: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),     // 91: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),       // 92: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),     // 93: triflow.assembly.v1.ListClockOffsetsResponse
-	(*ListNamesResponse)(nil),            // 94: triflow.assembly.v1.ListNamesResponse
+	(StatisticsView)(0),                  // 1: triflow.assembly.v1.StatisticsView
+	(ChargePart)(0),                      // 2: triflow.assembly.v1.ChargePart
+	(TraceState)(0),                      // 3: triflow.assembly.v1.TraceState
+	(TracePhase)(0),                      // 4: triflow.assembly.v1.TracePhase
+	(StatusFilter)(0),                    // 5: triflow.assembly.v1.StatusFilter
+	(FindingKind)(0),                     // 6: triflow.assembly.v1.FindingKind
+	(SpanPlace)(0),                       // 7: triflow.assembly.v1.SpanPlace
+	(ControlPattern)(0),                  // 8: triflow.assembly.v1.ControlPattern
+	(CriticalPathStatus)(0),              // 9: triflow.assembly.v1.CriticalPathStatus
+	(SpanRelation)(0),                    // 10: triflow.assembly.v1.SpanRelation
+	(SectionShape)(0),                    // 11: triflow.assembly.v1.SectionShape
+	(FlameFormat)(0),                     // 12: triflow.assembly.v1.FlameFormat
+	(ControlState)(0),                    // 13: triflow.assembly.v1.ControlState
+	(ControlEvent)(0),                    // 14: triflow.assembly.v1.ControlEvent
+	(FlowKind)(0),                        // 15: triflow.assembly.v1.FlowKind
+	(*Red)(nil),                          // 16: triflow.assembly.v1.Red
+	(*DurationStats)(nil),                // 17: triflow.assembly.v1.DurationStats
+	(*Service)(nil),                      // 18: triflow.assembly.v1.Service
+	(*ServiceInstance)(nil),              // 19: triflow.assembly.v1.ServiceInstance
+	(*ServiceVersion)(nil),               // 20: triflow.assembly.v1.ServiceVersion
+	(*Operation)(nil),                    // 21: triflow.assembly.v1.Operation
+	(*Edge)(nil),                         // 22: triflow.assembly.v1.Edge
+	(*ListServicesRequest)(nil),          // 23: triflow.assembly.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),         // 24: triflow.assembly.v1.ListServicesResponse
+	(*GetServiceRequest)(nil),            // 25: triflow.assembly.v1.GetServiceRequest
+	(*GetServiceResponse)(nil),           // 26: triflow.assembly.v1.GetServiceResponse
+	(*GetGraphRequest)(nil),              // 27: triflow.assembly.v1.GetGraphRequest
+	(*GetGraphResponse)(nil),             // 28: triflow.assembly.v1.GetGraphResponse
+	(*ListChargesRequest)(nil),           // 29: triflow.assembly.v1.ListChargesRequest
+	(*ListChargesResponse)(nil),          // 30: triflow.assembly.v1.ListChargesResponse
+	(*EntryOperation)(nil),               // 31: triflow.assembly.v1.EntryOperation
+	(*Charge)(nil),                       // 32: triflow.assembly.v1.Charge
+	(*TraceSummary)(nil),                 // 33: triflow.assembly.v1.TraceSummary
+	(*SearchTracesRequest)(nil),          // 34: triflow.assembly.v1.SearchTracesRequest
+	(*SearchTracesResponse)(nil),         // 35: triflow.assembly.v1.SearchTracesResponse
+	(*TailSpansRequest)(nil),             // 36: triflow.assembly.v1.TailSpansRequest
+	(*TailSpansResponse)(nil),            // 37: triflow.assembly.v1.TailSpansResponse
+	(*SpanSummary)(nil),                  // 38: triflow.assembly.v1.SpanSummary
+	(*GetTraceRequest)(nil),              // 39: triflow.assembly.v1.GetTraceRequest
+	(*Finding)(nil),                      // 40: triflow.assembly.v1.Finding
+	(*SpanNote)(nil),                     // 41: triflow.assembly.v1.SpanNote
+	(*Cycle)(nil),                        // 42: triflow.assembly.v1.Cycle
+	(*ControlAnomaly)(nil),               // 43: triflow.assembly.v1.ControlAnomaly
+	(*GetTraceResponse)(nil),             // 44: triflow.assembly.v1.GetTraceResponse
+	(*GetCriticalPathRequest)(nil),       // 45: triflow.assembly.v1.GetCriticalPathRequest
+	(*Segment)(nil),                      // 46: triflow.assembly.v1.Segment
+	(*PathShare)(nil),                    // 47: triflow.assembly.v1.PathShare
+	(*GetCriticalPathResponse)(nil),      // 48: triflow.assembly.v1.GetCriticalPathResponse
+	(*GetExecutionOrderRequest)(nil),     // 49: triflow.assembly.v1.GetExecutionOrderRequest
+	(*Section)(nil),                      // 50: triflow.assembly.v1.Section
+	(*ServiceLoad)(nil),                  // 51: triflow.assembly.v1.ServiceLoad
+	(*OperationLoad)(nil),                // 52: triflow.assembly.v1.OperationLoad
+	(*GetExecutionOrderResponse)(nil),    // 53: triflow.assembly.v1.GetExecutionOrderResponse
+	(*GetFlameGraphRequest)(nil),         // 54: triflow.assembly.v1.GetFlameGraphRequest
+	(*FlameFrame)(nil),                   // 55: triflow.assembly.v1.FlameFrame
+	(*GetFlameGraphResponse)(nil),        // 56: triflow.assembly.v1.GetFlameGraphResponse
+	(*CompareTracesRequest)(nil),         // 57: triflow.assembly.v1.CompareTracesRequest
+	(*GetBottlenecksRequest)(nil),        // 58: triflow.assembly.v1.GetBottlenecksRequest
+	(*ListStatementsRequest)(nil),        // 59: triflow.assembly.v1.ListStatementsRequest
+	(*ListStatementsResponse)(nil),       // 60: triflow.assembly.v1.ListStatementsResponse
+	(*Statement)(nil),                    // 61: triflow.assembly.v1.Statement
+	(*GetControlFlowRequest)(nil),        // 62: triflow.assembly.v1.GetControlFlowRequest
+	(*GetControlFlowResponse)(nil),       // 63: triflow.assembly.v1.GetControlFlowResponse
+	(*ControlFlow)(nil),                  // 64: triflow.assembly.v1.ControlFlow
+	(*ControlTransition)(nil),            // 65: triflow.assembly.v1.ControlTransition
+	(*ListControlFaultsRequest)(nil),     // 66: triflow.assembly.v1.ListControlFaultsRequest
+	(*ListControlFaultsResponse)(nil),    // 67: triflow.assembly.v1.ListControlFaultsResponse
+	(*ControlFault)(nil),                 // 68: triflow.assembly.v1.ControlFault
+	(*ListQualityRequest)(nil),           // 69: triflow.assembly.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),          // 70: triflow.assembly.v1.ListQualityResponse
+	(*TraceQuality)(nil),                 // 71: triflow.assembly.v1.TraceQuality
+	(*GetLedgerRequest)(nil),             // 72: triflow.assembly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),            // 73: triflow.assembly.v1.GetLedgerResponse
+	(*DroppedCount)(nil),                 // 74: triflow.assembly.v1.DroppedCount
+	nil,                                  // 75: triflow.assembly.v1.SpanSummary.AttributesEntry
+	nil,                                  // 76: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	(*durationpb.Duration)(nil),          // 77: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),        // 78: google.protobuf.Timestamp
+	(v1.Span_SpanKind)(0),                // 79: opentelemetry.proto.trace.v1.Span.SpanKind
+	(*ClockOffset)(nil),                  // 80: triflow.assembly.v1.ClockOffset
+	(*v1.Status)(nil),                    // 81: opentelemetry.proto.trace.v1.Status
+	(*v1.ResourceSpans)(nil),             // 82: opentelemetry.proto.trace.v1.ResourceSpans
+	(*TraceSet)(nil),                     // 83: triflow.assembly.v1.TraceSet
+	(*ListEntitiesRequest)(nil),          // 84: triflow.assembly.v1.ListEntitiesRequest
+	(*CheckInstrumentationRequest)(nil),  // 85: triflow.assembly.v1.CheckInstrumentationRequest
+	(*CompareTwoTracesRequest)(nil),      // 86: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),      // 87: triflow.assembly.v1.ListClockOffsetsRequest
+	(*ListNamesRequest)(nil),             // 88: triflow.assembly.v1.ListNamesRequest
+	(*ListEntitiesResponse)(nil),         // 89: triflow.assembly.v1.ListEntitiesResponse
+	(*CheckInstrumentationResponse)(nil), // 90: triflow.assembly.v1.CheckInstrumentationResponse
+	(*CompareTracesResponse)(nil),        // 91: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),     // 92: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),       // 93: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),     // 94: triflow.assembly.v1.ListClockOffsetsResponse
+	(*ListNamesResponse)(nil),            // 95: triflow.assembly.v1.ListNamesResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
-	76,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
-	76,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
-	76,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
-	76,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
-	76,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
-	76,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
-	76,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	77,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
+	77,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
+	77,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
+	77,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
+	77,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	77,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	77,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
 	0,   // 7: triflow.assembly.v1.Service.kind:type_name -> triflow.assembly.v1.NodeKind
-	15,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
-	77,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
-	15,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
-	77,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
-	15,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
-	77,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
-	15,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
-	15,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
-	16,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
-	16,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
-	76,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
-	77,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
-	77,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
-	17,  // 21: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
-	76,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
-	77,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
-	77,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
-	17,  // 25: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
-	20,  // 26: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
-	21,  // 27: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
-	21,  // 28: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
-	18,  // 29: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
-	19,  // 30: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
-	76,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
-	77,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
-	77,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
-	17,  // 34: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
-	21,  // 35: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
-	76,  // 36: triflow.assembly.v1.ListChargesRequest.window:type_name -> google.protobuf.Duration
-	77,  // 37: triflow.assembly.v1.ListChargesRequest.start_time:type_name -> google.protobuf.Timestamp
-	77,  // 38: triflow.assembly.v1.ListChargesRequest.end_time:type_name -> google.protobuf.Timestamp
-	30,  // 39: triflow.assembly.v1.ListChargesResponse.entries:type_name -> triflow.assembly.v1.EntryOperation
-	78,  // 40: triflow.assembly.v1.EntryOperation.span_kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
-	31,  // 41: triflow.assembly.v1.EntryOperation.charges:type_name -> triflow.assembly.v1.Charge
-	0,   // 42: triflow.assembly.v1.Charge.owner_kind:type_name -> triflow.assembly.v1.NodeKind
-	1,   // 43: triflow.assembly.v1.Charge.part:type_name -> triflow.assembly.v1.ChargePart
-	77,  // 44: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
-	76,  // 45: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
-	2,   // 46: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
-	3,   // 47: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
-	77,  // 48: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
-	79,  // 49: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
-	76,  // 50: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
-	76,  // 51: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
-	4,   // 52: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
-	77,  // 53: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
-	77,  // 54: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
-	32,  // 55: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
-	33,  // 56: triflow.assembly.v1.TailSpansRequest.spans:type_name -> triflow.assembly.v1.SearchTracesRequest
-	37,  // 57: triflow.assembly.v1.TailSpansResponse.spans:type_name -> triflow.assembly.v1.SpanSummary
-	78,  // 58: triflow.assembly.v1.SpanSummary.kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
-	77,  // 59: triflow.assembly.v1.SpanSummary.start_time:type_name -> google.protobuf.Timestamp
-	76,  // 60: triflow.assembly.v1.SpanSummary.duration:type_name -> google.protobuf.Duration
-	80,  // 61: triflow.assembly.v1.SpanSummary.status:type_name -> opentelemetry.proto.trace.v1.Status
-	74,  // 62: triflow.assembly.v1.SpanSummary.attributes:type_name -> triflow.assembly.v1.SpanSummary.AttributesEntry
-	5,   // 63: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
-	6,   // 64: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
-	77,  // 65: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
-	77,  // 66: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
-	76,  // 67: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
-	77,  // 68: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
-	76,  // 69: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
-	7,   // 70: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	32,  // 71: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
-	81,  // 72: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
-	39,  // 73: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
-	40,  // 74: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
-	41,  // 75: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
-	42,  // 76: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
-	77,  // 77: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
-	76,  // 78: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
-	76,  // 79: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
-	45,  // 80: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
-	46,  // 81: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
-	8,   // 82: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
-	10,  // 83: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
-	76,  // 84: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
-	76,  // 85: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
-	76,  // 86: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
-	76,  // 87: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
-	76,  // 88: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
-	76,  // 89: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
-	76,  // 90: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
-	76,  // 91: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
-	49,  // 92: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
-	51,  // 93: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
-	9,   // 94: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
-	50,  // 95: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
-	33,  // 96: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	33,  // 97: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
-	11,  // 98: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
-	76,  // 99: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
-	76,  // 100: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
-	76,  // 101: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
-	76,  // 102: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
-	76,  // 103: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
-	76,  // 104: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
-	54,  // 105: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
-	33,  // 106: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
-	33,  // 107: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
-	33,  // 108: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	33,  // 109: triflow.assembly.v1.ListStatementsRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	60,  // 110: triflow.assembly.v1.ListStatementsResponse.statements:type_name -> triflow.assembly.v1.Statement
-	82,  // 111: triflow.assembly.v1.ListStatementsResponse.traces:type_name -> triflow.assembly.v1.TraceSet
-	76,  // 112: triflow.assembly.v1.Statement.max_duration:type_name -> google.protobuf.Duration
-	12,  // 113: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
-	63,  // 114: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
-	64,  // 115: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
-	14,  // 116: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
-	13,  // 117: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
-	77,  // 118: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
-	7,   // 119: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	77,  // 120: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
-	77,  // 121: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
-	67,  // 122: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	7,   // 123: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	77,  // 124: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
-	77,  // 125: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
-	70,  // 126: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
-	73,  // 127: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
-	75,  // 128: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	22,  // 129: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
-	24,  // 130: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
-	26,  // 131: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	28,  // 132: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
-	83,  // 133: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
-	84,  // 134: triflow.assembly.v1.AssemblyService.CheckInstrumentation:input_type -> triflow.assembly.v1.CheckInstrumentationRequest
-	33,  // 135: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	35,  // 136: triflow.assembly.v1.AssemblyService.TailSpans:input_type -> triflow.assembly.v1.TailSpansRequest
-	38,  // 137: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	44,  // 138: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	48,  // 139: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	53,  // 140: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	56,  // 141: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	85,  // 142: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	57,  // 143: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	58,  // 144: triflow.assembly.v1.AssemblyService.ListStatements:input_type -> triflow.assembly.v1.ListStatementsRequest
-	61,  // 145: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	65,  // 146: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	86,  // 147: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	87,  // 148: triflow.assembly.v1.AssemblyService.ListNames:input_type -> triflow.assembly.v1.ListNamesRequest
-	68,  // 149: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	71,  // 150: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	23,  // 151: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	25,  // 152: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	27,  // 153: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	29,  // 154: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
-	88,  // 155: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	89,  // 156: triflow.assembly.v1.AssemblyService.CheckInstrumentation:output_type -> triflow.assembly.v1.CheckInstrumentationResponse
-	34,  // 157: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	36,  // 158: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
-	43,  // 159: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	47,  // 160: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	52,  // 161: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	55,  // 162: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	90,  // 163: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	91,  // 164: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	92,  // 165: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	59,  // 166: triflow.assembly.v1.AssemblyService.ListStatements:output_type -> triflow.assembly.v1.ListStatementsResponse
-	62,  // 167: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	66,  // 168: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	93,  // 169: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	94,  // 170: triflow.assembly.v1.AssemblyService.ListNames:output_type -> triflow.assembly.v1.ListNamesResponse
-	69,  // 171: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	72,  // 172: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	151, // [151:173] is the sub-list for method output_type
-	129, // [129:151] is the sub-list for method input_type
-	129, // [129:129] is the sub-list for extension type_name
-	129, // [129:129] is the sub-list for extension extendee
-	0,   // [0:129] is the sub-list for field type_name
+	16,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
+	78,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
+	16,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
+	78,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
+	16,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
+	78,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
+	16,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
+	16,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
+	17,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
+	17,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
+	77,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
+	78,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
+	78,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
+	1,   // 21: triflow.assembly.v1.ListServicesRequest.view:type_name -> triflow.assembly.v1.StatisticsView
+	18,  // 22: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
+	77,  // 23: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
+	78,  // 24: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
+	78,  // 25: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
+	18,  // 26: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
+	21,  // 27: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
+	22,  // 28: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
+	22,  // 29: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
+	19,  // 30: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
+	20,  // 31: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
+	77,  // 32: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
+	78,  // 33: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
+	78,  // 34: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
+	1,   // 35: triflow.assembly.v1.GetGraphRequest.view:type_name -> triflow.assembly.v1.StatisticsView
+	18,  // 36: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
+	22,  // 37: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
+	77,  // 38: triflow.assembly.v1.ListChargesRequest.window:type_name -> google.protobuf.Duration
+	78,  // 39: triflow.assembly.v1.ListChargesRequest.start_time:type_name -> google.protobuf.Timestamp
+	78,  // 40: triflow.assembly.v1.ListChargesRequest.end_time:type_name -> google.protobuf.Timestamp
+	31,  // 41: triflow.assembly.v1.ListChargesResponse.entries:type_name -> triflow.assembly.v1.EntryOperation
+	79,  // 42: triflow.assembly.v1.EntryOperation.span_kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
+	32,  // 43: triflow.assembly.v1.EntryOperation.charges:type_name -> triflow.assembly.v1.Charge
+	0,   // 44: triflow.assembly.v1.Charge.owner_kind:type_name -> triflow.assembly.v1.NodeKind
+	2,   // 45: triflow.assembly.v1.Charge.part:type_name -> triflow.assembly.v1.ChargePart
+	78,  // 46: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 47: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
+	3,   // 48: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
+	4,   // 49: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
+	78,  // 50: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
+	80,  // 51: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
+	77,  // 52: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
+	77,  // 53: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
+	5,   // 54: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
+	78,  // 55: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
+	78,  // 56: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
+	33,  // 57: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
+	34,  // 58: triflow.assembly.v1.TailSpansRequest.spans:type_name -> triflow.assembly.v1.SearchTracesRequest
+	38,  // 59: triflow.assembly.v1.TailSpansResponse.spans:type_name -> triflow.assembly.v1.SpanSummary
+	79,  // 60: triflow.assembly.v1.SpanSummary.kind:type_name -> opentelemetry.proto.trace.v1.Span.SpanKind
+	78,  // 61: triflow.assembly.v1.SpanSummary.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 62: triflow.assembly.v1.SpanSummary.duration:type_name -> google.protobuf.Duration
+	81,  // 63: triflow.assembly.v1.SpanSummary.status:type_name -> opentelemetry.proto.trace.v1.Status
+	75,  // 64: triflow.assembly.v1.SpanSummary.attributes:type_name -> triflow.assembly.v1.SpanSummary.AttributesEntry
+	6,   // 65: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
+	7,   // 66: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
+	78,  // 67: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
+	78,  // 68: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
+	77,  // 69: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
+	78,  // 70: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
+	77,  // 71: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
+	8,   // 72: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	33,  // 73: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
+	82,  // 74: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
+	40,  // 75: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
+	41,  // 76: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
+	42,  // 77: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
+	43,  // 78: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
+	78,  // 79: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
+	77,  // 80: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
+	77,  // 81: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
+	46,  // 82: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
+	47,  // 83: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
+	9,   // 84: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
+	11,  // 85: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
+	77,  // 86: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
+	77,  // 87: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
+	77,  // 88: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
+	77,  // 89: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
+	77,  // 90: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
+	77,  // 91: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
+	77,  // 92: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
+	77,  // 93: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
+	50,  // 94: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
+	52,  // 95: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
+	10,  // 96: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
+	51,  // 97: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
+	34,  // 98: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	34,  // 99: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
+	12,  // 100: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
+	77,  // 101: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
+	77,  // 102: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
+	77,  // 103: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
+	77,  // 104: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
+	77,  // 105: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
+	77,  // 106: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
+	55,  // 107: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
+	34,  // 108: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
+	34,  // 109: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
+	34,  // 110: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	34,  // 111: triflow.assembly.v1.ListStatementsRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	61,  // 112: triflow.assembly.v1.ListStatementsResponse.statements:type_name -> triflow.assembly.v1.Statement
+	83,  // 113: triflow.assembly.v1.ListStatementsResponse.traces:type_name -> triflow.assembly.v1.TraceSet
+	77,  // 114: triflow.assembly.v1.Statement.max_duration:type_name -> google.protobuf.Duration
+	13,  // 115: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
+	64,  // 116: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
+	65,  // 117: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
+	15,  // 118: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
+	14,  // 119: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
+	78,  // 120: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
+	8,   // 121: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	78,  // 122: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
+	78,  // 123: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
+	68,  // 124: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	8,   // 125: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	78,  // 126: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
+	78,  // 127: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
+	71,  // 128: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
+	74,  // 129: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
+	76,  // 130: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	23,  // 131: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
+	25,  // 132: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
+	27,  // 133: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
+	29,  // 134: triflow.assembly.v1.AssemblyService.ListCharges:input_type -> triflow.assembly.v1.ListChargesRequest
+	84,  // 135: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
+	85,  // 136: triflow.assembly.v1.AssemblyService.CheckInstrumentation:input_type -> triflow.assembly.v1.CheckInstrumentationRequest
+	34,  // 137: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	36,  // 138: triflow.assembly.v1.AssemblyService.TailSpans:input_type -> triflow.assembly.v1.TailSpansRequest
+	39,  // 139: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	45,  // 140: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	49,  // 141: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	54,  // 142: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	57,  // 143: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	86,  // 144: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	58,  // 145: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	59,  // 146: triflow.assembly.v1.AssemblyService.ListStatements:input_type -> triflow.assembly.v1.ListStatementsRequest
+	62,  // 147: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	66,  // 148: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	87,  // 149: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	88,  // 150: triflow.assembly.v1.AssemblyService.ListNames:input_type -> triflow.assembly.v1.ListNamesRequest
+	69,  // 151: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	72,  // 152: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	24,  // 153: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	26,  // 154: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	28,  // 155: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	30,  // 156: triflow.assembly.v1.AssemblyService.ListCharges:output_type -> triflow.assembly.v1.ListChargesResponse
+	89,  // 157: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	90,  // 158: triflow.assembly.v1.AssemblyService.CheckInstrumentation:output_type -> triflow.assembly.v1.CheckInstrumentationResponse
+	35,  // 159: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	37,  // 160: triflow.assembly.v1.AssemblyService.TailSpans:output_type -> triflow.assembly.v1.TailSpansResponse
+	44,  // 161: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	48,  // 162: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	53,  // 163: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	56,  // 164: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	91,  // 165: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	92,  // 166: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	93,  // 167: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	60,  // 168: triflow.assembly.v1.AssemblyService.ListStatements:output_type -> triflow.assembly.v1.ListStatementsResponse
+	63,  // 169: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	67,  // 170: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	94,  // 171: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	95,  // 172: triflow.assembly.v1.AssemblyService.ListNames:output_type -> triflow.assembly.v1.ListNamesResponse
+	70,  // 173: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	73,  // 174: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	153, // [153:175] is the sub-list for method output_type
+	131, // [131:153] is the sub-list for method input_type
+	131, // [131:131] is the sub-list for extension type_name
+	131, // [131:131] is the sub-list for extension extendee
+	0,   // [0:131] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_assembly_proto_init() }
@@ -6932,7 +7010,7 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_assembly_proto_rawDesc), len(file_triflow_assembly_v1_assembly_proto_rawDesc)),
-			NumEnums:      15,
+			NumEnums:      16,
 			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   1,
