@@ -2,7 +2,7 @@
 
 import { assembly, getJson, logs } from "./api";
 import type { Completer, Suggestion } from "./components/query-bar";
-import { NodeKind } from "./gen/triflow/assembly/v1/assembly_pb";
+import { NodeKind, StatisticsView } from "./gen/triflow/assembly/v1/assembly_pb";
 import { promqlFunctions, promqlSlotAt } from "./model/promql";
 import { closedBounds, searchTimes, statisticsTimes, type TimeRange } from "./model/range";
 import { attributeName, builtinFields, inTraceql, quote, rankMatches, type Signal, slotAt } from "./model/search";
@@ -51,7 +51,10 @@ const unquote = (field: string) => field.replace(/^"|"$/g, "");
 /** Returns the names of the services with spans in a range. */
 function serviceNames(range: TimeRange): Promise<string[]> {
   return cached(["services", range.from, range.to], async () => {
-    const { services } = await assembly.listServices(statisticsTimes(range, Date.now()));
+    const { services } = await assembly.listServices({
+      ...statisticsTimes(range, Date.now()),
+      view: StatisticsView.NAMES,
+    });
     return services.filter((s) => s.kind === NodeKind.SERVICE).map((s) => s.name);
   });
 }

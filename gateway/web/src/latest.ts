@@ -1,6 +1,7 @@
 // Finds out when there is telemetry, so that default time ranges and charts can fit it.
 
 import { assembly, logs } from "./api";
+import { StatisticsView } from "./gen/triflow/assembly/v1/assembly_pb";
 import { type Bounds, isFitted, minFittedMillis, requestTimes, resolve, type TimeRange } from "./model/range";
 import type { Signal } from "./model/search";
 import { millis } from "./model/time";
@@ -36,7 +37,7 @@ async function findSilence(signal: AbortSignal): Promise<number | undefined> {
   if (latest === 0 || isRecent(latest)) return undefined;
 
   // A service may send only metrics.
-  const { services } = await assembly.listServices({}, { signal });
+  const { services } = await assembly.listServices({ view: StatisticsView.NAMES }, { signal });
   return services.some((s) => isRecent(millis(s.lastSeenTime))) ? undefined : latest;
 }
 

@@ -6,19 +6,33 @@ import { staleQueries, useQuery } from "../query";
 import { useRoute } from "../router";
 import { useStore } from "../store";
 
-/** Uses the clock of the server, because that of the browser may differ. */
-async function fetchAnalysisLag(signal: AbortSignal): Promise<number> {
+/** Makes a call, and also returns the time of the server, because the clock of the browser may differ. */
+async function withServerTime<T>(call: (onHeader: (header: Headers) => void) => Promise<T>): Promise<[T, number]> {
   let now = Date.now();
 
-  const onHeader = (header: Headers) => {
+  const response = await call((header) => {
     now = Date.parse(header.get("date") ?? "") || now;
-  };
+  });
 
-  const { analyzedTime } = await diagnosis.listIncidents({ pageSize: 1 }, { signal, onHeader });
+  return [response, now];
+}
+
+async function fetchAnalysisLag(signal: AbortSignal): Promise<number> {
+  const [{ analyzedTime }, now] = await withServerTime((onHeader) =>
+    diagnosis.listIncidents({ pageSize: 1 }, { signal, onHeader }),
+  );
+
   return now - millis(analyzedTime);
 }
 
 async function hasRecentTelemetry(signal: AbortSignal): Promise<boolean> {
+  // In a large system, the newest trace is much cheaper than the entities.
+  const [{ traces }, now] = await withServerTime((onHeader) =>
+    assembly.searchTraces({ pageSize: 1 }, { signal, onHeader }),
+  );
+
+  if (Math.abs(now - millis(traces[0]?.startTime)) < recentMillis) return true;
+
   const { entities } = await assembly.listEntities({ window: duration(recentMillis), pageSize: 1 }, { signal });
   return entities.length > 0;
 }

@@ -21,7 +21,7 @@ import {
   type TemplateCounts,
   type Trend,
 } from "../model/templates";
-import { duration, formatDuration, millis, timestamp } from "../model/time";
+import { formatDuration, millis, timestamp } from "../model/time";
 import { useQuery } from "../query";
 import type { PageRange } from "../range";
 import { href, useRoute, withQuery } from "../router";
@@ -30,7 +30,6 @@ import { NoMatches, useSearchText } from "./search";
 /** The limits of the API. */
 const maxGroups = 10_000;
 const maxPageSize = 1000;
-const maxStepMillis = 86_400_000;
 
 const pageSize = 100;
 
@@ -66,12 +65,23 @@ export function useTemplates(key: string, query: string, range: PageRange) {
 
 /** Returns about the time of the first record in some bounds, or 0 if there are earlier records. */
 async function firstRecordTime({ from, to }: Bounds, signal: AbortSignal): Promise<number> {
-  const before = await logs.searchLogs({ endTime: timestamp(Math.max(1, from)), pageSize: 1 }, { signal });
-  if (before.logs.length > 0) return 0;
+  if ((await hasRecordBefore(from, signal)) || !(await hasRecordBefore(to, signal))) return 0;
 
-  const step = duration(Math.min(maxStepMillis, stepOf({ from, to }, 1000)));
-  const request = { logs: requestTimes({ from, to }), groupBy: ["time"], step, maxGroups };
-  return Date.parse((await logs.aggregateLogs(request, { signal })).groups[0]?.values[0] ?? "") || 0;
+  // Searches for one record find the step that has it. An aggregation would read all records.
+  const step = stepOf({ from, to }, 1000);
+  let [first, last] = [Math.floor(from / step), Math.ceil(to / step)];
+
+  while (last - first > 1) {
+    const middle = Math.floor((first + last) / 2);
+    if (await hasRecordBefore(middle * step, signal)) last = middle;
+    else first = middle;
+  }
+
+  return first * step;
+}
+
+async function hasRecordBefore(time: number, signal: AbortSignal): Promise<boolean> {
+  return (await logs.searchLogs({ endTime: timestamp(Math.max(1, time)), pageSize: 1 }, { signal })).logs.length > 0;
 }
 
 /** Returns up to maxGroups templates that were first seen after a time. */

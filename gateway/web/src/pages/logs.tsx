@@ -73,6 +73,7 @@ function LogSearch({ view, range }: { view: string; range: PageRange }) {
   const templateIds = query.match(/(?<=(?:^|[\s(])template=)[0-9a-f]{16}\b/g) ?? [];
   const templateId = templateIds.length === 1 ? templateIds[0] : undefined;
 
+  // The server runs one aggregation at a time, so the facets wait for the templates.
   return (
     <>
       <SearchBar
@@ -83,7 +84,7 @@ function LogSearch({ view, range }: { view: string; range: PageRange }) {
       />
       {!error && view === "tail" && <LiveTail key={query} tail={tail} />}
       {!error && view !== "tail" && (
-        <WithFacets facets={<LogFacets name={name} query={query} range={range} />}>
+        <WithFacets facets={templates.loading ? <Loading /> : <LogFacets name={name} query={query} range={range} />}>
           {view === "templates" ? (
             <Templates name={name} result={templates} range={range} />
           ) : (

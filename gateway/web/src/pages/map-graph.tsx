@@ -6,7 +6,7 @@ import { lazy } from "../components/lazy";
 import { Section } from "../components/page";
 import { IncrementalList } from "../components/paged";
 import { Empty } from "../components/states";
-import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
+import { type Edge, type Service, StatisticsView } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { Identity } from "../gen/triflow/diagnosis/v1/diff_pb";
 import { causeHeading, isOnPath } from "../model/incident";
@@ -72,7 +72,7 @@ export function useMap(range: PageRange) {
       const filter = current ? { state: IncidentState.OPEN } : searchTimes(range, now);
 
       const [{ services, edges }, { incidents }, listed] = await Promise.all([
-        assembly.getGraph(statisticsTimes(range, now), { signal }),
+        assembly.getGraph({ ...statisticsTimes(range, now), view: StatisticsView.BASIC }, { signal }),
         diagnosis.listIncidents(filter, { signal }),
         current ? diagnosis.listServiceStates({}, { signal }) : undefined,
       ]);

@@ -10,7 +10,7 @@ import { Empty, QueryView } from "../components/states";
 import { Status, StatusIcon } from "../components/status";
 import { Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
-import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
+import { type Service, StatisticsView } from "../gen/triflow/assembly/v1/assembly_pb";
 import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { formatPosterior, incidentTags } from "../model/incident";
@@ -47,10 +47,11 @@ export function ServicesPage() {
   const filter = useRoute().query.get("filter") ?? "";
   const { data } = map;
 
-  // The graph has only the services with spans. The full list costs as much again, so it follows the graph.
+  // The graph has only the services with spans. The full list follows it, so that the two do not compete.
   const listed = useQuery(
     map.loading ? "" : `services ${range.key}`,
-    (signal) => assembly.listServices(statisticsTimes(range, Date.now()), { signal }),
+    (signal) =>
+      assembly.listServices({ ...statisticsTimes(range, Date.now()), view: StatisticsView.NAMES }, { signal }),
     { intervalMillis: refreshMillis(range, 15_000) },
   );
 
